@@ -1,0 +1,1 @@
+//! Publishes, downloads and verifies keyhost components in OCI registries.
