@@ -142,7 +142,7 @@ struct Runner {
 
 impl Runner {
     fn load(engine: &Engine, guest: &str) -> Self {
-        let guests = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../guests");
+        let guests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/guests");
         let path = guests.join(format!("faulty/{guest}.wasm"));
         assert!(path.exists(), "run `make guests`");
         let limits = Limits::default();

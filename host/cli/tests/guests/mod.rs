@@ -7,8 +7,8 @@ use keyhost_secrets::sha256::Digest;
 
 /// The path of a guest.
 pub(crate) fn guest(name: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR"))
-        .join("../guests")
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../target/guests")
         .join(format!("{name}.wasm"));
     assert!(
         path.exists(),
