@@ -1,0 +1,61 @@
+"""A server for OpenTofu's http backend, with locking.
+
+Usage: http_backend.py PORT DIRECTORY
+
+The state at /NAME is the file DIRECTORY/NAME and its lock is NAME.lock, so tests can inspect
+both. Writes fail while NAME.readonly exists.
+"""
+
+import json
+import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from urllib.parse import parse_qs, urlsplit
+
+
+class Backend(BaseHTTPRequestHandler):
+    def file(self, suffix=""):
+        return Path(sys.argv[2], Path(urlsplit(self.path).path).name + suffix)
+
+    def body(self):
+        return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+
+    def respond(self, status, body=b""):
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def do_GET(self):
+        if self.file().exists():
+            self.respond(200, self.file().read_bytes())
+        else:
+            self.respond(404)
+
+    def do_POST(self):
+        state, lock = self.body(), self.file(".lock")
+        lock_id = parse_qs(urlsplit(self.path).query).get("ID")
+        if self.file(".readonly").exists():
+            self.respond(403)
+        elif lock.exists() and lock_id != [json.loads(lock.read_bytes())["ID"]]:
+            self.respond(409, lock.read_bytes())
+        else:
+            self.file().write_bytes(state)
+            self.respond(200)
+
+    def do_LOCK(self):
+        holder, lock = self.body(), self.file(".lock")
+        if lock.exists():
+            self.respond(423, lock.read_bytes())
+        else:
+            lock.write_bytes(holder)
+            self.respond(200)
+
+    def do_UNLOCK(self):
+        self.body()
+        self.file(".lock").unlink(missing_ok=True)
+        self.respond(200)
+
+
+# Requests are served one at a time, which makes locking atomic.
+HTTPServer(("127.0.0.1", int(sys.argv[1])), Backend).serve_forever()
