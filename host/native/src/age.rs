@@ -99,7 +99,14 @@ impl KeyProvider for Age {
             serde_json::from_str(metadata).map_err(|error| Error::Metadata(error.to_string()))?;
         let identities = self.identities.lock();
         let mut identities = identities.unwrap_or_else(PoisonError::into_inner);
-        identities.decrypt(&metadata.encrypted_key)
+        match identities.decrypt(&metadata.encrypted_key) {
+            Err(Error::Failed(reason)) => Err(Error::AccessDenied(reason)),
+            result => result,
+        }
+    }
+
+    fn has_public_keys(&self) -> bool {
+        true
     }
 
     fn explain(&self) -> String {

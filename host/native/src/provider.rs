@@ -25,6 +25,10 @@ pub enum Error {
     /// A key cannot be made, or not be had back.
     #[error("{0}")]
     Failed(String),
+    /// This user may not decrypt the key, although others may. When a new key is checked,
+    /// only this error counts as encrypt-only use.
+    #[error("{0}")]
+    AccessDenied(String),
 }
 
 /// A native key provider that can be configured.
@@ -77,6 +81,12 @@ pub trait KeyProvider: Send + Sync {
 
     /// How new keys are made, for people.
     fn explain(&self) -> String;
+
+    /// Whether public data suffices to create metadata that this provider accepts. Such a
+    /// provider cannot protect the token store.
+    fn has_public_keys(&self) -> bool {
+        false
+    }
 }
 
 /// A key that may encrypt new data.
