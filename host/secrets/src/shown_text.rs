@@ -1,6 +1,8 @@
 //! Text that a guest wrote and a person will read: bounded, on one line,
 //! without control characters, and without secrets that the host knows.
 
+mod key_material;
+
 use std::path::Path;
 
 use base64::Engine;
@@ -36,8 +38,11 @@ const MAXIMUM_SPACES: usize = 3;
 const MARKER: &str = "[redacted]";
 
 /// A path on one line: file names can hold anything, also what GitHub takes for a command where
-/// a line begins with it.
+/// a line begins with it. A key or token that was given in place of a path is hidden.
 pub fn path(path: &Path) -> String {
+    if key_material::is_in(path) {
+        return "[redacted: looks like a key or token, not a path]".to_owned();
+    }
     let text = path.display().to_string();
     match text.starts_with("::") {
         true => fit(&format!("./{text}")),
