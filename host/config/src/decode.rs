@@ -1,4 +1,4 @@
-//! From a block's attributes to what a component's `build` receives, ruled by
+//! From a block's attributes to what a component receives, ruled by
 //! the attributes that the component declares.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
@@ -45,11 +45,21 @@ pub(super) struct Decoder<'a> {
 impl Decoder<'_> {
     /// Decodes the attributes that a component declares.
     pub(super) fn decode(&self, descriptor: &Descriptor) -> Result<Decoded, ConfigError> {
+        self.decode_only(descriptor, |_| true)
+    }
+
+    /// Decodes the declared attributes of the wanted types, and evaluates no others.
+    pub(super) fn decode_only(
+        &self,
+        descriptor: &Descriptor,
+        is_wanted: fn(AttributeType) -> bool,
+    ) -> Result<Decoded, ConfigError> {
         let known = descriptor.attributes.iter();
         let known: Vec<_> = known.map(|known| known.name.as_str()).collect();
         self.refuse_unknown(&known)?;
         let mut decoded = Decoded::default();
-        for attribute in &descriptor.attributes {
+        let attributes = descriptor.attributes.iter();
+        for attribute in attributes.filter(|attribute| is_wanted(attribute.kind)) {
             let name = &attribute.name;
             let Some(written) = self.block.body.attribute(name) else {
                 if attribute.required {

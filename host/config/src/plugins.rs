@@ -6,7 +6,7 @@ use keyhost_policy::descriptor::{AttributeType, Descriptor};
 use keyhost_policy::host_name::{HostName, InvalidHost};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::secret::Secret;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::blocks::ComponentBlock;
 use super::components::ComponentConfig;
@@ -55,6 +55,20 @@ impl Config {
     ) -> Result<Decoded, ConfigError> {
         let block = &self.block(address)?.block;
         self.decoder(address.to_string(), block).decode(descriptor)
+    }
+
+    /// Decodes only the attributes that a component sees, without reading any secret.
+    ///
+    /// # Errors
+    /// [`ConfigError`] as for [`Config::decode`].
+    pub fn decode_plain(
+        &self,
+        address: &Address,
+        descriptor: &Descriptor,
+    ) -> Result<Map<String, Value>, ConfigError> {
+        let decoder = self.decoder(address.to_string(), &self.block(address)?.block);
+        let decoded = decoder.decode_only(descriptor, |kind| !kind.is_hidden())?;
+        Ok(decoded.attributes)
     }
 
     /// As [`Config::decode`], whatever references refer to.
