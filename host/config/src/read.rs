@@ -1,17 +1,17 @@
 //! Reading the files that a configuration is made of.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
-use keyhost_secrets::{shown_text, watched};
+use keyhost_secrets::{file, shown_text, watched};
 use rustix::fs::{OFlags, fcntl_setfl};
 
 use super::source::{ConfigError, Source};
 
 /// The largest configuration file, in bytes.
-const MAXIMUM_FILE_SIZE: u64 = 16 << 20;
+const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
 fn open(path: &Path) -> io::Result<File> {
     let file = File::open(path)?;
@@ -26,16 +26,14 @@ fn open(path: &Path) -> io::Result<File> {
 pub(super) fn read(path: &Path) -> Result<Source, ConfigError> {
     let name = shown_text::path(path);
     watched::remember(path);
-    let mut bytes = Vec::new();
-    open(path)
-        .and_then(|file| file.take(MAXIMUM_FILE_SIZE + 1).read_to_end(&mut bytes))
-        .map_err(|error| ConfigError::unreadable(&name, &error))?;
-    if bytes.len() as u64 > MAXIMUM_FILE_SIZE {
-        return Err(ConfigError::new(format!(
-            "{name} is larger than {MAXIMUM_FILE_SIZE} bytes"
-        )));
-    }
-    match String::from_utf8(bytes) {
+    let bytes = open(path).and_then(|opened| file::read_open(&opened, MAXIMUM_FILE_SIZE));
+    let mut bytes = bytes.map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => {
+            ConfigError::new(format!("{name} is larger than {MAXIMUM_FILE_SIZE} bytes"))
+        }
+        _ => ConfigError::unreadable(&name, &error),
+    })?;
+    match String::from_utf8(std::mem::take(&mut *bytes)) {
         Ok(text) => Ok(Source::new(name, text)),
         Err(_) => Err(ConfigError::new(format!("{name} is not UTF-8"))),
     }

@@ -1,8 +1,11 @@
-//! Work beside other work, also where the system has no thread left.
+//! Parallel work on scoped threads, which also completes when no thread can be started.
+//!
+//! Jobs block on services and on each other's keys, so a work-stealing pool could deadlock.
 
 use std::panic::resume_unwind;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{Builder, Scope, scope};
+use std::thread::{Builder, Scope, available_parallelism, scope};
 
 /// Begins work on a thread of its own. The result waits for it, or does it where no thread
 /// could be started.
@@ -36,4 +39,49 @@ pub fn side_by_side<A: Send, B>(
         let other = other();
         (one(), other)
     })
+}
+
+/// Applies `work` to every item on up to `threads` threads, and keeps the items' order.
+pub fn map<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let next = AtomicUsize::new(0);
+    let worker = || -> Vec<(usize, R)> {
+        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        indices
+            .map_while(|index| Some((index, work(items.get(index)?))))
+            .collect()
+    };
+    let mut results = scope(|scope| {
+        let others: Vec<_> = (1..threads.min(items.len()))
+            .map(|_| begin(scope, worker))
+            .collect();
+        let mut results = worker();
+        results.extend(others.into_iter().flat_map(|join| join()));
+        results
+    });
+    results.sort_by_key(|(index, _)| *index);
+    results.into_iter().map(|(_, result)| result).collect()
+}
+
+/// As [`map`], with one thread per core.
+pub fn map_on_cores<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    // Counting the cores takes longer than a short job.
+    let threads = match items.len() {
+        0 | 1 => 1,
+        _ => available_parallelism().map_or(1, usize::from),
+    };
+    map(items, threads, work)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::map;
+
+    #[test]
+    fn results_keep_the_order_of_the_items() {
+        let items: Vec<u32> = (0..100).collect();
+        for threads in [0, 1, 3, 200] {
+            assert_eq!(map(&items, threads, |item| *item), items);
+        }
+        assert!(map(&items[..0], 3, |item| *item).is_empty());
+    }
 }

@@ -73,7 +73,7 @@ impl Original {
 
     /// Reads all of it.
     pub(crate) fn read(&self) -> io::Result<Zeroizing<Vec<u8>>> {
-        read::all(&self.file, self.metadata.len())
+        keyhost_secrets::file::read_open(&self.file, read::MAXIMUM_SIZE)
     }
 
     /// Replaces it; owner and group stay. Returns the new file.

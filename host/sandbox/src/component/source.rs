@@ -1,36 +1,21 @@
 //! Reading a component's file, bounded.
 
-use std::fs::OpenOptions;
-use std::io::{self, Read};
-use std::os::unix::fs::OpenOptionsExt;
+use std::mem;
 use std::path::Path;
 
 use keyhost_policy::limits::{Limit, Limits};
-use rustix::fs::OFlags;
+use keyhost_secrets::file;
 
-/// Reads a component's file, up to the limit `component_size`. The error goes on after
+/// Reads a component's file, up to the limit `component_size`. The error is worded to follow
 /// the file's name.
 pub(super) fn read(path: &Path, limits: &Limits) -> Result<Vec<u8>, String> {
-    let unreadable = |error: io::Error| format!("cannot be read: {error}");
-    let check = |length: u64| {
-        let checked = limits.check(Limit::ComponentSize, length);
-        checked.map_err(|exceeded| format!("is too large: {exceeded}"))
-    };
-    // A FIFO without a writer must not keep us waiting.
-    let file = OpenOptions::new()
-        .read(true)
-        .custom_flags(OFlags::NONBLOCK.bits().cast_signed())
-        .open(path)
-        .map_err(unreadable)?;
-    let metadata = file.metadata().map_err(unreadable)?;
-    if !metadata.is_file() {
-        return Err("is not a regular file".to_owned());
-    }
-    check(metadata.len())?;
-    let mut bytes = Vec::new();
-    file.take(metadata.len().saturating_add(1))
-        .read_to_end(&mut bytes)
-        .map_err(unreadable)?;
-    check(bytes.len() as u64)?;
-    Ok(bytes)
+    let maximum = usize::try_from(limits.get(Limit::ComponentSize)).unwrap_or(usize::MAX);
+    let mut bytes = file::read(path, maximum).map_err(|error| {
+        let length = path.metadata().map_or(0, |metadata| metadata.len());
+        match limits.check(Limit::ComponentSize, length) {
+            Err(exceeded) => format!("is too large: {exceeded}"),
+            Ok(()) => format!("cannot be read: {error}"),
+        }
+    })?;
+    Ok(mem::take(&mut *bytes))
 }

@@ -2,13 +2,11 @@
 
 mod prf;
 
-use std::sync::{Mutex, PoisonError};
-use std::thread;
-
 use pbkdf2::pbkdf2;
 
 use super::HashFunction;
 use crate::secret::Secret;
+use crate::threads;
 
 /// One derivation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,30 +36,11 @@ pub fn work(salt: &[u8], iterations: u32, key_length: u32, hash: HashFunction) -
 /// Derives the key of every job, in the order of the jobs, on as many threads as
 /// the machine has processors.
 pub fn derive(jobs: &[Job]) -> Vec<Secret> {
-    let mut keys: Vec<_> = jobs
-        .iter()
-        .map(|job| vec![0; job.key_length as usize])
-        .collect();
-    let tasks = Mutex::new(jobs.iter().zip(&mut keys));
-    let next = || tasks.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work = || {
-        while let Some((job, key)) = next() {
-            derive_into(job, key);
-        }
-    };
-    // Asking for the processors takes longer than a short derivation.
-    let threads = match jobs.len() {
-        0 | 1 => 1,
-        jobs => thread::available_parallelism().map_or(1, |processors| jobs.min(processors.into())),
-    };
-    thread::scope(|scope| {
-        for _ in 1..threads {
-            // Without another thread, this one does it all.
-            let _ = thread::Builder::new().spawn_scoped(scope, work);
-        }
-        work();
-    });
-    keys.into_iter().map(Secret::new).collect()
+    threads::map_on_cores(jobs, |job| {
+        let mut key = vec![0; job.key_length as usize];
+        derive_into(job, &mut key);
+        Secret::new(key)
+    })
 }
 
 fn derive_into(job: &Job, key: &mut [u8]) {
