@@ -58,7 +58,7 @@ test: tools guests packed transcripts
 # What users type and see, with the installed program. UPDATE=-iy writes what they see now.
 transcripts: tools guests
 	$(MAKE) install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
-	env -u TF_ENCRYPTION -u KEYHOST_CONFIG PATH="$(CURDIR)/target/installed/usr/bin:$(CURDIR)/target/debug/examples:$$PATH" \
+	env -u TF_ENCRYPTION -u KEYHOST_CONFIG PATH="$(CURDIR)/target/installed/usr/bin:$(CURDIR)/$(TOOLS)/bin:$$PATH" \
 		GUESTS="$(CURDIR)/$(GUESTS)" KEYHOST_CACHE_DIR="$(CACHE)" \
 		sh -c 'ls -S host/cli/tests/transcripts/*.md | xargs -n 1 -P 4 $(TOOLS)/bin/prysk --shell /bin/bash --indent 4 $(UPDATE)'
 
@@ -85,7 +85,7 @@ setup:
 	@command -v cc >/dev/null || { echo "error: no C compiler: install gcc or clang (Debian: apt-get install gcc libc6-dev)" >&2; exit 1; }
 
 tools: setup
-	sh host/cli/tests/setup.sh "$(CURDIR)/$(TOOLS)"
+	sh host/test-support/setup.sh "$(CURDIR)/$(TOOLS)"
 
 check: setup
 	$(CARGO) fmt --all --check

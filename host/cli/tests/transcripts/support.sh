@@ -43,6 +43,9 @@ brief() {
     return $status
 }
 
+# unwrap: joins its input into one line, because tofu wraps its diagnostics.
+unwrap() { tr -s ' \n' ' '; }
+
 # start_server NAME COMMAND...: replaces @PORT@ in the arguments, waits until the server accepts
 # connections, and sets PORT. The server's log is $SERVERS/NAME.log.
 start_server() {

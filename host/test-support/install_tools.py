@@ -1,0 +1,133 @@
+"""Makes real programs available to the tests in DIRECTORY/bin.
+
+Usage: install_tools.py DIRECTORY [NAME...]
+
+Each program comes from PATH, else from conda-forge through micromamba, else from its maker's
+release, verified against the published checksums. KEYHOST_TOOLS_MIRROR replaces the "https://"
+of release URLs.
+"""
+
+import hashlib
+import os
+import platform
+import shutil
+import subprocess
+import sys
+import tempfile
+import urllib.request
+from pathlib import Path
+from typing import NamedTuple
+
+
+class Tool(NamedTuple):
+    version: str
+    conda_package: str
+    release: str
+    asset: str
+    checksums: str
+    # The directory of the executable within the archive.
+    subdirectory: str = ""
+
+
+TOOLS = {
+    "sops": Tool(
+        "3.13.1",
+        "go-sops",
+        "github.com/getsops/sops/releases/download/v{version}",
+        "sops-v{version}.{os}.{arch}",
+        "sops-v{version}.checksums.txt",
+    ),
+    "terragrunt": Tool(
+        "1.0.6",
+        "terragrunt",
+        "github.com/gruntwork-io/terragrunt/releases/download/v{version}",
+        "terragrunt_{os}_{arch}",
+        "SHA256SUMS",
+    ),
+    "tofu": Tool(
+        "1.11.5",
+        "opentofu",
+        "github.com/opentofu/opentofu/releases/download/v{version}",
+        "tofu_{version}_{os}_{arch}.zip",
+        "tofu_{version}_SHA256SUMS",
+    ),
+    "vault": Tool(
+        "2.0.1",
+        "vault",
+        "releases.hashicorp.com/vault/{version}",
+        "vault_{version}_{os}_{arch}.zip",
+        "vault_{version}_SHA256SUMS",
+    ),
+}
+
+
+def from_path(name, links):
+    # A link from an earlier run may point to a version that is no longer pinned.
+    path = [entry for entry in os.get_exec_path() if Path(entry).resolve() != links]
+    return shutil.which(name, path=os.pathsep.join(path))
+
+
+def from_conda(name, tool, prefix):
+    program = prefix / "bin" / name
+    if not program.exists() and shutil.which("micromamba"):
+        command = ["micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels"]
+        command += ["--channel", "conda-forge", f"{tool.conda_package}={tool.version}"]
+        if subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode != 0:
+            shutil.rmtree(prefix, ignore_errors=True)
+    return program if program.exists() else None
+
+
+def download(location):
+    url = os.environ.get("KEYHOST_TOOLS_MIRROR", "https://") + location
+    try:
+        with urllib.request.urlopen(url, timeout=60) as response:
+            return response.read()
+    except OSError as error:
+        sys.exit(f"error: failed to download {url}: {error}\nhelp: put the program or micromamba on PATH")
+
+
+def from_release(name, tool, prefix):
+    program = Path(tool.subdirectory, name)
+    if (prefix / program).exists():
+        return prefix / program
+    arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    release, asset, checksums = (
+        text.format(version=tool.version, os=platform.system().lower(), arch=arch)
+        for text in (tool.release, tool.asset, tool.checksums)
+    )
+    published = [line.split() for line in download(f"{release}/{checksums}").decode().splitlines()]
+    contents = download(f"{release}/{asset}")
+    digest = hashlib.sha256(contents).hexdigest()
+    if [digest, asset] not in published and published != [[digest]]:
+        sys.exit(f"error: the SHA-256 of {asset} does not match {checksums}")
+    # Renaming comes last, so an interrupted installation is not mistaken for a complete one.
+    with tempfile.TemporaryDirectory(dir=prefix.parent) as temporary:
+        file, unpacked = Path(temporary, asset), Path(temporary, "unpacked")
+        file.write_bytes(contents)
+        unpacked.mkdir()
+        if asset.endswith((".zip", ".tar.gz")):
+            shutil.unpack_archive(file, unpacked)
+        else:
+            file.rename(unpacked / program)
+        (unpacked / program).chmod(0o755)
+        unpacked.rename(prefix)
+    return prefix / program
+
+
+def main():
+    directory = Path(sys.argv[1]).resolve()
+    links = directory / "bin"
+    links.mkdir(parents=True, exist_ok=True)
+    for name in sys.argv[2:] or TOOLS:
+        tool = TOOLS[name]
+        program = (
+            from_path(name, links)
+            or from_conda(name, tool, directory / f"{name}-{tool.version}-conda")
+            or from_release(name, tool, directory / f"{name}-{tool.version}")
+        )
+        (links / name).unlink(missing_ok=True)
+        (links / name).symlink_to(os.path.abspath(program))
+
+
+if __name__ == "__main__":
+    main()

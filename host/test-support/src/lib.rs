@@ -1,0 +1,14 @@
+//! Runs real clients and servers for keyhost's tests.
+//!
+//! Every function panics on failure, including when a tool is missing. `make tools` installs
+//! the tools and `make guests` builds the guests.
+
+mod client;
+mod paths;
+mod process;
+mod server;
+
+pub use client::Client;
+pub use paths::{component, example, guest, repository, tool};
+pub use process::{Run, Running, converse, eventually, run};
+pub use server::{Server, free_port};

@@ -1,0 +1,48 @@
+//! Locates tools and build products.
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
+
+use sha2::{Digest, Sha256};
+
+/// The root of the checkout.
+pub fn repository() -> &'static Path {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2);
+    root.expect("the crate is in host/")
+}
+
+/// A program that `make tools` installed, or one on `PATH`.
+pub fn tool(name: &str) -> PathBuf {
+    let path = env::var_os("PATH").unwrap_or_default();
+    std::iter::once(repository().join("target/tools/bin"))
+        .chain(env::split_paths(&path))
+        .map(|directory| directory.join(name))
+        .find(|program| program.is_file())
+        .unwrap_or_else(|| panic!("{name} is not installed: run `make tools`"))
+}
+
+/// A built example. `cargo test` builds the examples unless it is given `--test`.
+pub fn example(name: &str) -> PathBuf {
+    // Test executables are in the build directory, which can be outside the target directory.
+    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    let examples = repository().join(target).join("debug/examples");
+    built(examples.join(name), "cargo build --workspace --examples")
+}
+
+/// A built guest, such as `static` or `faulty/trap`.
+pub fn guest(name: &str) -> PathBuf {
+    let path = repository().join(format!("target/guests/{name}.wasm"));
+    built(path, "make guests")
+}
+
+/// A pinned `component` block, with `more` appended to its body.
+pub fn component(kind: &str, path: &Path, more: &str) -> String {
+    let digest = hex::encode(Sha256::digest(fs::read(path).expect("component")));
+    let path = path.display();
+    format!("component \"{kind}\" {{\n  path = \"{path}\"\n  sha256 = \"{digest}\"\n{more}\n}}\n")
+}
+
+fn built(path: PathBuf, command: &str) -> PathBuf {
+    assert!(path.exists(), "{path:?} is missing: run `{command}`");
+    path
+}
