@@ -16,6 +16,11 @@ impl Attribute {
         }
     }
 
+    /// An optional string.
+    pub fn string(name: &str, description: &str) -> Self {
+        Self::new(name, AttributeType::String, description)
+    }
+
     /// An optional passphrase.
     pub fn passphrase(name: &str, description: &str) -> Self {
         Self::new(name, AttributeType::Passphrase, description)

@@ -64,6 +64,7 @@ mod attribute;
 pub mod credentials_helper;
 pub mod ephemeral_resource;
 pub mod key_provider;
+pub mod kms;
 mod plugin;
 
 #[cfg(target_arch = "wasm32")]
@@ -91,6 +92,7 @@ pub mod bindings {
     pub mod credentials_helper;
     pub mod ephemeral_resource;
     pub mod key_provider;
+    pub mod kms_provider;
     pub mod plugin;
 }
 

@@ -152,6 +152,9 @@ const SECRET_NAMES: [&str; 15] = [
 /// The last word of the names of secrets, where others end so, too.
 const SECRET_WORDS: [&str; 6] = ["jwt", "key", "keys", "pass", "phrase", "psk"];
 
+/// Endings that denote a public key or the name of a KMS key, not key material.
+const PUBLIC_NAMES: [&str; 4] = ["kms_encryption_key", "kms_key", "public_key", "public_keys"];
+
 impl Attribute {
     /// Whether a component would see what its name says is a secret.
     fn shows_a_secret(&self) -> bool {
@@ -165,7 +168,7 @@ impl Attribute {
         let word = name.rsplit(['_', '-']).next().unwrap_or(name);
         let is_secret =
             SECRET_WORDS.contains(&word) || SECRET_NAMES.iter().any(|end| name.ends_with(end));
-        is_secret && !name.ends_with("public_key") && !name.ends_with("public_keys")
+        is_secret && !PUBLIC_NAMES.iter().any(|end| name.ends_with(end))
     }
 
     /// What a component says of an attribute.

@@ -4,5 +4,6 @@ pub mod descriptor;
 pub mod grants;
 pub mod host_name;
 pub mod kind;
+pub mod kms;
 pub mod limits;
 pub mod log;

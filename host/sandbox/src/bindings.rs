@@ -41,6 +41,20 @@ pub mod configuration {
     });
 }
 
+/// The exports of KMS components.
+pub mod kms_provider {
+    wasmtime::component::bindgen!({
+        path: "wit",
+        inline: "
+            package keyhost:host;
+            world kms-provider {
+                export keyhost:plugin/kms-provider@0.2.0;
+            }
+        ",
+        world: "keyhost:host/kms-provider",
+    });
+}
+
 macro_rules! exports_of_kinds {
     ($(#[$doc:meta] $module:ident: $world:literal,)*) => {$(
         #[$doc]

@@ -23,6 +23,7 @@ use crate::bindings::configuration::AnyPluginPre;
 use crate::bindings::credentials_helper::CredentialsHelperPre;
 use crate::bindings::ephemeral_resource::EphemeralResourcePre;
 use crate::bindings::key_provider::KeyProviderPre;
+use crate::bindings::kms_provider::KmsProviderPre;
 use crate::call_state::State;
 use crate::engine::Engine;
 use crate::host_api;
@@ -167,7 +168,7 @@ pub(crate) fn load(
     if !missing.is_empty() {
         return Err(request.refused(InterfaceError::Incomplete(missing)));
     }
-    check_exports(&pre, contents.kind).map_err(invalid)?;
+    check_exports(&pre, &contents).map_err(invalid)?;
     Ok((pre, contents))
 }
 
@@ -185,10 +186,10 @@ fn link(component: &Component, interface: &Interface) -> wasmtime::Result<Instan
 
 /// The functions that a component of a kind has to export, and does not.
 fn missing_exports(component: &Component, contents: &Contents) -> Vec<String> {
-    let export = contents.kind.export();
+    let (export, functions) = contents.interface.contract(contents.kind);
     let wanted = [
         ("keyhost:plugin/configuration", &["describe", "check"][..]),
-        (export.as_str(), contents.kind.functions()),
+        (export.as_str(), functions),
     ];
     let mut missing = Vec::new();
     for (name, functions) in wanted {
@@ -205,9 +206,12 @@ fn missing_exports(component: &Component, contents: &Contents) -> Vec<String> {
 }
 
 /// Refuses exports of other types than the contract's.
-fn check_exports(pre: &InstancePre<State>, kind: PluginKind) -> wasmtime::Result<()> {
+fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Result<()> {
     AnyPluginPre::new(pre.clone())?;
-    match kind {
+    match contents.kind {
+        PluginKind::KeyProvider if contents.interface.is_kms() => {
+            KmsProviderPre::new(pre.clone()).map(drop)
+        }
         PluginKind::KeyProvider => KeyProviderPre::new(pre.clone()).map(drop),
         PluginKind::CredentialsHelper => CredentialsHelperPre::new(pre.clone()).map(drop),
         PluginKind::EphemeralResource => EphemeralResourcePre::new(pre.clone()).map(drop),

@@ -6,3 +6,4 @@ pub mod credentials_helper;
 pub mod ephemeral_resource;
 pub mod error;
 pub mod key_provider;
+pub mod kms_provider;

@@ -21,6 +21,9 @@ world plugin {
 world key-provider {
     export keyhost:plugin/key-provider@0.2.0;
 }
+world kms-provider {
+    export keyhost:plugin/kms-provider@0.2.0;
+}
 world credentials-helper {
     export keyhost:plugin/credentials-helper@0.2.0;
 }
@@ -42,7 +45,7 @@ fn generate(world: &str) -> Vec<u8> {
         pub_export_macro: true,
         default_bindings_module: Some(format!("keyhost_guest::bindings::{}", module(world))),
         with: match world {
-            "plugin" => Vec::new(),
+            "plugin" | "kms-provider" => Vec::new(),
             _ => {
                 let path = "crate::bindings::plugin::keyhost::plugin::handles";
                 vec![(SHARED.to_owned(), WithOption::Path(path.to_owned()))]
@@ -71,6 +74,7 @@ fn the_sdk_has_the_bindings_of_the_contract() {
     for world in [
         "plugin",
         "key-provider",
+        "kms-provider",
         "credentials-helper",
         "ephemeral-resource",
     ] {

@@ -3,6 +3,7 @@
 
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::{CONTRACT, PluginKind};
+use keyhost_policy::kms;
 use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
 
 use crate::wasi;
@@ -149,6 +150,28 @@ impl Interface {
         self.imports.iter().any(|import| import.starts_with(start))
     }
 
+    /// Whether the component provides keys through the KMS world.
+    pub fn is_kms(&self) -> bool {
+        let derives_keys = self.export(&PluginKind::KeyProvider.export()).is_some();
+        self.export(kms::EXPORT).is_some() && !derives_keys
+    }
+
+    /// The interface and functions that make this component a plugin of `kind`.
+    pub(super) fn contract(&self, kind: PluginKind) -> (String, &'static [&'static str]) {
+        match kind {
+            PluginKind::KeyProvider if self.is_kms() => (
+                kms::EXPORT.to_owned(),
+                &[
+                    "authentication-scheme",
+                    "describe-service",
+                    "metadata",
+                    "unwrap",
+                ],
+            ),
+            _ => (kind.export(), kind.functions()),
+        }
+    }
+
     /// An export, whatever its version: its whole name, and the version.
     pub(super) fn export(&self, name: &str) -> Option<(&str, &str)> {
         let mut exports = self.exports.iter();
@@ -165,7 +188,7 @@ impl Interface {
     /// [`InterfaceError::NoPlugin`], [`InterfaceError::OtherWorld`] and
     /// [`InterfaceError::OtherVersion`].
     pub fn kind(&self, wanted: Option<PluginKind>) -> Result<PluginKind, InterfaceError> {
-        let version = |kind: PluginKind| Some((kind, self.export(&kind.export())?.1));
+        let version = |kind: PluginKind| Some((kind, self.export(&self.contract(kind).0)?.1));
         let exported = || PluginKind::ALL.into_iter().filter_map(version);
         let first = exported().next().ok_or(InterfaceError::NoPlugin)?;
         let (kind, version) = match wanted {
