@@ -76,6 +76,10 @@ impl StderrLog {
 }
 
 impl LogSink for StderrLog {
+    fn warn(&self, subject: &str, message: &str) {
+        warning(&format!("{subject}: {message}"));
+    }
+
     fn record(&self, component: &str, level: Level, message: &str) {
         let level_shown = match level {
             Level::Debug => LogLevel::Debug,

@@ -204,6 +204,11 @@ pub enum Error {
         /// Whose fault it is.
         blame: Blame,
     },
+    /// This user could not recover a new key from its metadata.
+    #[error(
+        "refusing to encrypt with a key that you cannot recover\n  {0}\nhelp: check that you may decrypt with this key provider, and that it supports all of its settings"
+    )]
+    Unrecoverable(Box<Error>),
 }
 
 impl Error {
@@ -223,7 +228,9 @@ impl Error {
             }
             Self::Refused { .. } => Blame::Component,
             Self::Run { blame, .. } => *blame,
-            Self::StorageKey(cause) | Self::NoKey { cause, .. } => cause.blame(),
+            Self::StorageKey(cause) | Self::Unrecoverable(cause) | Self::NoKey { cause, .. } => {
+                cause.blame()
+            }
             Self::Closed { attempts, .. } => {
                 let mut blamed = attempts.iter().map(|(_, error)| error.blame());
                 let first = blamed.next().unwrap_or(Blame::Other);

@@ -20,7 +20,7 @@ use crate::error::{Error, Result};
 pub(crate) struct Components<'a> {
     config: &'a Config,
     pub(crate) cache: Cache,
-    log: Arc<dyn LogSink>,
+    pub(crate) log: Arc<dyn LogSink>,
     engine: OnceLock<Engine>,
     loaded: Mutex<BTreeMap<String, Arc<Loaded>>>,
 }

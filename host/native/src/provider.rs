@@ -87,6 +87,12 @@ pub trait KeyProvider: Send + Sync {
     fn has_public_keys(&self) -> bool {
         false
     }
+
+    /// Problems with the configuration that are not errors, such as ignored settings. They are
+    /// reported once.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// A key that may encrypt new data.

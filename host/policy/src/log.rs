@@ -30,6 +30,11 @@ impl fmt::Display for Level {
 pub trait LogSink: Send + Sync {
     /// Takes one message.
     fn record(&self, component: &str, level: Level, message: &str);
+
+    /// Takes a warning of the host about `subject`, such as a key provider's address.
+    fn warn(&self, subject: &str, message: &str) {
+        self.record(subject, Level::Warn, message);
+    }
 }
 
 /// Drops every message.
