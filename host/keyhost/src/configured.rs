@@ -8,7 +8,7 @@ use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_sandbox::plugins::error::CallError;
 
 use crate::ephemeral::outputs::Outputs;
-use crate::key_provider::ask::Block;
+use crate::key_provider::block::Block;
 use crate::key_provider::keyring::Keyring;
 use crate::key_provider::texts::Texts;
 

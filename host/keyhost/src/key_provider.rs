@@ -1,21 +1,36 @@
-//! The main job: keys and metadata of a configured key provider, and of all
-//! that it refers to.
+//! Keys and metadata from the `key_provider` blocks of a configuration.
+//!
+//! [`KeyProviders`] evaluates a block and those it refers to. To add a type of provider,
+//! implement [`KeyProvider`] and add it to a [`Registry`].
 
 pub mod metadata;
 pub mod output;
 
-pub(crate) mod ask;
-pub(crate) mod chain;
+pub(crate) mod block;
+pub(crate) mod cache;
 pub(crate) mod derived;
 pub(crate) mod keyring;
+pub(crate) mod provider;
+pub(crate) mod registry;
+pub(crate) mod resolve;
+pub(crate) mod round_trip;
 pub(crate) mod secret_attribute;
 pub(crate) mod texts;
 pub(crate) mod weakness;
 
+mod chain;
+mod component;
 mod compute;
 mod confirm;
+mod disclosure;
 mod native;
+mod new_key;
 mod providers;
+mod sources;
+mod stored_key;
 
+pub use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Settings};
+pub use keyhost_policy::descriptor::{Attribute, AttributeType};
 pub use providers::KeyProviders;
+pub use registry::Registry;
 pub use weakness::{KeyError, Weakness};

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 
 use crate::configured::Configured;
 use crate::ephemeral::outputs::Outputs;
-use crate::key_provider::ask::Block;
+use crate::key_provider::block::Block;
 use crate::key_provider::keyring::{Keyring, RingKey};
 use crate::key_provider::weakness::KeyError;
 use crate::key_provider::{metadata, secret_attribute};
@@ -78,12 +78,20 @@ impl<'a> LoneComponent<'a> {
             .transpose()
             .map_err(|error| answered(ErrorKind::InvalidMetadata, error.to_string()))?;
         let is_new = stored.is_none();
-        let asked = block.provide(self.component, &mut keyring, is_new, stored.as_deref())?;
+        let given = block.given(self.component, &keyring);
+        let answered = self.component.provide(&given, is_new, stored.as_deref())?;
+        let chooses_keys = self.component.grants().choose_keys;
+        let key = keyring.add_result(
+            &answered.made,
+            answered.answer.key,
+            &block.keys,
+            chooses_keys,
+        );
         Ok(Provided {
             keyring,
-            key: asked.key,
-            metadata: asked.metadata,
-            usage: asked.usage,
+            key,
+            metadata: answered.answer.metadata,
+            usage: answered.usage,
         })
     }
 

@@ -7,7 +7,7 @@ mod storage_key;
 use std::sync::Arc;
 
 use keyhost_config::Config;
-use keyhost_config::decode::{Decoded, KeySource};
+use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::{SealedStorage, Storage};
@@ -15,7 +15,9 @@ use keyhost_storage::{SealedStorage, Storage};
 use crate::configured::Configured;
 use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
-use crate::key_provider::chain::{Chain, Wanted};
+use crate::key_provider::block::{Block, InputReader};
+use crate::key_provider::keyring::Keyring;
+use crate::key_provider::provider::Request;
 use crate::loaded::Loaded;
 
 /// The key providers and the storage of a configuration.
@@ -36,7 +38,7 @@ impl<'a> Services<'a> {
 
     /// The key of a key provider, the same at every call.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
-        if self.providers.native(address).is_none() {
+        if self.providers.registered(address).is_none() {
             self.config().component(address)?;
         }
         kept_key::get(&self.providers, &self.sealed()?, address)
@@ -57,21 +59,22 @@ impl<'a> Services<'a> {
         loaded: &Loaded,
         decoded: Decoded,
     ) -> Result<Configured> {
-        let mut chain = Chain::new(address, Wanted::New);
-        for (name, source) in &decoded.keys {
-            if let KeySource::Provider(provider) = source {
-                let key = self.key(provider)?;
-                let key = chain.keyring.add_key(key, name.clone());
-                chain.keys.insert(provider.clone(), key);
-            }
-        }
         let (component, descriptor) = (&loaded.component, &loaded.descriptor);
-        let block = self
-            .providers
-            .block(address, descriptor, decoded, &mut chain)?;
+        let reader = InputReader {
+            config: self.config(),
+            address,
+            descriptor,
+            request: Request::New,
+            is_nested: false,
+        };
+        let mut keyring = Keyring::default();
+        let keys = reader.read(&decoded, &mut keyring, |provider, keyring| {
+            Ok(keyring.add_key(self.key(provider)?, provider.to_string()))
+        })?;
+        let attributes = decoded.attributes;
         let configured = Configured {
-            keyring: chain.keyring,
-            block,
+            keyring,
+            block: Block { attributes, keys },
             ..Configured::new(address.clone(), component, descriptor)
         };
         let checked = component.check(&configured.given());

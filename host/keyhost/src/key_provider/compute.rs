@@ -45,7 +45,7 @@ impl Keyring {
                     derivations.push(*entry);
                 }
             }
-            for (entry, key) in derivations.into_iter().zip(derived.derive(jobs)) {
+            for (entry, key) in derivations.into_iter().zip(derived.derive(&jobs)?) {
                 computed.0[entry] = Some(key);
             }
             for entry in level {

@@ -2,12 +2,12 @@
 //! Here alone the steps of components meet the bytes of secrets.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use keyhost_policy::limits::with_commas;
-use keyhost_sandbox::derivation::{Key, Pbkdf2, Step};
+use keyhost_sandbox::derivation::{self, Key, Pbkdf2, Step};
 use keyhost_secrets::secret::Secret;
 
+use super::sources::Sources;
 use super::weakness::{MINIMUM_ITERATIONS, MINIMUM_LENGTH, Weakness};
 
 /// Components can nest steps without end. As many derivations as the default limit
@@ -17,6 +17,9 @@ const MAXIMUM_EXPLAINED: u32 = 200;
 /// A key of the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RingKey(pub(super) usize);
+
+/// A key that a component receives, and the name of its attribute.
+pub(crate) type Input = (String, RingKey);
 
 /// Secrets of a chain, and what is made of them. Entries refer to earlier ones.
 #[derive(Clone, Debug, Default)]
@@ -31,8 +34,7 @@ pub(super) struct Entry {
     pub(super) made: Made,
     /// Why it may not encrypt new data.
     weakness: Option<Weakness>,
-    /// The entries of the operator's secrets that it depends on.
-    sources: Arc<BTreeSet<usize>>,
+    sources: Sources,
 }
 
 #[derive(Clone, Debug)]
@@ -72,25 +74,22 @@ impl Keyring {
 
     /// The entry that stands for a secret. What was written twice is one secret, and
     /// HMAC fills keys up with zeros.
-    fn source(&self, secret: &Secret) -> Arc<BTreeSet<usize>> {
+    fn source(&self, secret: &Secret) -> Sources {
         let significant = |secret: &Secret| {
             let zeros = secret.expose().iter().rev().take_while(|byte| **byte == 0);
             Secret::new(secret.expose()[..secret.len() - zeros.count()].to_vec())
         };
         let secret = significant(secret);
         let same = self.entries.iter().position(|entry| match &entry.made {
-            Made::Given(other, _) | Made::Passphrase(other, _) => significant(other) == secret,
+            Made::Given(other, _) | Made::Passphrase(other, _) | Made::Concealed(other) => {
+                significant(other) == secret
+            }
             _ => false,
         });
-        Arc::new([same.unwrap_or(self.entries.len())].into())
+        Sources::one(same.unwrap_or(self.entries.len()))
     }
 
-    fn add(
-        &mut self,
-        made: Made,
-        weakness: Option<Weakness>,
-        sources: Arc<BTreeSet<usize>>,
-    ) -> RingKey {
+    fn add(&mut self, made: Made, weakness: Option<Weakness>, sources: Sources) -> RingKey {
         self.entries.push(Entry {
             made,
             weakness,
@@ -115,13 +114,13 @@ impl Keyring {
                 Step::Concealed(number) => {
                     let secret = concealed[*number].clone();
                     let weakness = Some(Weakness::Concealed);
-                    self.add(Made::Concealed(secret), weakness, Arc::default())
+                    self.add(Made::Concealed(secret), weakness, Sources::default())
                 }
                 Step::Xor(a, b) => self.add_xor(of(*a), of(*b)),
                 Step::Pbkdf2(derivation) => {
                     let password = of(derivation.password);
                     let weakness = self.weakness_of(password, derivation);
-                    let sources = Arc::clone(&self.entries[password].sources);
+                    let sources = self.entries[password].sources.clone();
                     self.add(
                         Made::Pbkdf2(password, derivation.clone()),
                         weakness,
@@ -134,12 +133,36 @@ impl Keyring {
         keys
     }
 
+    /// Adds the key that a component returned, and records whether it may encrypt.
+    pub(crate) fn add_result(
+        &mut self,
+        made: &derivation::Made,
+        key: Key,
+        inputs: &[Input],
+        chooses_keys: bool,
+    ) -> RingKey {
+        let given: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
+        let key = self.add_steps(&made.steps, &given, &made.concealed)[key.index()];
+        let mut entry = self.entries[key.0].clone();
+        // Concealed bytes are a secret of their own, which later components must not drop.
+        if let Made::Concealed(secret) = &entry.made {
+            entry.sources = self.source(secret);
+        } else if !made.concealed.is_empty() {
+            entry.sources = entry.sources.xor(&Sources::one(self.entries.len()));
+        }
+        let key = self.add(entry.made, entry.weakness, entry.sources);
+        match chooses_keys {
+            true => self.allow(key),
+            false => self.demand(key, inputs),
+        }
+    }
+
     fn add_xor(&mut self, a: usize, b: usize) -> RingKey {
         let (one, other) = (&self.entries[a], &self.entries[b]);
-        let twice = !one.sources.is_disjoint(&other.sources);
+        let twice = one.sources.overlaps(&other.sources);
         let weakness = one.weakness.clone().or_else(|| other.weakness.clone());
         let weakness = weakness.or(twice.then_some(Weakness::Twice));
-        let sources = Arc::new(&*one.sources | &*other.sources);
+        let sources = one.sources.xor(&other.sources);
         self.add(Made::Xor(a, b), weakness, sources)
     }
 
@@ -188,35 +211,37 @@ impl Keyring {
         }
     }
 
-    /// What a key does not depend on, of all that others depend on; they go by
-    /// attributes.
-    pub(crate) fn left_out(&self, key: RingKey, others: &[(String, RingKey)]) -> Option<Weakness> {
-        let sources = |key: RingKey| &self.entries[key.0].sources;
-        let mut others = others.iter();
-        let missing = others.find(|(_, other)| !sources(*other).is_subset(sources(key)));
-        missing.map(|(name, _)| Weakness::Without(name.clone()))
+    /// The weakness of a key that does not depend on every input.
+    pub(crate) fn left_out(&self, key: RingKey, inputs: &[Input]) -> Option<Weakness> {
+        let name = self.unused_input(key, inputs)?;
+        Some(Weakness::Without(name.to_owned()))
     }
 
-    /// The fewest iterations of all derivations that a key is made of.
-    pub(crate) fn fewest_iterations(&self, key: RingKey) -> Option<u32> {
-        let mut seen = BTreeSet::new();
-        let mut left = vec![key.0];
-        let mut fewest = None;
-        while let Some(entry) = left.pop() {
-            if !seen.insert(entry) {
-                continue;
-            }
+    /// The name of an input that `key` omits or may cancel.
+    pub(super) fn unused_input<'a>(&self, key: RingKey, inputs: &'a [Input]) -> Option<&'a str> {
+        let sources = |key: RingKey| &self.entries[key.0].sources;
+        let unused = inputs
+            .iter()
+            .find(|(_, input)| !sources(key).covers(sources(*input)));
+        unused.map(|(name, _)| name.as_str())
+    }
+
+    /// Every derivation that a key depends on.
+    pub(super) fn derivations(&self, key: RingKey) -> Vec<&Pbkdf2> {
+        let (mut seen, mut pending) = (BTreeSet::new(), vec![key.0]);
+        let mut derivations = Vec::new();
+        while let Some(entry) = pending.pop() {
             match &self.entries[entry].made {
+                _ if !seen.insert(entry) => {}
                 Made::Pbkdf2(password, derivation) => {
-                    let iterations = derivation.iterations;
-                    fewest = Some(fewest.map_or(iterations, |fewest| iterations.min(fewest)));
-                    left.push(*password);
+                    derivations.push(derivation);
+                    pending.push(*password);
                 }
-                Made::Xor(a, b) => left.extend([*a, *b]),
+                Made::Xor(a, b) => pending.extend([*a, *b]),
                 Made::Given(..) | Made::Passphrase(..) | Made::Concealed(_) => {}
             }
         }
-        fewest
+        derivations
     }
 
     fn with_weakness(&mut self, key: RingKey, weakness: Option<Weakness>) -> RingKey {

@@ -16,6 +16,9 @@ pub type StoredMetadata = BTreeMap<String, String>;
 /// file takes it off.
 const WRAPPER: &str = "external_data";
 
+/// The largest metadata of a native provider, in bytes. It fits `age` with 200 RSA recipients.
+pub const MAXIMUM_NATIVE_SIZE: usize = 512 << 10;
+
 /// What keys are wanted for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Purpose {
@@ -68,6 +71,11 @@ pub enum MetadataError {
         "the stored metadata asks for {0} iterations: with fewer than {MINIMUM_ITERATIONS}, `keyhost exec` gives no program the key"
     )]
     Cheap(u32),
+    /// It reuses the salt of an earlier key with another iteration count.
+    #[error(
+        "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
+    )]
+    ReusedSalt,
 }
 
 /// The most metadata keys that an error names.
@@ -127,6 +135,43 @@ pub(super) fn check_new(key: &str, text: &str, limits: &Limits) -> Result<(), Me
         key: key.to_owned(),
         reason: format!("wrapped in \"{WRAPPER}\", which is for other programs"),
     })
+}
+
+/// As [`check`], within the fixed limits of native providers.
+pub(crate) fn check_native(key: &str, text: &str) -> Result<(), MetadataError> {
+    with_native_limits(|limits| check(key, text, limits))
+}
+
+/// As [`check_new`], within the fixed limits of native providers.
+pub(super) fn check_new_native(key: &str, text: &str) -> Result<(), MetadataError> {
+    with_native_limits(|limits| check_new(key, text, limits))
+}
+
+fn with_native_limits(
+    check: impl FnOnce(&Limits) -> Result<(), MetadataError>,
+) -> Result<(), MetadataError> {
+    let mut limits = Limits::default();
+    limits.set(Limit::Metadata, MAXIMUM_NATIVE_SIZE as u64);
+    // A native provider has no `limits` block that the error could point to.
+    check(&limits).map_err(|error| match error {
+        MetadataError::Limit { key, exceeded } => {
+            let reason = match exceeded.limit {
+                Limit::Metadata => format!("larger than {} KiB", exceeded.maximum >> 10),
+                _ => format!("nested deeper than {} levels", exceeded.maximum),
+            };
+            MetadataError::Malformed { key, reason }
+        }
+        error => error,
+    })
+}
+
+/// The metadata stored under `key`.
+pub(super) fn require<'a>(key: &str, stored: &'a StoredMetadata) -> Result<&'a str, MetadataError> {
+    let text = stored.get(key).ok_or_else(|| MetadataError::Missing {
+        key: key.to_owned(),
+        found: stored.keys().cloned().collect(),
+    })?;
+    Ok(text)
 }
 
 fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError> {

@@ -29,7 +29,7 @@ pub enum Weakness {
     )]
     Salt,
     /// A component made the bytes.
-    #[error("the component chose it")]
+    #[error("the component chose it, which requires the `choose_keys` grant")]
     Concealed,
     /// Two keys that are combined depend on the same secret.
     #[error("it uses a secret twice, which could cancel it out")]
@@ -73,4 +73,12 @@ pub enum KeyError {
     /// The computation itself.
     #[error(transparent)]
     Crypto(#[from] CryptoError),
+    /// A decryption key omits or cancels one of the component's inputs.
+    #[error(
+        "the decryption key does not depend on the attribute \"{0}\", so the data could be forged\nhelp: if you trust this data, grant the component `choose_keys` while you decrypt it"
+    )]
+    UnusedInput(String),
+    /// A literal key pair cannot decrypt what it encrypts.
+    #[error("the decryption_key of \"{0}\" is missing or differs from its encryption_key")]
+    OneWay(String),
 }

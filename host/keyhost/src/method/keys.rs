@@ -6,8 +6,9 @@ use keyhost_secrets::secret::Secret;
 
 use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
-use crate::key_provider::metadata::{Purpose, StoredMetadata, listed};
+use crate::key_provider::metadata::{StoredMetadata, listed};
 use crate::key_provider::output::DecryptionKey;
+use crate::key_provider::round_trip::Recovery;
 
 /// What one file alone is encrypted with.
 #[derive(Default)]
@@ -29,12 +30,15 @@ pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) ->
             metadata: StoredMetadata::new(),
         },
         Some(KeySource::Provider(address)) => {
-            let output = providers.provide(address, &Purpose::Encrypt)?;
+            let (output, recovery) = providers.generate(address)?;
             providers.confirm()?;
-            let returning = providers.decryption_key(address, &output.metadata);
+            let key = output.keys.encryption_key;
             FreshKey {
-                key: Some(output.keys.encryption_key),
-                returning: returning.ok().map(|found| found.key),
+                returning: match recovery {
+                    Recovery::Verified | Recovery::Denied(_) => Some(key.clone()),
+                    Recovery::OneWay(_) => None,
+                },
+                key: Some(key),
                 metadata: output.metadata,
             }
         }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
-use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::key_provider::metadata::StoredMetadata;
 
 /// Where the storage has them, by address.
 const BUCKET: &str = "keys";
@@ -30,7 +30,7 @@ pub(super) fn get(
     let (bucket, name) = (storage.bucket(BUCKET), address.to_string());
     let mut kept = bucket.get(&name)?;
     if kept.is_none() {
-        let output = providers.provide(address, &Purpose::Encrypt)?;
+        let output = providers.new_key(address)?;
         providers.confirm()?;
         let key = output.keys.encryption_key;
         let new = Kept {

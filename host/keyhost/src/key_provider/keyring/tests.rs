@@ -4,6 +4,8 @@ use keyhost_secrets::secret::Secret;
 
 use super::{Keyring, RingKey, Weakness};
 use crate::key_provider::derived::DerivedKeys;
+use crate::key_provider::disclosure::check_cost;
+use crate::key_provider::metadata::MetadataError;
 use crate::key_provider::weakness::KeyError;
 
 /// What a component has made of one key that it was given, and of itself.
@@ -197,9 +199,12 @@ fn few_iterations_are_found_within_a_key() {
         derivation.salt = vec![2];
     });
     let (keyring, last) = made(passphrase, xored(cheap, Step::Concealed(0)));
-    assert_eq!(keyring.fewest_iterations(last), Some(1));
+    assert_eq!(
+        check_cost(&keyring.derivations(last)),
+        Err(MetadataError::Cheap(1))
+    );
     let (keyring, last) = made(key(16), vec![Step::Given(0)]);
-    assert_eq!(keyring.fewest_iterations(last), None);
+    assert_eq!(check_cost(&keyring.derivations(last)), Ok(()));
 }
 
 #[test]

@@ -1,0 +1,107 @@
+//! A key provider in the sandbox. It sees only public data and returns a recipe for its key.
+
+use std::sync::Arc;
+
+use keyhost_config::reference::Address;
+use keyhost_sandbox::plugins::error::CallError;
+use serde_json::{Map, Value};
+
+use super::block::Block;
+use super::cache::Cache;
+use super::keyring::{Input, Keyring};
+use super::metadata::{self, MetadataError};
+use super::provider::{ProvidedKey, Provider, Request, Response, Trust};
+use crate::error::{Error, Result};
+use crate::loaded::Loaded;
+
+pub(super) struct ComponentProvider {
+    pub(super) address: Address,
+    pub(super) metadata_key: String,
+    pub(super) loaded: Arc<Loaded>,
+    pub(super) is_bundled: bool,
+    pub(super) attributes: Map<String, Value>,
+    /// The attributes that the component's `check` has accepted.
+    pub(super) accepted: Arc<Accepted>,
+}
+
+/// Blocks that passed `check`, with their plain attributes.
+pub(super) type Accepted = Cache<(Address, Map<String, Value>), ()>;
+
+impl Provider for ComponentProvider {
+    fn provide(
+        &self,
+        request: Request<'_>,
+        inputs: &[Input],
+        keyring: &Keyring,
+    ) -> Result<Response> {
+        let (component, name) = (&self.loaded.component, &self.metadata_key);
+        let stored = match request {
+            Request::New => None,
+            Request::Stored(all) => all.get(name),
+        };
+        let stored = stored.map(|text| metadata::for_component(name, text, component.limits()));
+        let stored = stored.transpose().map_err(|cause| self.invalid(cause))?;
+        let block = Block {
+            attributes: self.attributes.clone(),
+            keys: inputs.to_vec(),
+        };
+        let given = block.given(component, keyring);
+        let id = (self.address.clone(), self.attributes.clone());
+        let accepted = self
+            .accepted
+            .get_or_try_insert(&id, || component.check(&given));
+        accepted.map_err(|cause| self.failed(cause))?;
+
+        let is_new = matches!(request, Request::New);
+        let answered = component.provide(&given, is_new, stored.as_deref());
+        let answered = answered.map_err(|cause| self.failed(cause))?;
+        let metadata = match (request, answered.answer.metadata) {
+            (_, None) => None,
+            (Request::New, Some(text)) => Some(self.check_new(text)?),
+            // A provider that keeps metadata cannot have found the right key without it.
+            (Request::Stored(all), Some(_)) => {
+                let text = metadata::require(name, all).map_err(|cause| self.invalid(cause))?;
+                Some(text.to_owned())
+            }
+        };
+        let key = ProvidedKey::Recipe {
+            made: answered.made,
+            key: answered.answer.key,
+        };
+        Ok(Response { key, metadata })
+    }
+
+    fn trust(&self) -> Trust {
+        let grants = self.loaded.component.grants();
+        match (grants.choose_keys, grants.secrets || self.is_bundled) {
+            (true, _) => Trust::AllKeys,
+            (false, true) => Trust::DecryptionKeys,
+            (false, false) => Trust::None,
+        }
+    }
+}
+
+impl ComponentProvider {
+    fn check_new(&self, text: String) -> Result<String> {
+        match metadata::check_new(&self.metadata_key, &text, self.loaded.component.limits()) {
+            Ok(()) => Ok(text),
+            Err(cause) => Err(Error::Contract {
+                address: self.address.clone(),
+                breach: format!("in what it returned, {cause}"),
+            }),
+        }
+    }
+
+    fn failed(&self, cause: CallError) -> Error {
+        Error::Call {
+            user: format!("the component \"{}\"", self.address.kind()),
+            action: format!("provide keys for {}", self.address),
+            cause,
+        }
+    }
+
+    fn invalid(&self, cause: MetadataError) -> Error {
+        let address = self.address.clone();
+        Error::Metadata { address, cause }
+    }
+}

@@ -1,0 +1,133 @@
+//! Keys for new data.
+
+use std::sync::Arc;
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::secret::KeyPair;
+use keyhost_secrets::threads::side_by_side;
+
+use super::cache::lock;
+use super::chain::Strength;
+use super::metadata::Purpose;
+use super::output::Output;
+use super::provider::Request;
+use super::providers::KeyProviders;
+use super::round_trip::Recovery;
+use crate::error::{Error, Result};
+
+impl KeyProviders<'_> {
+    /// Generates a key, and verifies that this user can recover it from its metadata.
+    ///
+    /// # Errors
+    /// [`Error::Unrecoverable`] or [`Error::Contract`] if the key does not round-trip, and
+    /// [`Error::Weak`] if others could know it.
+    pub fn new_key(&self, address: &Address) -> Result<Output> {
+        match self.generate(address)? {
+            (output, Recovery::Verified) => Ok(output),
+            (_, Recovery::Denied(cause) | Recovery::OneWay(cause)) => {
+                Err(Error::Unrecoverable(Box::new(cause)))
+            }
+        }
+    }
+
+    /// As [`KeyProviders::new_key`], but every call returns the same key.
+    ///
+    /// # Errors
+    /// As for [`KeyProviders::new_key`].
+    pub fn session_key(&self, address: &Address) -> Result<Output> {
+        self.session_keys
+            .get_or_try_insert(address, || self.new_key(address))
+    }
+
+    /// A new key as from [`KeyProviders::new_key`], and the key of existing data if `purpose`
+    /// has its metadata.
+    ///
+    /// # Errors
+    /// [`Error`] if either key is unavailable.
+    pub fn provide_recoverable(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
+        self.with_decryption_key(address, purpose, || self.new_key(address))
+    }
+
+    /// As [`KeyProviders::provide_recoverable`], but also for a user who may only encrypt.
+    /// [`KeyProviders::encrypt_only`] reports that case.
+    ///
+    /// # Errors
+    /// [`Error`] if either key is unavailable.
+    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Output> {
+        self.with_decryption_key(address, purpose, || Ok(self.generate(address)?.0))
+    }
+
+    /// Why this user cannot recover a key that was generated for `address`, if there is one.
+    pub fn encrypt_only(&self, address: &Address) -> Option<String> {
+        lock(&self.encrypt_only).get(address).cloned()
+    }
+
+    /// Describes how the new key and the key of existing data are derived.
+    ///
+    /// # Errors
+    /// [`Error`] if the configuration or the metadata is invalid.
+    pub fn explain(
+        &self,
+        address: &Address,
+        purpose: &Purpose,
+    ) -> Result<(String, Option<String>)> {
+        let chain = self.chain(address)?;
+        let explain = |request| {
+            let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
+                node.provider
+                    .explain(request, inputs, keyring)
+                    .map(Arc::new)
+            })?;
+            Ok::<_, Error>(evaluation.keyring.explain(evaluation.key()))
+        };
+        let stored = purpose.stored().map(Request::Stored);
+        Ok((explain(Request::New)?, stored.map(explain).transpose()?))
+    }
+
+    /// The only source of new keys.
+    pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
+        if let Some(run) = &self.run
+            && let Some(output) = run.new_key(address)?
+        {
+            return Ok((output, Recovery::Verified));
+        }
+        let chain = self.chain(address)?;
+        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, keyring| {
+            node.provider
+                .provide(Request::New, inputs, keyring)
+                .map(Arc::new)
+        })?;
+        let key = new.compute(&self.derived)?;
+        let recovery = self.round_trip(address, &new, &key)?;
+        if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
+            lock(&self.encrypt_only).insert(address.clone(), cause.to_string());
+        }
+        // Only recorded: no caller chooses the parameters of a new key.
+        let _ = self.disclosed.admit(&new.keyring.derivations(new.key()));
+        let output = Output {
+            keys: KeyPair {
+                encryption_key: key,
+                decryption_key: None,
+            },
+            metadata: new.metadata,
+        };
+        Ok((output, recovery))
+    }
+
+    /// The two keys are requested separately, so stored metadata cannot influence the new one.
+    fn with_decryption_key(
+        &self,
+        address: &Address,
+        purpose: &Purpose,
+        new_key: impl FnOnce() -> Result<Output> + Send,
+    ) -> Result<Output> {
+        let Purpose::Decrypt(stored) = purpose else {
+            return new_key();
+        };
+        let (new, old) = side_by_side(new_key, || self.decryption_key(address, stored));
+        let old = old?;
+        let mut output = new?;
+        output.keys.decryption_key = Some(old.key);
+        Ok(output)
+    }
+}

@@ -1,0 +1,96 @@
+//! The interface through which a chain asks every key provider, sandboxed or native.
+
+use keyhost_sandbox::derivation::{Key, Made, Step};
+use keyhost_secrets::secret::Secret;
+
+use super::keyring::{Input, Keyring, RingKey};
+use super::metadata::StoredMetadata;
+use crate::error::Result;
+
+/// Which key is requested.
+#[derive(Clone, Copy)]
+pub(crate) enum Request<'a> {
+    /// A key for new data.
+    New,
+    /// The key of the data that this metadata was stored with.
+    Stored(&'a StoredMetadata),
+}
+
+/// A configured `key_provider` block.
+pub(super) trait Provider: Send + Sync {
+    /// Answers a request. `inputs` are the block's secrets and the keys that it refers to.
+    fn provide(
+        &self,
+        request: Request<'_>,
+        inputs: &[Input],
+        keyring: &Keyring,
+    ) -> Result<Response>;
+
+    /// As [`Provider::provide`], but the key need only have the right description.
+    fn explain(
+        &self,
+        request: Request<'_>,
+        inputs: &[Input],
+        keyring: &Keyring,
+    ) -> Result<Response> {
+        self.provide(request, inputs, keyring)
+    }
+
+    /// Which of the provider's keys are exempt from the host's rules.
+    fn trust(&self) -> Trust;
+
+    /// Whether public data suffices to forge metadata for a known key.
+    fn has_public_keys(&self) -> bool {
+        false
+    }
+}
+
+/// Which of a provider's keys are exempt from the host's rules.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Trust {
+    /// A third-party component without grants.
+    None,
+    /// Part of the program, or granted `secrets`.
+    DecryptionKeys,
+    /// Granted `choose_keys`.
+    AllKeys,
+}
+
+/// A provider's answer.
+pub(super) struct Response {
+    pub(super) key: ProvidedKey,
+    /// The metadata to store, if the provider keeps any.
+    pub(super) metadata: Option<String>,
+}
+
+/// A key, or the instructions to compute it.
+pub(super) enum ProvidedKey {
+    Bytes { key: Secret, description: String },
+    Recipe { made: Made, key: Key },
+}
+
+impl ProvidedKey {
+    pub(super) fn add_to(&self, keyring: &mut Keyring, inputs: &[Input], trust: Trust) -> RingKey {
+        match self {
+            Self::Bytes { key, description } => keyring.add_key(key.clone(), description.clone()),
+            Self::Recipe { made, key } => {
+                keyring.add_result(made, *key, inputs, trust == Trust::AllKeys)
+            }
+        }
+    }
+
+    /// Whether it is small enough to cache. A hostile recipe can take many megabytes.
+    pub(super) fn is_small(&self) -> bool {
+        let Self::Recipe { made, .. } = self else {
+            return true;
+        };
+        let steps = made.steps.iter().map(|step| match step {
+            Step::Pbkdf2(derivation) => size_of::<Step>() + derivation.salt.len(),
+            _ => size_of::<Step>(),
+        });
+        steps
+            .chain(made.concealed.iter().map(Secret::len))
+            .sum::<usize>()
+            <= 16 << 10
+    }
+}

@@ -1,0 +1,122 @@
+//! From the blocks of a configuration to a chain of providers.
+
+use std::sync::Arc;
+
+use keyhost_config::decode::Decoded;
+use keyhost_config::reference::Address;
+use keyhost_native::Settings;
+use keyhost_policy::kind::PluginKind;
+
+use super::chain::{Chain, Node};
+use super::component::ComponentProvider;
+use super::native::NativeProvider;
+use super::provider::Provider;
+use super::providers::KeyProviders;
+use super::registry::ProviderType;
+use crate::error::{Error, Result};
+use crate::loaded::Loaded;
+
+/// What implements the type of a block.
+pub(crate) enum Implementation {
+    Native(ProviderType),
+    Component(Arc<Loaded>),
+}
+
+impl<'a> KeyProviders<'a> {
+    /// Finds and loads the implementation of a block.
+    pub(crate) fn provider_type(&self, address: &Address) -> Result<Implementation> {
+        if let Some(registered) = self.registered(address) {
+            return Ok(Implementation::Native(registered.clone()));
+        }
+        Ok(Implementation::Component(self.load(address)?))
+    }
+
+    /// The registered type of a block, unless the operator's own component replaces it.
+    pub(crate) fn registered(&self, address: &Address) -> Option<&ProviderType> {
+        let mut components = self.config.components();
+        let is_replaced = components
+            .any(|component| component.name == address.kind() && component.official.is_none());
+        self.registry.get(address.kind()).filter(|_| !is_replaced)
+    }
+
+    /// The metadata keys of the `key_provider "external"` blocks. OpenTofu stores their
+    /// metadata inside an `external_data` field.
+    pub(crate) fn external_metadata_keys(&self) -> Vec<String> {
+        self.config
+            .addresses(PluginKind::KeyProvider)
+            .filter(|address| address.kind() == "external" && self.registered(address).is_some())
+            .filter_map(|address| Some(self.config.metadata_key(address).ok()?.to_owned()))
+            .collect()
+    }
+
+    /// A provider and every provider that it refers to.
+    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'a>> {
+        Chain::new(self.config, address, |address| self.node(address))
+    }
+
+    fn node(&self, address: &Address) -> Result<Node> {
+        let metadata_key = self.config.metadata_key(address)?.to_owned();
+        let (provider, descriptor, decoded) = match self.provider_type(address)? {
+            Implementation::Native(native) => {
+                let configure = || self.configure(address, &metadata_key, &native);
+                let provider = self.natives.get_or_try_insert(address, configure)?;
+                // Its secrets are credentials, and do not enter the key.
+                (
+                    provider as Arc<dyn Provider>,
+                    native.descriptor,
+                    Decoded::default(),
+                )
+            }
+            Implementation::Component(loaded) => {
+                let descriptor = Arc::new(loaded.descriptor.clone());
+                let decoded = self.config.decode(address, &descriptor)?;
+                let provider = Arc::new(ComponentProvider {
+                    address: address.clone(),
+                    metadata_key: metadata_key.clone(),
+                    loaded,
+                    is_bundled: self.config.component(address)?.official.is_some(),
+                    attributes: decoded.attributes.clone(),
+                    accepted: Arc::clone(&self.accepted),
+                });
+                (provider as Arc<dyn Provider>, descriptor, decoded)
+            }
+        };
+        Ok(Node {
+            address: address.clone(),
+            metadata_key,
+            provider,
+            descriptor,
+            decoded,
+        })
+    }
+
+    fn configure(
+        &self,
+        address: &Address,
+        metadata_key: &str,
+        native: &ProviderType,
+    ) -> Result<Arc<NativeProvider>> {
+        let decoded = self.config.decode(address, &native.descriptor)?;
+        if let Some((name, _)) = decoded.keys.first() {
+            let message = format!("{address} is native, and cannot take another provider's key");
+            return Err(self.config.attribute_error(address, name, message).into());
+        }
+        let settings = Settings {
+            attributes: decoded.attributes,
+            secrets: decoded.secrets,
+            directory: self.config.directory().to_owned(),
+        };
+        let inner = (native.configure)(settings).map_err(|cause| Error::Native {
+            address: address.clone(),
+            cause,
+        })?;
+        for warning in inner.warnings() {
+            self.components.log.warn(&address.to_string(), &warning);
+        }
+        Ok(Arc::new(NativeProvider {
+            address: address.clone(),
+            metadata_key: metadata_key.to_owned(),
+            inner,
+        }))
+    }
+}

@@ -1,0 +1,113 @@
+//! The rule against lockouts: a new key is recovered from its metadata before it is used.
+
+use std::sync::{Arc, Mutex};
+
+use keyhost_config::decode::KeySource;
+use keyhost_config::reference::Address;
+use keyhost_native::Error::{AccessDenied, Failed};
+use keyhost_secrets::secret::Secret;
+
+use super::cache::lock;
+use super::chain::{Chain, Evaluation, Strength};
+use super::provider::{ProvidedKey, Request};
+use super::providers::KeyProviders;
+use super::weakness::KeyError;
+use crate::error::{Error, Result};
+
+/// The outcome of a round trip in which no provider misbehaved.
+pub(crate) enum Recovery {
+    /// This user, with this configuration, recovered the key.
+    Verified,
+    /// This user may not decrypt; the rest of the chain was verified.
+    Denied(Error),
+    /// A literal key in the chain has no matching `decryption_key`.
+    OneWay(Error),
+}
+
+impl KeyProviders<'_> {
+    /// Recovers `key` as a later process would. The caches hold only keys that were really
+    /// unwrapped or derived, so they cannot hide a failure.
+    pub(super) fn round_trip(
+        &self,
+        address: &Address,
+        new: &Evaluation,
+        key: &Secret,
+    ) -> Result<Recovery> {
+        let mut chain = self.chain(address)?;
+        let one_way = mirror_literal_keys(&mut chain);
+        let (request, fingerprints) = (
+            Request::Stored(&new.metadata),
+            chain.fingerprints(&new.metadata),
+        );
+        let denied = Mutex::new(None);
+        let stored = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
+            let provide = || node.provider.provide(request, inputs, keyring);
+            // A response that rests on an assumed input must not be cached.
+            let response =
+                match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
+                    true => provide().map(Arc::new),
+                    false => self.cached_response(&fingerprints[&node.address], provide),
+                };
+            match (response, new.responses.get(&node.address)) {
+                // Continue with the new key, so that a denial hides no other provider's fault.
+                (
+                    Err(
+                        error @ Error::Native {
+                            cause: AccessDenied(_),
+                            ..
+                        },
+                    ),
+                    Some(original),
+                ) => {
+                    *lock(&denied) = Some(error);
+                    Ok(Arc::clone(original))
+                }
+                (Ok(response), Some(original)) if differ(&response.key, &original.key) => {
+                    Err(Error::Native {
+                        address: node.address.clone(),
+                        cause: Failed("it returned a different key".to_owned()),
+                    })
+                }
+                (response, _) => response,
+            }
+        });
+        let cause = match stored.and_then(|stored| stored.compute(&self.derived)) {
+            Ok(recovered) if recovered == *key => {
+                let denied = lock(&denied).take().map(Recovery::Denied);
+                return Ok(one_way.or(denied).unwrap_or(Recovery::Verified));
+            }
+            Err(cause @ Error::Native { .. }) => return Err(Error::Unrecoverable(Box::new(cause))),
+            Ok(_) => "it gives another one".to_owned(),
+            Err(cause) => cause.to_string(),
+        };
+        Err(Error::Contract {
+            address: address.clone(),
+            breach: format!("it cannot derive the new key again from its own metadata: {cause}"),
+        })
+    }
+}
+
+/// Makes every literal key pair decrypt with its encryption key, and reports one that did not.
+fn mirror_literal_keys(chain: &mut Chain<'_>) -> Option<Recovery> {
+    let mut outcome = None;
+    for node in chain.levels.iter_mut().flatten() {
+        for (name, source) in &mut node.decoded.keys {
+            if let KeySource::Literal(pair) = source
+                && pair.decryption_key.as_ref() != Some(&pair.encryption_key)
+            {
+                pair.decryption_key = Some(pair.encryption_key.clone());
+                outcome = Some(Recovery::OneWay(Error::Key {
+                    address: node.address.clone(),
+                    cause: KeyError::OneWay(name.clone()),
+                }));
+            }
+        }
+    }
+    outcome
+}
+
+/// Whether two keys are known to differ without deriving anything.
+fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
+    use ProvidedKey::Bytes;
+    matches!((a, b), (Bytes { key: a, .. }, Bytes { key: b, .. }) if a != b)
+}

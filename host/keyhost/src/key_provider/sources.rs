@@ -1,0 +1,45 @@
+//! Tracks which secrets a key depends on.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The secrets behind a key, each identified by its entry in the keyring.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Sources {
+    /// Every secret that enters the computation.
+    used: Arc<BTreeSet<usize>>,
+    /// Those that cannot have cancelled out.
+    effective: Arc<BTreeSet<usize>>,
+}
+
+impl Sources {
+    pub(super) fn one(entry: usize) -> Self {
+        let used = Arc::new(BTreeSet::from([entry]));
+        let effective = Arc::clone(&used);
+        Self { used, effective }
+    }
+
+    /// The sources of the XOR of two keys.
+    pub(super) fn xor(&self, other: &Self) -> Self {
+        // A lone secret can only cancel to all zeros, which the computation refuses.
+        if self.used.len() == 1 && self.used == other.used {
+            return self.clone();
+        }
+        let ours = self.effective.difference(&other.used);
+        let theirs = other.effective.difference(&self.used);
+        Self {
+            used: Arc::new(&*self.used | &*other.used),
+            effective: Arc::new(ours.chain(theirs).copied().collect()),
+        }
+    }
+
+    /// Whether a secret enters both keys.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        !self.used.is_disjoint(&other.used)
+    }
+
+    /// Whether this key needs every secret that the other key needs.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        other.effective.is_subset(&self.effective)
+    }
+}

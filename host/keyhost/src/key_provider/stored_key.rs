@@ -1,0 +1,110 @@
+//! The keys of existing data.
+
+use keyhost_config::reference::Address;
+
+use super::chain::{Chain, Evaluation, Strength};
+use super::disclosure;
+use super::metadata::{MetadataError, StoredMetadata};
+use super::output::DecryptionKey;
+use super::provider::Request;
+use super::providers::KeyProviders;
+use crate::error::{Error, Result};
+use crate::run::Wanted;
+
+impl KeyProviders<'_> {
+    /// The key of existing data.
+    ///
+    /// # Errors
+    /// [`Error`] if a provider of the chain cannot recover its key.
+    pub fn decryption_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        if let Some(key) = self.key_of_agent(Wanted::StoredKey, address, stored)? {
+            return Ok(key);
+        }
+        self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
+    }
+
+    /// As [`KeyProviders::decryption_key`], for a key that will also protect new data. It must
+    /// not be one that the author of the metadata could know.
+    ///
+    /// # Errors
+    /// [`Error::Weak`] and [`Error::PublicKeys`] for such a key.
+    pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
+        if let Some(key) = self.key_of_agent(Wanted::LastingKey, address, stored)? {
+            return Ok(key);
+        }
+        let chain = self.chain(address)?;
+        if let Some(node) = chain.nodes().find(|node| node.provider.has_public_keys()) {
+            return Err(Error::PublicKeys(node.address.clone()));
+        }
+        self.share(
+            address,
+            self.evaluate_stored(&chain, stored, Strength::Required)?,
+        )
+    }
+
+    /// As [`KeyProviders::decryption_key`], for a key that another program will receive. It must
+    /// not make guessing the passphrase cheap, alone or together with an earlier key.
+    ///
+    /// # Errors
+    /// [`Error::Metadata`] for such a key.
+    pub fn shared_decryption_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        let chain = self.chain(address)?;
+        let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
+        let checked = disclosure::check_cost(&evaluation.keyring.derivations(evaluation.key()));
+        checked.map_err(|cause| refused(address, cause))?;
+        self.share(address, evaluation)
+    }
+
+    fn key_of_agent(
+        &self,
+        wanted: fn(String, StoredMetadata) -> Wanted,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        let Some(run) = &self.run else {
+            return Ok(None);
+        };
+        run.decryption_key(wanted(address.to_string(), stored.clone()))
+    }
+
+    fn evaluate_stored(
+        &self,
+        chain: &Chain<'_>,
+        stored: &StoredMetadata,
+        strength: Strength,
+    ) -> Result<Evaluation> {
+        let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
+        chain.evaluate(request, strength, |node, inputs, keyring| {
+            let provide = || node.provider.provide(request, inputs, keyring);
+            self.cached_response(&fingerprints[&node.address], provide)
+        })
+    }
+
+    fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
+        let admitted = self
+            .disclosed
+            .admit(&evaluation.keyring.derivations(evaluation.key()));
+        admitted.map_err(|cause| refused(address, cause))?;
+        self.finish(evaluation)
+    }
+
+    fn finish(&self, evaluation: Evaluation) -> Result<DecryptionKey> {
+        Ok(DecryptionKey {
+            key: evaluation.compute(&self.derived)?,
+            metadata_keys: evaluation.metadata.into_keys().collect(),
+        })
+    }
+}
+
+fn refused(address: &Address, cause: MetadataError) -> Error {
+    let address = address.clone();
+    Error::Metadata { address, cause }
+}

@@ -1,0 +1,216 @@
+//! An embedder's provider in the registry: caching and the round-trip check.
+
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use keyhost::key_provider::metadata::{MAXIMUM_NATIVE_SIZE, Purpose, StoredMetadata};
+use keyhost::key_provider::{KeyProvider, NewKey, ProviderError, Registry};
+use keyhost::{Cache, Config, Error, Inputs, KeyProviders, NoLog, Secret};
+use keyhost_config::reference::Address;
+use keyhost_config::source::Source;
+use keyhost_config::syntax::Syntax;
+use keyhost_secrets::crypto::random;
+use keyhost_secrets::threads;
+use serde_json::{Value, json};
+
+const BEHAVIOURS: [&str; 7] = [
+    "good", "denied", "broken", "wrong", "public", "large", "huge",
+];
+
+const CHAINS: &str = r#"
+key_provider "xor" "denied_good" {
+  a = key_provider.denied.it
+  b = key_provider.good.it
+}
+key_provider "xor" "denied_broken" {
+  a = key_provider.denied.it
+  b = key_provider.broken.it
+}
+key_provider "xor" "one_way" {
+  a = key_provider.good.it
+  b = { encryption_key = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16] }
+}
+"#;
+
+type Calls = Arc<Mutex<Vec<&'static str>>>;
+
+/// A KMS whose ciphertext is the key itself.
+struct Kms {
+    behaviour: &'static str,
+    calls: Calls,
+}
+
+impl KeyProvider for Kms {
+    fn new_key(&self) -> Result<NewKey, ProviderError> {
+        self.calls.lock().expect("calls").push("wrap");
+        let key = random::bytes(16).expect("random bytes");
+        let padding = " ".repeat(match self.behaviour {
+            "large" => MAXIMUM_NATIVE_SIZE - 100,
+            "huge" => MAXIMUM_NATIVE_SIZE,
+            _ => 0,
+        });
+        Ok(NewKey {
+            metadata: json!({ "key": key }).to_string() + &padding,
+            key: Secret::new(key),
+        })
+    }
+
+    fn stored_key(&self, metadata: &str) -> Result<Secret, ProviderError> {
+        self.calls.lock().expect("calls").push("unwrap");
+        let mut metadata: Value = serde_json::from_str(metadata).expect("JSON");
+        match self.behaviour {
+            "denied" => Err(ProviderError::AccessDenied("forbidden".to_owned())),
+            "broken" => Err(ProviderError::Failed("invalid ciphertext".to_owned())),
+            "wrong" => Ok(Secret::new(vec![7; 16])),
+            _ => Ok(Secret::new(
+                serde_json::from_value(metadata["key"].take()).expect("bytes"),
+            )),
+        }
+    }
+
+    fn explain(&self) -> String {
+        format!("a {} key", self.behaviour)
+    }
+
+    fn has_public_keys(&self) -> bool {
+        self.behaviour == "public"
+    }
+}
+
+fn with_providers(test: impl FnOnce(&KeyProviders<'_>, &dyn Fn() -> Vec<&'static str>)) {
+    let (mut registry, calls) = (Registry::default(), Calls::default());
+    let mut blocks = CHAINS.to_owned();
+    for behaviour in BEHAVIOURS {
+        blocks += &format!("key_provider \"{behaviour}\" \"it\" {{}}\n");
+        let calls = Arc::clone(&calls);
+        registry.register(behaviour, Vec::new(), move |_| {
+            let calls = Arc::clone(&calls);
+            Ok(Box::new(Kms { behaviour, calls }))
+        });
+    }
+    let source = Source::new("test".to_owned(), format!("encryption {{{blocks}}}"));
+    let config = Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default());
+    let config = config.expect("configuration");
+    let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+    test(&providers.with_registry(registry), &|| {
+        calls.lock().expect("calls").clone()
+    });
+}
+
+fn address(name: &str) -> Address {
+    format!("key_provider.{name}").parse().expect("address")
+}
+
+#[test]
+fn a_new_key_costs_one_wrap_and_one_unwrap() {
+    with_providers(|providers, calls| {
+        let good = address("good.it");
+        let mut outputs = threads::map(&[(); 4], 4, |()| providers.session_key(&good));
+        assert_eq!(calls(), ["wrap", "unwrap"]);
+        let mut output = outputs.remove(3).expect("a key");
+        output
+            .metadata
+            .insert("unrelated".to_owned(), "{}".to_owned());
+        let stored = providers.decryption_key(&good, &output.metadata);
+        assert_eq!(stored.expect("a key").key, output.keys.encryption_key);
+        assert_eq!(calls(), ["wrap", "unwrap"]);
+        assert_ne!(providers.new_key(&good).expect("a key").keys, output.keys);
+        assert_eq!(providers.encrypt_only(&good), None);
+    });
+}
+
+#[test]
+fn concurrent_readers_unwrap_each_key_once() {
+    with_providers(|providers, calls| {
+        let good = address("good.it");
+        threads::map(&[1, 2, 1, 2, 1, 2], 6, |byte: &u8| {
+            let text = json!({ "key": vec![byte; 16] }).to_string();
+            let stored = StoredMetadata::from([(good.to_string(), text)]);
+            let found = providers.decryption_key(&good, &stored).expect("a key");
+            assert_eq!(found.key.expose(), [*byte; 16]);
+        });
+        assert_eq!(calls(), ["unwrap", "unwrap"]);
+    });
+}
+
+#[test]
+fn a_key_that_does_not_round_trip_is_refused_even_for_encrypt_only_use() {
+    with_providers(|providers, _| {
+        for (name, reason) in [
+            ("broken.it", "invalid ciphertext"),
+            ("wrong.it", "a different key"),
+            ("xor.denied_broken", "invalid ciphertext"),
+        ] {
+            let error = providers
+                .provide(&address(name), &Purpose::Encrypt)
+                .expect_err(name);
+            assert!(matches!(error, Error::Unrecoverable(_)), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
+        }
+    });
+}
+
+#[test]
+fn encrypt_only_use_is_reported_and_never_serves_a_session() {
+    with_providers(|providers, _| {
+        for (name, reason) in [
+            ("denied.it", "forbidden"),
+            ("xor.denied_good", "forbidden"),
+            ("xor.one_way", "decryption_key"),
+        ] {
+            let address = address(name);
+            let output = providers.provide(&address, &Purpose::Encrypt).expect(name);
+            assert!(
+                providers
+                    .encrypt_only(&address)
+                    .expect(name)
+                    .contains(reason)
+            );
+            assert!(
+                providers
+                    .decryption_key(&address, &output.metadata)
+                    .is_err()
+            );
+            assert!(matches!(
+                providers.session_key(&address),
+                Err(Error::Unrecoverable(_))
+            ));
+        }
+    });
+}
+
+#[test]
+fn a_provider_with_public_keys_gives_no_lasting_key() {
+    with_providers(|providers, _| {
+        let lasting = |name| {
+            let output = providers.new_key(&address(name)).expect("a key");
+            providers.lasting_key(&address(name), &output.metadata)
+        };
+        assert!(lasting("good.it").is_ok());
+        assert!(matches!(lasting("public.it"), Err(Error::PublicKeys(_))));
+    });
+}
+
+#[test]
+fn metadata_is_bounded() {
+    with_providers(|providers, _| {
+        providers.new_key(&address("large.it")).expect("a key");
+        let error = providers
+            .new_key(&address("huge.it"))
+            .expect_err("too large");
+        assert!(
+            error.to_string().ends_with("larger than 512 KiB"),
+            "{error}"
+        );
+    });
+}
+
+#[test]
+fn an_explanation_contacts_no_service() {
+    with_providers(|providers, calls| {
+        let explained = providers.explain(&address("xor.denied_good"), &Purpose::Encrypt);
+        let (new, _) = explained.expect("an explanation");
+        assert_eq!(new, "the exclusive or of a denied key and a good key");
+        assert!(calls().is_empty());
+    });
+}
