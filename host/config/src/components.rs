@@ -1,6 +1,9 @@
 //! The components: those that come with keyhost, and those of `component` blocks. Which
 //! files run, and under which rules.
 
+mod edit;
+mod source;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -15,6 +18,9 @@ use super::document::{Attribute, Block, Body};
 use super::evaluate::Evaluator;
 use super::source::{ConfigError, Span};
 
+pub use edit::ComponentEditor;
+pub use source::{ComponentSource, Signer, store_directory, stored_path};
+
 /// A component, as the operator configured it.
 #[derive(Clone, Debug)]
 pub struct ComponentConfig {
@@ -27,6 +33,8 @@ pub struct ComponentConfig {
     pub official: Option<&'static Official>,
     /// The pin. Without one a file does not run.
     pub sha256: Option<Digest>,
+    /// The registry that the component comes from. If set, `path` is in the component store.
+    pub source: Option<ComponentSource>,
     /// What it may do.
     pub grants: Grants,
     /// Its limits.
@@ -42,6 +50,7 @@ impl ComponentConfig {
             path,
             official: None,
             sha256: None,
+            source: None,
             grants: Grants::default(),
             limits: Limits::default(),
             span: None,
@@ -90,7 +99,9 @@ impl Reader<'_> {
     fn component(&self, block: &Block, directory: &Path) -> Result<ComponentConfig, ConfigError> {
         let name = block.labels.concat();
         let official = keyhost_components::named(&name);
+        let source = ComponentSource::read(self.0, block)?;
         let mut component = match (block.body.attribute("path"), official) {
+            _ if source.is_some() => ComponentConfig::new(name, store_directory()?),
             (Some(path), _) => ComponentConfig::new(name, directory.join(self.text(path)?)),
             (None, Some(official)) => ComponentConfig::official(official),
             (None, None) => {
@@ -101,6 +112,10 @@ impl Reader<'_> {
         if let Some(attribute) = block.body.attribute("sha256") {
             component.sha256 = self.digest(attribute)?;
         }
+        if let (Some(_), Some(digest)) = (&source, component.sha256) {
+            component.path = stored_path(&component.path, digest);
+        }
+        component.source = source;
         for attribute in inner(block, "grants") {
             self.grant(attribute, &mut component.grants)?;
         }

@@ -96,11 +96,17 @@ const ANY: Layout = Layout {
 static ATTRIBUTES: Layout = ANY;
 
 static COMPONENT: Layout = Layout {
-    attributes: Attributes::Known(&["path", "sha256"]),
+    attributes: Attributes::Known(&["path", "sha256", "source"]),
     blocks: &[
         block("grants", &[], true, &ATTRIBUTES),
         block("limits", &[], true, &ATTRIBUTES),
+        block("signer", &[], true, &SIGNER),
     ],
+};
+
+static SIGNER: Layout = Layout {
+    attributes: Attributes::Known(&["public_key", "identity", "issuer", "trusted_root"]),
+    blocks: &[],
 };
 
 static STORAGE: Layout = Layout {

@@ -1,0 +1,112 @@
+//! Edits a `component` block in HCL or JSON and preserves the rest of the file.
+
+mod hcl;
+mod json;
+
+use std::path::Path;
+
+use keyhost_policy::descriptor::is_name;
+use keyhost_secrets::shown_text;
+use serde_json::Value;
+
+use crate::source::{BYTE_ORDER_MARK, ConfigError};
+use crate::syntax::Syntax;
+
+/// The text of a configuration file in which one `component` block is being edited.
+///
+/// Pass only text that [`Config`](crate::Config) has accepted: the editor does not enforce the
+/// parser's limits on size and nesting.
+pub struct ComponentEditor {
+    has_byte_order_mark: bool,
+    text: String,
+    syntax: Syntax,
+    name: String,
+}
+
+impl ComponentEditor {
+    /// Starts editing the component `name`. The extension of `path` selects the syntax.
+    pub fn new(text: &str, path: &Path, name: &str) -> Self {
+        let unmarked = text.strip_prefix(BYTE_ORDER_MARK);
+        Self {
+            has_byte_order_mark: unmarked.is_some(),
+            text: unmarked.unwrap_or(text).to_owned(),
+            syntax: Syntax::of(path),
+            name: name.to_owned(),
+        }
+    }
+
+    /// Sets an attribute of the component, or of its nested `block`, to a literal value.
+    /// Missing blocks are created, including the `component` block itself.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a name or the file's syntax is invalid.
+    pub fn set(
+        &mut self,
+        block: Option<&str>,
+        attribute: &str,
+        value: &Value,
+    ) -> Result<(), ConfigError> {
+        if !block
+            .into_iter()
+            .chain([attribute, &self.name])
+            .all(is_name)
+        {
+            return Err(self.error("names may contain only letters, digits, `_` and `-`"));
+        }
+        let set = match self.syntax {
+            Syntax::Hcl => hcl::set,
+            Syntax::Json => json::set,
+        };
+        self.update(set(
+            &self.text,
+            &self.name,
+            block,
+            attribute,
+            &escape(value),
+        ))
+    }
+
+    /// Removes an attribute or a nested block from the component, if it has one of that name.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the file's syntax is invalid.
+    pub fn remove(&mut self, item: &str) -> Result<(), ConfigError> {
+        let remove = match self.syntax {
+            Syntax::Hcl => hcl::remove,
+            Syntax::Json => json::remove,
+        };
+        self.update(remove(&self.text, &self.name, item))
+    }
+
+    /// Returns the edited text.
+    pub fn finish(self) -> String {
+        match self.has_byte_order_mark {
+            true => format!("{BYTE_ORDER_MARK}{}", self.text),
+            false => self.text,
+        }
+    }
+
+    fn update(&mut self, text: Option<String>) -> Result<(), ConfigError> {
+        self.text = text.ok_or_else(|| self.error("the file has invalid syntax"))?;
+        Ok(())
+    }
+
+    fn error(&self, cause: &str) -> ConfigError {
+        let name = shown_text::fit(&self.name);
+        ConfigError::new(format!("cannot edit component \"{name}\": {cause}"))
+    }
+}
+
+/// Strings are templates in both syntaxes, so interpolations and directives must be escaped.
+fn escape(value: &Value) -> Value {
+    let text = |text: &str| text.replace("${", "$${").replace("%{", "%%{");
+    match value {
+        Value::String(string) => text(string).into(),
+        Value::Array(items) => items.iter().map(escape).collect(),
+        Value::Object(map) => map
+            .iter()
+            .map(|(key, item)| (text(key), escape(item)))
+            .collect(),
+        _ => value.clone(),
+    }
+}

@@ -1,0 +1,81 @@
+//! Edits HCL's JSON syntax through a concrete syntax tree, which keeps the formatting.
+
+use jsonc_parser::cst::{CstInputValue, CstNode, CstObject, CstRootNode};
+use serde_json::Value;
+
+use crate::json::STRICT;
+
+pub(super) fn set(
+    text: &str,
+    name: &str,
+    nested: Option<&str>,
+    attribute: &str,
+    value: &Value,
+) -> Option<String> {
+    let root = CstRootNode::parse(text, &STRICT).ok()?;
+    let mut level = objects(root.value());
+    if level.is_empty() {
+        level.push(root.object_value_or_set());
+    }
+    for key in ["component", name].into_iter().chain(nested) {
+        let found = children(&level, key);
+        level = match found.is_empty() {
+            true => vec![level.first()?.object_value_or_set(key)],
+            false => found,
+        };
+    }
+    let block = level.first()?;
+    match block.get(attribute) {
+        Some(property) => property.set_value(input(value)),
+        None => drop(block.append(attribute, input(value))),
+    }
+    Some(root.to_string())
+}
+
+pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
+    let root = CstRootNode::parse(text, &STRICT).ok()?;
+    let components = children(&objects(root.value()), "component");
+    for block in children(&components, name) {
+        if let Some(property) = block.get(item) {
+            property.remove();
+        }
+    }
+    Some(root.to_string())
+}
+
+/// A block may be written as an object or as an array of objects.
+fn objects(node: Option<CstNode>) -> Vec<CstObject> {
+    match node.as_ref().and_then(CstNode::as_array) {
+        Some(array) => array
+            .elements()
+            .into_iter()
+            .map(Some)
+            .flat_map(objects)
+            .collect(),
+        None => node.iter().filter_map(CstNode::as_object).collect(),
+    }
+}
+
+/// The objects under `key`, which may be repeated.
+fn children(parents: &[CstObject], key: &str) -> Vec<CstObject> {
+    parents
+        .iter()
+        .flat_map(CstObject::properties)
+        .filter(|property| property.decoded_name().as_deref() == Some(key))
+        .flat_map(|property| objects(property.value()))
+        .collect()
+}
+
+fn input(value: &Value) -> CstInputValue {
+    match value {
+        Value::Null => CstInputValue::Null,
+        Value::Bool(value) => CstInputValue::Bool(*value),
+        Value::Number(number) => CstInputValue::Number(number.to_string()),
+        Value::String(text) => CstInputValue::String(text.clone()),
+        Value::Array(items) => CstInputValue::Array(items.iter().map(input).collect()),
+        Value::Object(map) => {
+            let entries = map.iter().map(|(key, item)| (key.clone(), input(item)));
+            CstInputValue::Object(entries.collect())
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! What the editor writes, the configuration reader reads back.
+
+use std::path::Path;
+
+use keyhost_config::Config;
+use keyhost_config::components::{ComponentConfig, ComponentEditor, ComponentSource, Signer};
+use keyhost_config::inputs::Inputs;
+use keyhost_config::source::{ConfigError, Source};
+use keyhost_config::syntax::Syntax;
+use keyhost_secrets::sha256::Digest;
+use serde_json::json;
+
+fn source(identity: &str) -> ComponentSource {
+    let signer = Signer::Keyless {
+        identity: identity.to_owned(),
+        issuer: "issuer".to_owned(),
+        trusted_root: None,
+    };
+    ComponentSource::new("oci://registry.example/a".to_owned(), Some(signer))
+}
+
+fn write(file: &str, text: &str, source: &ComponentSource) -> String {
+    let mut editor = ComponentEditor::new(text, Path::new(file), "a");
+    source
+        .write(&mut editor, Digest::of(b""), None)
+        .expect(text);
+    let hosts = json!(["a.example", "b.example"]);
+    editor.set(Some("grants"), "network", &hosts).expect(text);
+    editor.finish()
+}
+
+fn read(file: &str, text: &str) -> Result<ComponentConfig, ConfigError> {
+    let source = Source::new(file.to_owned(), text.to_owned());
+    let config = Config::parse(
+        source,
+        Syntax::of(Path::new(file)),
+        Path::new(""),
+        &Inputs::default(),
+    )?;
+    Ok(config.chosen_components(&["a".to_owned()])?[0].clone())
+}
+
+#[test]
+fn appends_a_block_and_keeps_every_other_byte() {
+    let before = "\u{feff}locals {\n\ta = \"\\u00e9\"\n}\n# no final newline";
+    let expected = format!(
+        r#"{before}
+
+component "a" {{
+  source = "oci://registry.example/a"
+  sha256 = "{}"
+  signer {{
+    identity = "me"
+    issuer = "issuer"
+  }}
+  grants {{
+    network = ["a.example", "b.example"]
+  }}
+}}
+"#,
+        Digest::of(b"")
+    );
+    for newline in ["\n", "\r\n"] {
+        let edited = write("f.hcl", &before.replace('\n', newline), &source("me"));
+        assert_eq!(edited, expected.replace('\n', newline));
+    }
+}
+
+#[test]
+fn edits_every_form_of_a_block() {
+    let hcl = [
+        "",
+        "component a {}",
+        "component a { /* keep */ }",
+        "component \"a\" { path = \"a.wasm\" } # keep }\n",
+        "component \"a\" { sha256 = \"\" /* keep */ }\n",
+        "component \"a\" {\r\n  path = \"a\" # keep\r\n  grants { secrets = true }\r\n}\r\n",
+        "component \"a\" {\n  path = <<X\na\nX\n  sha256 = <<X\nX\n  # keep\n}\n",
+        "component \"a\" {\n  signer { public_key = \"k\" } # keep\n}\n",
+    ];
+    let json = [
+        "",
+        r#"{"//": "keep"}"#,
+        r#"{"component": {"a": {"path": "a", "grants": [{"secrets": true}]}}}"#,
+        r#"{"component": [{"b": {"path": "keep"}}, {"a": [{"path": "a"}]}]}"#,
+        r#"{"component": {"b": {"path": "keep"}}, "component": {"a": {"path": "a"}}}"#,
+    ];
+    for (file, texts) in [("f.hcl", &hcl[..]), ("f.json", &json)] {
+        for text in texts {
+            let edited = write(file, text, &source("me"));
+            let component = read(file, &edited).expect(&edited);
+            assert_eq!(component.source, Some(source("me")), "{edited}");
+            assert_eq!(component.sha256, Some(Digest::of(b"")), "{edited}");
+            assert_eq!(component.grants.network.len(), 2, "{edited}");
+            assert_eq!(
+                component.grants.secrets,
+                text.contains("secrets"),
+                "{edited}"
+            );
+            assert_eq!(edited.contains("keep"), text.contains("keep"), "{edited}");
+        }
+    }
+}
+
+#[test]
+fn formats_objects_over_several_lines() {
+    let mut editor = ComponentEditor::new("", Path::new("f.hcl"), "a");
+    editor
+        .set(None, "list", &json!([{ "for": 1, "b": ["${c}"] }]))
+        .expect("edit");
+    let expected = r#"component "a" {
+  list = [
+    {
+      "for" = 1
+      b     = ["$${c}"]
+    },
+  ]
+}
+"#;
+    assert_eq!(editor.finish(), expected);
+}
+
+#[test]
+fn strings_stay_literal() {
+    let pieces = ["$", "%", "{1}", "\"", "\\", "\n", "é"];
+    for number in 0..pieces.len().pow(3) {
+        let piece = |place| pieces[number / pieces.len().pow(place) % pieces.len()];
+        let source = source(&[piece(0), piece(1), piece(2)].concat());
+        for file in ["f.hcl", "f.json"] {
+            let edited = write(file, "", &source);
+            let component = read(file, &edited).expect(&edited);
+            assert_eq!(component.source.as_ref(), Some(&source), "{edited}");
+        }
+    }
+}
+
+#[test]
+fn rejects_contradictory_blocks() {
+    for (body, message) in [
+        ("source = \"a.wasm\"", "must start with oci://"),
+        ("source = \"oci://a/b\"\npath = \"a\"", "cannot both be set"),
+        ("path = \"a\"\nsigner {}", "requires `source`"),
+        ("source = \"oci://a/b\"\nsigner {}", "takes either"),
+        (
+            "source = \"oci://a/b\"\nsigner { identity = \"i\" }",
+            "takes either",
+        ),
+        (
+            "source = \"oci://a/b\"\nsigner { public_key = null }",
+            "non-empty string",
+        ),
+    ] {
+        let error = read("f.hcl", &format!("component \"a\" {{\n{body}\n}}\n")).expect_err(body);
+        assert!(error.to_string().contains(message), "{error}");
+    }
+}
