@@ -10,6 +10,7 @@ pub mod fault;
 mod host_api;
 mod meter;
 mod network;
+pub mod observer;
 pub mod plugins;
 mod run;
 mod sandbox;

@@ -15,6 +15,7 @@ use wasmtime_wasi_http::{
     Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks,
 };
 
+use crate::observer::Observer;
 use crate::sandbox::Sandbox;
 use client::{MAXIMUM_REQUESTS, RequestError, allow, send};
 
@@ -37,6 +38,7 @@ struct Hooks {
     time: Duration,
     component: String,
     log: Arc<dyn LogSink>,
+    observer: Option<Arc<dyn Observer>>,
 }
 
 impl Network {
@@ -49,6 +51,7 @@ impl Network {
             time: Duration::ZERO,
             component: sandbox.component.clone(),
             log: Arc::clone(&sandbox.log),
+            observer: sandbox.observer.clone(),
         };
         Self { context, hooks }
     }
@@ -90,6 +93,7 @@ impl WasiHttpHooks for Hooks {
         };
         let end = Instant::now() + self.time;
         let (component, log) = (self.component.clone(), Arc::clone(&self.log));
+        let observer = self.observer.clone();
         Box::new(async move {
             let answer = match host {
                 Ok(host) => send(host, request, end).await,
@@ -100,6 +104,9 @@ impl WasiHttpHooks for Hooks {
                 log.record(&component, Level::Warn, &error.to_string());
                 Error::from(error)
             })?;
+            if let Some(observer) = observer {
+                observer.response(answer.status().as_u16());
+            }
             let answer = answer.map(|body| {
                 let body = Full::new(Bytes::from(body));
                 body.map_err(Error::from).boxed_unsync()

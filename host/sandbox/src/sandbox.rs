@@ -8,6 +8,7 @@ use keyhost_policy::log::LogSink;
 use keyhost_storage::Bucket;
 
 use crate::engine::Engine;
+use crate::observer::Observer;
 
 /// The rules that one component runs under.
 #[derive(Clone)]
@@ -23,6 +24,9 @@ pub(crate) struct Sandbox {
     pub(crate) redacts: bool,
     /// Of random bytes that are always the same, to judge a component.
     pub(crate) seed: Option<u64>,
+    /// Whether the component makes HTTP requests, so that WASI's clocks and randomness are real.
+    pub(crate) is_online: bool,
+    pub(crate) observer: Option<Arc<dyn Observer>>,
 }
 
 impl Sandbox {

@@ -1,12 +1,13 @@
-//! WASI for guests whose language cannot do without it: shut, and without time.
+//! WASI for language runtimes that require it, without access to the machine.
 
+mod clocks;
 pub(crate) mod context;
 
 use wasmtime::component::{Linker, Resource};
 use wasmtime_wasi::clocks::WasiClocksView;
 use wasmtime_wasi::p2::DynPollable;
 use wasmtime_wasi::p2::bindings::clocks::monotonic_clock::Host as _;
-use wasmtime_wasi::{WasiCtxView, WasiView};
+use wasmtime_wasi::{HostMonotonicClock as _, WasiCtxView, WasiView};
 
 use context::ClosedWasi;
 
@@ -21,7 +22,7 @@ impl WasiView for State {
             sandbox,
             ..
         } = self;
-        let shut = wasi.get_or_insert_with(|| ClosedWasi::new(meter, sandbox.seed));
+        let shut = wasi.get_or_insert_with(|| ClosedWasi::new(meter, sandbox));
         WasiCtxView {
             ctx: &mut shut.context,
             table,
@@ -46,24 +47,34 @@ pub(crate) fn provides(import: &str) -> bool {
 /// Provides WASI, shut, to a component that imports it.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     wasmtime_wasi::p2::add_to_linker_sync(linker)?;
-    end_waits(linker)
+    replace_waits(linker)
 }
 
 /// The interface whose waiting functions are replaced, as wasmtime-wasi names
 /// it.
 const MONOTONIC_CLOCK: &str = "wasi:clocks/monotonic-clock@0.2.12";
 
-/// Every wait is over at once. Whether one is over would be a clock: with it a guest
-/// measures what the host does with secrets, and behaves by chance.
-fn end_waits(linker: &mut Linker<State>) -> wasmtime::Result<()> {
+/// Waits follow the guest's monotonic clock: polling a real timer would measure real time.
+fn replace_waits(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     linker.allow_shadowing(true);
     let mut clock = linker.instance(MONOTONIC_CLOCK)?;
-    for function in ["subscribe-duration", "subscribe-instant"] {
-        clock.func_wrap(function, |mut store, (_,): (u64,)| {
-            let over: Resource<DynPollable> = store.data_mut().clocks().subscribe_duration(0)?;
-            Ok((over,))
-        })?;
-    }
+    clock.func_wrap("subscribe-duration", |mut store, (duration,): (u64,)| {
+        Ok((wait(store.data_mut(), |_| duration)?,))
+    })?;
+    clock.func_wrap("subscribe-instant", |mut store, (end,): (u64,)| {
+        Ok((wait(store.data_mut(), |now| end.saturating_sub(now))?,))
+    })?;
     linker.allow_shadowing(false);
     Ok(())
+}
+
+fn wait(
+    state: &mut State,
+    duration_from: impl FnOnce(u64) -> u64,
+) -> wasmtime::Result<Resource<DynPollable>> {
+    let new = || ClosedWasi::new(&state.meter, &state.sandbox);
+    let clock = &state.wasi.get_or_insert_with(new).clock;
+    // The deadline cannot interrupt a guest that is blocked in the host.
+    let duration = clock.wait(duration_from(clock.now()), state.meter.remaining_time());
+    state.clocks().subscribe_duration(duration)
 }

@@ -19,7 +19,7 @@ impl Host for State {
         self.meter.spend(Limit::KeyDerivation, work)?;
         let secret = reveal(&self.made, key)?;
         self.meter.spend(Limit::SecretBytes, secret.len() as u64)?;
-        self.redactions.remember(&secret);
+        self.note_visible(&secret);
         Ok(secret.expose().to_vec())
     }
 
@@ -38,11 +38,19 @@ impl Host for State {
 }
 
 impl State {
+    /// Records that the component knows a secret.
+    fn note_visible(&mut self, secret: &Secret) {
+        self.redactions.remember(secret);
+        if let Some(observer) = &self.sandbox.observer {
+            observer.secret(secret.expose());
+        }
+    }
+
     /// Takes over what a component concealed, and gives its number.
     fn conceal(&mut self, bytes: Vec<u8>) -> wasmtime::Result<usize> {
         self.meter.spend(Limit::SecretBytes, bytes.len() as u64)?;
         let secret = Secret::new(bytes);
-        self.redactions.remember(&secret);
+        self.note_visible(&secret);
         self.made.concealed.push(secret);
         Ok(self.made.concealed.len() - 1)
     }

@@ -16,6 +16,7 @@ use crate::component::cache::Cache;
 use crate::component::{self, Contents, Refused, Request};
 use crate::derivation::{Key, Made, Step};
 use crate::engine::Engine;
+use crate::observer::Observer;
 use crate::sandbox::Sandbox;
 use keyhost_policy::kind::PluginKind;
 
@@ -95,6 +96,8 @@ impl Component {
         log: Arc<dyn LogSink>,
     ) -> Result<Self, Refused> {
         let (pre, contents) = component::load(engine, cache, request)?;
+        // Loading fails if this import is not granted.
+        let is_online = contents.interface.imports_network();
         Ok(Self {
             pre,
             contents: Arc::new(contents),
@@ -107,6 +110,8 @@ impl Component {
                 log,
                 redacts: true,
                 seed: None,
+                is_online,
+                observer: None,
             },
         })
     }
@@ -149,6 +154,13 @@ impl Component {
     #[must_use]
     pub fn with_seed(mut self, seed: u64) -> Self {
         self.sandbox.seed = Some(seed);
+        self
+    }
+
+    /// Reports the component's secrets and HTTP responses to `observer`.
+    #[must_use]
+    pub fn with_observer(mut self, observer: Arc<dyn Observer>) -> Self {
+        self.sandbox.observer = Some(observer);
         self
     }
 

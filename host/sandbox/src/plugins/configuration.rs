@@ -20,7 +20,10 @@ impl Component {
 
     /// Asks the component what it is. Only what cannot be represented is refused.
     pub fn describe_unchecked(&self) -> Result<Descriptor, CallError> {
-        let described = self.call(&self.sandbox.repeating(), |instance, store| {
+        let mut sandbox = self.sandbox.repeating();
+        // The descriptor that `inspect` shows must not depend on the date.
+        sandbox.is_online = false;
+        let described = self.call(&sandbox, |instance, store| {
             let plugin = AnyPlugin::new(&mut *store, instance)?;
             let plugin = plugin.keyhost_plugin_configuration();
             let described = plugin.call_describe(&mut *store)?;

@@ -1,40 +1,44 @@
-//! A WASI in which nothing is open. No files, no network, no environment, no
-//! arguments, no input; what guests print is kept for the log, capped; random
-//! numbers work, and clocks stand: how long something takes can tell a secret.
+//! A WASI context without files, sockets, environment, arguments or input. Standard output
+//! and standard error go to the log, up to its limit.
 
 mod output;
-
-use std::time::Duration;
 
 use keyhost_policy::limits::Limit;
 use keyhost_policy::log::Level;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use wasmtime_wasi::{HostMonotonicClock, HostWallClock, WasiCtx, WasiCtxBuilder};
+use wasmtime_wasi::{WasiCtx, WasiCtxBuilder};
 
+use super::clocks::{MonotonicClock, StoppedClock};
 use crate::meter::Meter;
+use crate::sandbox::Sandbox;
 use output::Output;
 
 /// What the host keeps for a guest that uses WASI.
 pub(crate) struct ClosedWasi {
     pub(crate) context: WasiCtx,
+    pub(super) clock: MonotonicClock,
     output: Output,
 }
 
 impl ClosedWasi {
-    pub(crate) fn new(meter: &Meter, seed: Option<u64>) -> Self {
+    pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
+        let clock = MonotonicClock::new(sandbox.is_online);
         // The builder's defaults deny: nothing is inherited or opened here.
         let mut context = WasiCtxBuilder::new();
         context
             .allow_tcp(false)
             .allow_udp(false)
-            .wall_clock(Standing)
-            .monotonic_clock(Standing)
+            .monotonic_clock(clock.clone())
             .stdout(output.stream(Level::Debug))
             .stderr(output.stream(Level::Info));
-        if let Some(seed) = seed {
-            // Were they alike, they would tell a component that it is judged.
+        if !sandbox.is_online {
+            context.wall_clock(StoppedClock);
+        }
+        // The nonce of a signed request must not repeat, even during decryption.
+        if let Some(seed) = sandbox.seed.filter(|_| !sandbox.is_online) {
+            // Equal streams would reveal to a component that it is being tested.
             let mut seeds = StdRng::seed_from_u64(!seed);
             context
                 .secure_random(StdRng::from_rng(&mut seeds))
@@ -45,6 +49,7 @@ impl ClosedWasi {
         }
         Self {
             context: context.build(),
+            clock,
             output,
         }
     }
@@ -52,28 +57,5 @@ impl ClosedWasi {
     /// The lines that the guest printed.
     pub(crate) fn lines(self) -> Vec<(Level, String)> {
         self.output.lines()
-    }
-}
-
-/// Both clocks, at their beginning: no time passes.
-struct Standing;
-
-impl HostWallClock for Standing {
-    fn resolution(&self) -> Duration {
-        Duration::from_secs(1)
-    }
-
-    fn now(&self) -> Duration {
-        Duration::ZERO
-    }
-}
-
-impl HostMonotonicClock for Standing {
-    fn resolution(&self) -> u64 {
-        1
-    }
-
-    fn now(&self) -> u64 {
-        0
     }
 }

@@ -1,0 +1,11 @@
+//! A hook for test harnesses, which run components with made-up secrets.
+
+/// Watches how a component uses its grants.
+pub trait Observer: Send + Sync {
+    /// The component saw a secret in the clear: it revealed or concealed it. Runs on the
+    /// thread that called the component.
+    fn secret(&self, secret: &[u8]);
+
+    /// An HTTP request of the component got a response. May run on any thread.
+    fn response(&self, status: u16);
+}

@@ -1,0 +1,81 @@
+//! The clocks that a guest reads through WASI.
+//!
+//! A real clock would let a guest time what the host does with secrets. Only a component
+//! that may make HTTP requests gets one: it needs the time to sign them, and could ask its
+//! server anyway.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use wasmtime_wasi::{HostMonotonicClock, HostWallClock};
+
+/// The first reading in nanoseconds. Go's runtime aborts if it reads zero.
+const START: u64 = 1_000_000_000;
+
+/// Nanoseconds per reading of the virtual clock, so that a busy wait ends.
+const TICK: u64 = 1_000;
+
+#[derive(Clone)]
+pub(super) enum MonotonicClock {
+    /// Depends only on the guest's own readings and waits.
+    Virtual(Arc<AtomicU64>),
+    Real(Instant),
+}
+
+impl MonotonicClock {
+    pub(super) fn new(is_real: bool) -> Self {
+        match is_real {
+            true => Self::Real(Instant::now()),
+            false => Self::Virtual(Arc::new(AtomicU64::new(START))),
+        }
+    }
+
+    /// Starts a wait, and returns how many real nanoseconds it takes: at most `limit`.
+    pub(super) fn wait(&self, duration: u64, limit: Duration) -> u64 {
+        match self {
+            Self::Virtual(time) => {
+                advance(time, duration);
+                0
+            }
+            Self::Real(_) => duration.min(nanoseconds(limit)),
+        }
+    }
+}
+
+impl HostMonotonicClock for MonotonicClock {
+    fn resolution(&self) -> u64 {
+        1
+    }
+
+    fn now(&self) -> u64 {
+        match self {
+            Self::Virtual(time) => advance(time, TICK),
+            Self::Real(start) => START.saturating_add(nanoseconds(start.elapsed())),
+        }
+    }
+}
+
+/// Returns the previous time. A guest has one thread, so the update cannot race.
+fn advance(time: &AtomicU64, duration: u64) -> u64 {
+    let previous = time.load(Ordering::Relaxed);
+    time.store(previous.saturating_add(duration), Ordering::Relaxed);
+    previous
+}
+
+fn nanoseconds(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// A wall clock that always reads the Unix epoch.
+pub(super) struct StoppedClock;
+
+impl HostWallClock for StoppedClock {
+    fn resolution(&self) -> Duration {
+        Duration::from_secs(1)
+    }
+
+    fn now(&self) -> Duration {
+        Duration::ZERO
+    }
+}
