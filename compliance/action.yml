@@ -8,6 +8,8 @@ inputs:
     description: The case file, where it is not NAME.compliance.toml beside NAME.wasm
   grants:
     description: "What an operator grants them: secrets, choose_keys, network"
+  mock:
+    description: The URL of a loopback server for components that make HTTP requests
   strict:
     description: Whether warnings fail, too
     default: "true"
@@ -27,4 +29,5 @@ runs:
         COMPONENTS: ${{ inputs.components }}
         CASES: ${{ inputs.cases }}
         GRANTS: ${{ inputs.grants }}
+        MOCK: ${{ inputs.mock }}
         STRICT: ${{ inputs.strict }}

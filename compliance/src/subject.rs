@@ -29,6 +29,16 @@ pub trait Subject: Sync {
     /// What the last call from this thread logged. Nothing is redacted.
     fn log(&self) -> Vec<String>;
 
+    /// The secrets that the component revealed or concealed in this thread's last call.
+    fn visible_secrets(&self) -> Vec<Vec<u8>> {
+        Vec::new()
+    }
+
+    /// How many of the component's own HTTP requests have had a 2xx response so far.
+    fn successful_requests(&self) -> u64 {
+        0
+    }
+
     /// What the component says of itself.
     fn describe(&self) -> Result<Descriptor, Failure>;
 

@@ -81,6 +81,12 @@ impl<'a> Trial<'a> {
         items.into_iter().take_while(|_| !self.is_late())
     }
 
+    /// Whether the component makes its own HTTP requests.
+    pub(crate) fn uses_network(&self) -> bool {
+        let mut imports = self.subject.imports().iter();
+        imports.any(|import| import.starts_with("wasi:http/"))
+    }
+
     pub(crate) fn cases(&self) -> Result<&'a Cases, String> {
         self.cases.ok_or_else(|| "there is no case file".to_owned())
     }

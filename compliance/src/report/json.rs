@@ -7,25 +7,32 @@ use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as JSON: `{"version": 1, "components": […]}`.
 pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
-    let component = |verdict: &Verdict| component(verdict, strict);
+    render_with_flags(verdicts, strict, &[])
+}
+
+/// Like [`render`], with `flags` added to each command that reruns a check.
+pub fn render_with_flags(verdicts: &[Verdict], strict: bool, flags: &[String]) -> Value {
+    let component = |verdict: &Verdict| component(verdict, strict, flags);
     let components: Vec<_> = verdicts.iter().map(component).collect();
     json!({ "version": 1, "components": components })
 }
 
-fn component(verdict: &Verdict, strict: bool) -> Value {
+fn component(verdict: &Verdict, strict: bool, flags: &[String]) -> Value {
     match &verdict.result {
         Err(reason) => {
             json!({ "component": verdict.component, "passed": false, "refused": reason })
         }
         Ok(judgements) => {
-            let checks = judgements.iter().map(|judgement| check(verdict, judgement));
+            let checks = judgements
+                .iter()
+                .map(|judgement| check(verdict, judgement, flags));
             let checks: Vec<_> = checks.collect();
             json!({ "component": verdict.component, "passed": verdict.passed(strict), "checks": checks })
         }
     }
 }
 
-fn check(verdict: &Verdict, judgement: &Judgement) -> Value {
+fn check(verdict: &Verdict, judgement: &Judgement, flags: &[String]) -> Value {
     let (outcome, detail, findings): (_, _, &[Finding]) = match &judgement.outcome {
         Outcome::Passed(detail) => ("passed", Some(detail), &[]),
         Outcome::Skipped(detail) => ("skipped", Some(detail), &[]),
@@ -40,6 +47,6 @@ fn check(verdict: &Verdict, judgement: &Judgement) -> Value {
         "detail": detail,
         "findings": findings,
         "milliseconds": judgement.milliseconds,
-        "reproduce": verdict.reproduce(judgement),
+        "reproduce": verdict.reproduce(judgement, flags),
     })
 }

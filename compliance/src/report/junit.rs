@@ -12,6 +12,15 @@ use crate::check::{Finding, Judgement, Outcome};
 /// # Errors
 /// [`SerializeError`] where the XML cannot be written.
 pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeError> {
+    render_with_flags(verdicts, strict, &[])
+}
+
+/// Like [`render`], with `flags` added to each command that reruns a check.
+pub fn render_with_flags(
+    verdicts: &[Verdict],
+    strict: bool,
+    flags: &[String],
+) -> Result<String, SerializeError> {
     let mut report = Report::new("keyhost compliance");
     for verdict in verdicts {
         let mut suite = TestSuite::new(verdict.component.as_str());
@@ -23,7 +32,7 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeErr
             }
             Ok(judgements) => {
                 for judgement in judgements {
-                    suite.add_test_case(test_case(verdict, judgement, strict));
+                    suite.add_test_case(test_case(verdict, judgement, strict, flags));
                 }
             }
         }
@@ -32,10 +41,10 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeErr
     report.to_string()
 }
 
-fn test_case(verdict: &Verdict, judgement: &Judgement, strict: bool) -> TestCase {
+fn test_case(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[String]) -> TestCase {
     let status = match &judgement.outcome {
-        Outcome::Failed(findings) => failure(verdict, judgement, findings),
-        Outcome::Warned(findings) if strict => failure(verdict, judgement, findings),
+        Outcome::Failed(findings) => failure(verdict, judgement, findings, flags),
+        Outcome::Warned(findings) if strict => failure(verdict, judgement, findings, flags),
         Outcome::Passed(_) | Outcome::Warned(_) => TestCaseStatus::success(),
         Outcome::Skipped(reason) => {
             let mut status = TestCaseStatus::skipped();
@@ -52,10 +61,15 @@ fn test_case(verdict: &Verdict, judgement: &Judgement, strict: bool) -> TestCase
     case
 }
 
-fn failure(verdict: &Verdict, judgement: &Judgement, findings: &[Finding]) -> TestCaseStatus {
+fn failure(
+    verdict: &Verdict,
+    judgement: &Judgement,
+    findings: &[Finding],
+    flags: &[String],
+) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_message(judgement.check.demand);
-    let (found, alone) = (described(findings), verdict.reproduce(judgement));
+    let (found, alone) = (described(findings), verdict.reproduce(judgement, flags));
     status.set_description(format!("{found}rerun: {alone}"));
     status
 }

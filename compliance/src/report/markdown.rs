@@ -9,6 +9,11 @@ const LONGEST_FINDINGS: usize = 200_000;
 /// The report as Markdown: a table of components by suites, then what failed. Texts of
 /// components and cases stand in code alone, where Markdown has neither HTML nor links.
 pub fn render(verdicts: &[Verdict], strict: bool) -> String {
+    render_with_flags(verdicts, strict, &[])
+}
+
+/// Like [`render`], with `flags` added to each command that reruns a check.
+pub fn render_with_flags(verdicts: &[Verdict], strict: bool, flags: &[String]) -> String {
     let mut suites = suites(verdicts);
     if suites.is_empty() {
         suites.push("result");
@@ -37,7 +42,7 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> String {
         }
         markdown.push('\n');
     }
-    let findings = text::findings(verdicts, |_, label| label.to_owned());
+    let findings = text::findings(verdicts, flags, |_, label| label.to_owned());
     if !findings.is_empty() {
         let (text, more) = match findings.char_indices().nth(LONGEST_FINDINGS) {
             Some((end, _)) => (

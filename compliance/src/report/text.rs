@@ -9,6 +9,16 @@ const YELLOW: &str = "1;33";
 
 /// The report as a text; coloured for a terminal.
 pub fn render(verdicts: &[Verdict], strict: bool, coloured: bool) -> String {
+    render_with_flags(verdicts, strict, coloured, &[])
+}
+
+/// Like [`render`], with `flags` added to each command that reruns a check.
+pub fn render_with_flags(
+    verdicts: &[Verdict],
+    strict: bool,
+    coloured: bool,
+    flags: &[String],
+) -> String {
     let paint = |colour: &str, text: &str| match coloured {
         true => format!("\u{1b}[{colour}m{text}\u{1b}[0m"),
         false => text.to_owned(),
@@ -19,14 +29,18 @@ pub fn render(verdicts: &[Verdict], strict: bool, coloured: bool) -> String {
     };
     format!(
         "{}{}\n{}\n",
-        findings(verdicts, paint),
+        findings(verdicts, flags, paint),
         table(verdicts),
         paint(colour, &summary(verdicts, strict)),
     )
 }
 
 /// What failed or was warned of, and how to run its check alone.
-pub(super) fn findings(verdicts: &[Verdict], paint: impl Fn(&str, &str) -> String) -> String {
+pub(super) fn findings(
+    verdicts: &[Verdict],
+    flags: &[String],
+    paint: impl Fn(&str, &str) -> String,
+) -> String {
     let mut text = String::new();
     for verdict in verdicts {
         let component = &verdict.component;
@@ -45,6 +59,11 @@ pub(super) fn findings(verdicts: &[Verdict], paint: impl Fn(&str, &str) -> Strin
             let (label, findings) = match &judgement.outcome {
                 Outcome::Failed(findings) => (paint(RED, "FAILED"), findings),
                 Outcome::Warned(findings) => (paint(YELLOW, "WARNING"), findings),
+                Outcome::Skipped(reason) if verdict.is_untested(judgement) => {
+                    let (label, id) = (paint(RED, "NOT TESTED"), judgement.check.id);
+                    text += &format!("{label} {id} of {component}: {reason}\n\n");
+                    continue;
+                }
                 Outcome::Passed(_) | Outcome::Skipped(_) => continue,
             };
             let check = &judgement.check;
@@ -58,7 +77,7 @@ pub(super) fn findings(verdicts: &[Verdict], paint: impl Fn(&str, &str) -> Strin
                 text +=
                     &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
             }
-            text += &format!("  rerun: {}\n\n", verdict.reproduce(judgement));
+            text += &format!("  rerun: {}\n\n", verdict.reproduce(judgement, flags));
         }
     }
     text

@@ -34,12 +34,21 @@ impl Verdict {
         })
     }
 
-    /// How to run one check alone.
-    pub(super) fn reproduce(&self, judgement: &Judgement) -> String {
+    /// The command that runs only this check.
+    pub(super) fn reproduce(&self, judgement: &Judgement, flags: &[String]) -> String {
         let cases = self.cases.as_deref();
         let cases = cases.map_or_else(String::new, |cases| format!(" --cases {}", word(cases)));
         let (component, id) = (word(&self.component), judgement.check.id);
-        format!("keyhost compliance {component}{cases} --suite {id}")
+        let flags = flags.iter().map(|flag| format!(" {}", quote(flag.into())));
+        let flags: String = flags.collect();
+        format!("keyhost compliance {component}{cases}{flags} --suite {id}")
+    }
+
+    /// Whether the check's whole suite was skipped, and no failed check explains why.
+    pub(super) fn is_untested(&self, judgement: &Judgement) -> bool {
+        let mut judgements = self.result.iter().flatten();
+        matches!(self.counts(judgement.check.suite()), [0, 0, _])
+            && !judgements.any(|other| matches!(other.outcome, Outcome::Failed(_)))
     }
 
     /// How many checks of a suite passed, failed and were skipped.
@@ -59,15 +68,18 @@ impl Verdict {
 
 /// A path as one word of a shell, and no option.
 fn word(path: &str) -> Cow<'_, str> {
-    let is_plain =
-        |character: char| character.is_alphanumeric() || "/._-+:@%,=".contains(character);
-    let path = match path.starts_with('-') {
+    quote(match path.starts_with('-') {
         true => Cow::Owned(format!("./{path}")),
         false => Cow::Borrowed(path),
-    };
-    match path.chars().all(is_plain) {
-        true => path,
-        false => format!("'{}'", path.replace('\'', r"'\''")).into(),
+    })
+}
+
+fn quote(text: Cow<'_, str>) -> Cow<'_, str> {
+    let is_plain =
+        |character: char| character.is_alphanumeric() || "/._-+:@%,=".contains(character);
+    match text.chars().all(is_plain) {
+        true => text,
+        false => format!("'{}'", text.replace('\'', r"'\''")).into(),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::trial::{Trial, with_decryption};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "limits/imports",
-        "Of WASI, the component imports only storage and HTTP, if it needs them: the rest is disabled, and costs time and memory.",
+        "The component's only WASI imports are storage, or HTTP with clocks and randomness. The others are disabled, and cost time and memory.",
         imports,
     )
     .warns(),
@@ -25,16 +25,18 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
 ];
 
+/// Requests are made of streams, and signed with the time and a nonce.
+const FOR_REQUESTS: [&str; 4] = ["wasi:http/", "wasi:io/", "wasi:clocks/", "wasi:random/"];
+
 fn imports(trial: &Trial<'_>) -> Judged {
     let imports = trial.subject.imports();
     let has = |import: &String, interfaces: &[&str]| {
         let mut interfaces = interfaces.iter();
         interfaces.any(|interface| import.starts_with(interface))
     };
-    let requests = imports.iter().any(|import| has(import, &["wasi:http/"]));
+    let requests = trial.uses_network();
     let others = imports.iter().filter(|import| {
-        // Requests are made of streams.
-        let for_requests = requests && has(import, &["wasi:http/", "wasi:io/"]);
+        let for_requests = requests && has(import, &FOR_REQUESTS);
         !for_requests && !has(import, &["keyhost:plugin/", "wasi:keyvalue/"])
     });
     let findings = others.map(|import| Finding::new(import, "keyhost:plugin alone", "an import"));

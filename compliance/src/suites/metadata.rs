@@ -1,5 +1,7 @@
 //! Stored metadata: absent, valid, invalid.
 
+use std::cell::Cell;
+
 use crate::case::MetadataCase;
 use crate::check::{Check, Finding, Judged, judged};
 use crate::subject::{Failure, FailureKind, Provided};
@@ -62,15 +64,25 @@ fn gives(trial: &Trial<'_>, expected: &str, chosen: impl Fn(&MetadataCase) -> bo
 
 fn known_keys(trial: &Trial<'_>) -> Judged {
     let is_known = |case: &MetadataCase| case.valid && case.decryption_key.is_some();
-    check(trial, is_known, |case, provided| {
+    let is_exercised = Cell::new(!trial.cases()?.metadata.iter().any(is_known));
+    let (findings, detail) = check(trial, is_known, |case, provided| {
         let expected = case.decryption_key.as_ref()?;
         // What gives no key at all is told by the check above.
         let actual = provided.ok()?.key;
+        is_exercised.set(true);
         (actual != *expected).then(|| (hex::encode(expected), hex::encode(actual)))
-    })
+    })?;
+    if findings.is_empty() && !is_exercised.get() {
+        return Err("no case produced a key to compare".to_owned());
+    }
+    Ok((findings, detail))
 }
 
 fn invalid(trial: &Trial<'_>) -> Judged {
+    if trial.uses_network() {
+        // A provider that cannot reach its service rejects any metadata.
+        trial.first_answer()?;
+    }
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;
     check(trial, is_invalid, |_, provided| match provided {
         Err(failure) if failure.kind == FailureKind::InvalidMetadata => None,

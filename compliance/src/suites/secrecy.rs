@@ -1,118 +1,123 @@
-//! The same questions in worlds that differ in their secrets alone. Who learns
-//! nothing of them answers alike.
+//! Looks for secrets in a component's results and log.
+//!
+//! Each call runs several times with different secrets, and must have the same output. That
+//! is not enough for a component that uses the network: its service may accept only the case
+//! file's credentials, and returns secrets of its own. Its output is also searched.
+
+mod calls;
+mod search;
 
 use std::hash::{BuildHasher, RandomState};
 
+use serde_json::Value;
+
 use crate::check::{Check, Finding, Judged, judged};
 use crate::mutate::Mutator;
-use crate::subject::{Failure, Kind, Settings, Subject};
-use crate::trial::{Trial, with_decryption};
+use crate::subject::{Kind, Settings};
+use crate::trial::Trial;
+use calls::{Call, Channel};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "secrecy/answers",
-        "With other secrets, and all else equal, what a component answers is the same: it reveals nothing about a secret.",
-        |trial| compare(trial, |one, other| one.0 == other.0),
+        "The component's results and errors reveal nothing about a secret.",
+        |trial| check(trial, Channel::Results),
     ),
     Check::new(
         "secrecy/log",
-        "With other secrets, and all else equal, the log is the same.",
-        |trial| compare(trial, |one, other| one.1 == other.1),
+        "The component's log reveals nothing about a secret.",
+        |trial| check(trial, Channel::Log),
     ),
 ];
 
-/// Metadata that provokes errors.
-const BROKEN: [&str; 4] = [
-    "{}",
-    "{\"salt\":1,\"magic\":\"x\",\"iterations\":-1}",
-    "[]",
-    "x",
-];
+/// Runs with random secrets: enough to notice a leak of one bit.
+const RUNS: u8 = 12;
 
-/// How many worlds there are: a bit of a secret that shows is seen in one of them.
-const WORLDS: u8 = 12;
+/// How often a difference must recur before it is attributed to the secrets, rather than to
+/// timestamps, nonces or the service.
+const CONFIRMATIONS: usize = 12;
 
-/// What is seen of an answer, and the log until then.
-type Seen = (String, Vec<String>);
-
-/// A question, and what is seen of its answer in each world.
-type Question = (&'static str, Vec<Seen>);
-
-fn ask(trial: &Trial<'_>) -> Result<Vec<Question>, String> {
+fn check(trial: &Trial<'_>, channel: Channel) -> Judged {
     let subject = trial.subject;
     let settings = match subject.kind() {
         Kind::KeyProvider => trial.provide_case()?.1,
         Kind::CredentialsHelper => trial.helper_case()?.1,
         Kind::EphemeralResource => trial.ephemeral_case()?.1,
     };
-    let worlds: Vec<_> = (0..WORLDS).map(|world| within(world, &settings)).collect();
-    let ask = |name, question: &dyn Fn(&Settings) -> Seen| {
-        let in_time = worlds.iter().take_while(|_| !trial.is_late());
-        (name, in_time.map(question).collect())
-    };
-    let decide = |(name, metadata): (_, Option<&str>)| {
-        ask(name, &|settings| {
-            let decision = subject.decide(&with_decryption(settings), metadata);
-            seen(subject, decision, |decision| {
-                format!("{:?} {}", decision.metadata, decision.made)
-            })
-        })
-    };
-    Ok(match subject.kind() {
-        Kind::CredentialsHelper => vec![ask("a token", &|settings| {
-            seen(
-                subject,
-                subject.answer(settings, "example.com"),
-                Clone::clone,
-            )
-        })],
-        Kind::EphemeralResource => vec![ask("a lease", &|settings| lease(subject, settings))],
-        Kind::KeyProvider => {
-            let first = subject.decide(&worlds[0], None);
-            let made = first.ok().and_then(|decision| decision.metadata);
-            let whole = [("a first call", None), ("a later call", made.as_deref())];
-            let broken = BROKEN.map(|metadata| ("a call with broken metadata", Some(metadata)));
-            whole.into_iter().chain(broken).map(decide).collect()
+    let requests_before = subject.successful_requests();
+    let calls = calls::list(trial, &settings)?;
+    let (mut findings, mut any_succeeded) = (Vec::new(), false);
+    for (name, call) in trial.in_time(&calls) {
+        let (leak, succeeded) = find_leak(trial, call, &settings, channel);
+        let expected = "output that is independent of the secrets";
+        findings.extend(leak.map(|leak| Finding::new(name, expected, leak)));
+        any_succeeded |= succeeded;
+    }
+    if findings.is_empty() {
+        if trial.uses_network() && subject.successful_requests() == requests_before {
+            return Err("none of the component's HTTP requests succeeded".to_owned());
         }
-    })
+        if !any_succeeded {
+            return Err("every call to the component failed".to_owned());
+        }
+    }
+    judged(findings, format!("{} calls in {RUNS} runs", calls.len()))
 }
 
-/// What is seen of the answer to the last call.
-fn seen<T>(subject: &dyn Subject, answer: Result<T, Failure>, show: impl Fn(&T) -> String) -> Seen {
-    let shown = answer.map_or_else(|failure| failure.to_string(), |answer| show(&answer));
-    (shown, subject.log())
-}
+/// Returns a description of the leak, if there is one, and whether the call ever succeeded.
+fn find_leak(
+    trial: &Trial<'_>,
+    call: &Call,
+    settings: &Settings,
+    channel: Channel,
+) -> (Option<&'static str>, bool) {
+    let observe = |settings: &Settings| call.observe(trial.subject, settings, channel);
+    let original = observe(settings);
+    let variants = trial
+        .in_time(0..RUNS)
+        .map(|run| with_random_secrets(run, settings));
+    let runs: Vec<_> = variants
+        .map(|variant| (observe(&variant), variant))
+        .collect();
+    let all = || runs.iter().map(|(run, _)| run).chain([&original]);
+    let succeeded = all().any(|run| run.succeeded);
 
-/// A lease from its opening to its close, with all that is kept in the clear.
-fn lease(subject: &dyn Subject, settings: &Settings) -> Seen {
-    let Ok(ephemeral) = subject.ephemeral(settings, true) else {
-        return Seen::default();
-    };
-    let opened = ephemeral.open();
-    let private = opened.as_ref().map(|opened| opened.lease.private.clone());
-    let private = private.unwrap_or_default();
-    let opened = seen(subject, opened, |opened| {
-        format!("{:?} {:?}", opened.values, opened.lease)
+    if trial.uses_network() {
+        let public = Value::Object(settings.attributes.clone()).to_string();
+        let is_leaked = all().any(|run| {
+            let text = run.output.concat();
+            let mut secrets = trial.in_time(&run.secrets);
+            secrets.any(|secret| search::contains(&text, secret, &public))
+        });
+        if is_leaked {
+            return (Some("output that contains a secret"), succeeded);
+        }
+    }
+    let depends = runs.windows(2).any(|pair| {
+        let recurs = |_| {
+            pair.iter()
+                .all(|(run, variant)| observe(variant).matches(run))
+        };
+        !pair[0].0.matches(&pair[1].0)
+            && (!trial.uses_network() || trial.in_time(0..CONFIRMATIONS).all(recurs))
     });
-    let renewed = ephemeral.renew(&private);
-    let renewed = seen(subject, renewed, |lease| format!("{lease:?}"));
-    let kept = (format!("{:?}", ephemeral.records()), Vec::new());
-    let closed = seen(subject, ephemeral.close(&private), |()| String::new());
-    let (shown, logs): (Vec<_>, Vec<_>) = [opened, renewed, kept, closed].into_iter().unzip();
-    (shown.concat(), logs.concat())
+    (
+        depends.then_some("output that changes with the secrets"),
+        succeeded,
+    )
 }
 
-/// The same settings with the secrets of a world, of other lengths. They are new in each run:
-/// a component could know them, and behave while it is judged.
-fn within(world: u8, settings: &Settings) -> Settings {
-    let mut generator = Mutator::new(RandomState::new().hash_one(world), "{}");
+/// Replaces the secrets with random ones of varying length. They are never the same twice,
+/// or a component could recognize them and behave only under test.
+fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
+    let mut generator = Mutator::new(RandomState::new().hash_one(run), "{}");
     let mut bytes = |length: usize| -> Vec<u8> {
-        let length = length + usize::from(world % 5);
+        let length = length + usize::from(run % 5);
         (0..length).map(|_| generator.byte()).collect()
     };
     let mut settings = settings.clone();
     for (_, secret) in &mut settings.secrets {
-        // Keys are written in hexadecimal, which is a passphrase, too.
+        // Hexadecimal is valid both as a key and as a passphrase.
         *secret = hex::encode(bytes(16)).into_bytes();
     }
     for (_, keys) in &mut settings.keys {
@@ -124,25 +129,9 @@ fn within(world: u8, settings: &Settings) -> Settings {
     settings
 }
 
-fn compare(trial: &Trial<'_>, same: impl Fn(&Seen, &Seen) -> bool) -> Judged {
-    let questions = ask(trial)?;
-    let differ = questions.iter().filter(|(_, answers)| {
-        let mut pairs = answers.iter().zip(answers.iter().skip(1));
-        !pairs.all(|(one, other)| same(one, other))
-    });
-    let findings = differ.map(|(name, _)| {
-        let expected = "the same answer whatever the secrets are";
-        Finding::new(*name, expected, "an answer that depends on them")
-    });
-    judged(
-        findings,
-        format!("{} calls in {WORLDS} worlds", questions.len()),
-    )
-}
-
 #[cfg(test)]
 mod tests {
-    use super::within;
+    use super::with_random_secrets;
     use crate::subject::Settings;
 
     #[test]
@@ -151,7 +140,7 @@ mod tests {
             secrets: vec![("passphrase".to_owned(), Vec::new())],
             ..Settings::default()
         };
-        let secrets = || within(0, &settings).secrets;
+        let secrets = || with_random_secrets(0, &settings).secrets;
         assert_eq!(secrets()[0].1.len(), 32);
         assert_ne!(secrets(), secrets());
     }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use keyhost_compliance::mock::Mock;
 
 use super::values::{parse_bytes, parse_time};
 
@@ -42,6 +43,9 @@ pub(crate) struct Compliance {
     /// Grant what an operator would: secrets, choose_keys or network
     #[arg(long, value_name = "NAME", value_parser = ["secrets", "choose_keys", "network"])]
     pub(crate) grant: Vec<String>,
+    /// Grant network access to this loopback server, which is {{mock}} in case files
+    #[arg(long, value_name = "URL")]
+    pub(crate) mock: Option<Mock>,
     /// Fail on warnings, too
     #[arg(long)]
     pub(crate) strict: bool,

@@ -1,3 +1,4 @@
+mod grants;
 mod subject;
 
 use std::io::IsTerminal;
@@ -6,6 +7,7 @@ use std::sync::Arc;
 
 use keyhost_compliance::case::Cases;
 use keyhost_compliance::check::{Check, Judgement, Outcome};
+use keyhost_compliance::mock::{self, Mock};
 use keyhost_compliance::report::{Verdict, json, junit, markdown, text};
 use keyhost_compliance::runner::{self, Options};
 use keyhost_config::source::ConfigError;
@@ -29,13 +31,15 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         return files::print_json(&Cases::schema());
     }
     keeps_what_is_judged(command)?;
+    let named_cases = |path| named_cases(path, command.mock.as_ref());
     let judge = Judge {
         engine: Engine::pooling()?,
         cache: global.cache(),
         cases: command.cases.as_deref().map(named_cases).transpose()?,
         // What thousands of calls say is for those who look for something.
         shown: (global.log < LogLevel::Warn).then(|| global.log_sink()),
-        grants: grants(&command.grant),
+        grants: grants::from_flags(command)?,
+        mock: command.mock.clone(),
         checks: runner::select(&command.suite)?,
         options: Options {
             seed: command.seed,
@@ -84,21 +88,6 @@ fn beside(component: &Path) -> PathBuf {
     component.with_extension("compliance.toml")
 }
 
-/// What an operator would grant. Every component has a storage of its own, and none
-/// reaches anybody.
-fn grants(names: &[String]) -> Grants {
-    let has = |wanted: &str| names.iter().any(|name| name == wanted);
-    Grants {
-        secrets: has("secrets"),
-        choose_keys: has("choose_keys"),
-        storage: true,
-        network: match has("network") {
-            true => Grants::to_look_at().network,
-            false => Vec::new(),
-        },
-    }
-}
-
 /// Every N-th component: the same part whatever the order of the arguments.
 fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> {
     let (part, parts) = shard.unwrap_or((1, 1));
@@ -110,13 +99,14 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
 fn report(command: &Compliance, verdicts: &[Verdict]) -> anyhow::Result<()> {
     let coloured =
         command.output.is_none() && std::io::stdout().is_terminal() && !stderr::is_colourless();
+    let (strict, flags) = (command.strict, &grants::rerun_flags(command));
     let report = match command.format {
-        ReportFormat::Text => text::render(verdicts, command.strict, coloured),
+        ReportFormat::Text => text::render_with_flags(verdicts, strict, coloured, flags),
         ReportFormat::Json => {
-            serde_json::to_string_pretty(&json::render(verdicts, command.strict))? + "\n"
+            serde_json::to_string_pretty(&json::render_with_flags(verdicts, strict, flags))? + "\n"
         }
-        ReportFormat::Junit => junit::render(verdicts, command.strict)?,
-        ReportFormat::Markdown => markdown::render(verdicts, command.strict),
+        ReportFormat::Junit => junit::render_with_flags(verdicts, strict, flags)?,
+        ReportFormat::Markdown => markdown::render_with_flags(verdicts, strict, flags),
     };
     let path = command.output.as_deref().unwrap_or(Path::new("-"));
     files::publish(path, report.as_bytes())
@@ -148,6 +138,7 @@ struct Judge {
     cases: Option<(String, Cases)>,
     shown: Option<Arc<StderrLog>>,
     grants: Grants,
+    mock: Option<Mock>,
     checks: Vec<Check>,
     options: Options,
 }
@@ -174,13 +165,19 @@ impl Judge {
                     "{name} is a link: pass it by --cases if you trust it"
                 ));
             }
-            None if beside.exists() => Some(cases(&beside)?),
+            None if beside.exists() => Some(cases(&beside, self.mock.as_ref())?),
             _ => None,
         };
         let cases = self.cases.as_ref().map(|(_, cases)| cases);
         let (grants, shown) = (self.grants.clone(), self.shown.clone());
         let subject = subject::load(&self.engine, &self.cache, path, grants, shown);
         let subject = subject.map_err(|refused| refused.to_string())?;
+        if subject.uses_network() && self.mock.is_none() {
+            stderr::warning(&format!(
+                "{} makes HTTP requests, which fail without `--mock http://127.0.0.1:PORT`",
+                files::shown(path)
+            ));
+        }
         let mut judgements = runner::judge(
             &subject,
             cases.or(beside.as_ref()),
@@ -194,15 +191,19 @@ impl Judge {
     }
 }
 
-fn named_cases(path: &Path) -> anyhow::Result<(String, Cases)> {
-    Ok((files::shown(path), cases(path).map_err(ConfigError::new)?))
+fn named_cases(path: &Path, mock: Option<&Mock>) -> anyhow::Result<(String, Cases)> {
+    Ok((
+        files::shown(path),
+        cases(path, mock).map_err(ConfigError::new)?,
+    ))
 }
 
 /// Reads a case file, which nobody has vetted.
-fn cases(path: &Path) -> Result<Cases, String> {
+fn cases(path: &Path, mock: Option<&Mock>) -> Result<Cases, String> {
     let name = files::shown(path);
     let bytes = file::read(path, LONGEST_CASES);
     let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
     let text = std::str::from_utf8(&bytes).map_err(|_| format!("{name} is not UTF-8"))?;
+    let text = &mock::expand(text, mock);
     Cases::parse(&name, text).map_err(|error| shown_text::fit(&error.to_string()))
 }

@@ -29,7 +29,7 @@ use keyhost_secrets::crypto::random;
 
 use crate::files;
 use crate::stderr::StderrLog;
-use calls::{ThreadLog, call, failed};
+use calls::{Recorder, ThreadLog, call, failed};
 use ephemeral::Lender;
 use settings::host_settings;
 
@@ -41,6 +41,7 @@ pub(crate) struct HostedComponent {
     /// What the component says of itself, to decode configurations by.
     descriptor: Result<HostDescriptor, Failure>,
     derived: DerivedKeys,
+    recorder: Arc<Recorder>,
 }
 
 /// Loads a component to be judged, under the default limits. Its messages are
@@ -59,11 +60,14 @@ pub(crate) fn load(
     };
     let (name, log) = (files::shown(path), Arc::new(ThreadLog { shown }));
     let component = Component::load(engine, cache, &name, &request, log)?.without_redaction();
+    let recorder = Arc::new(Recorder::default());
+    let component = component.with_observer(recorder.clone());
     Ok(HostedComponent {
         descriptor: call(|| component.describe_unchecked()),
         seeded: component.clone().with_seed(seed()),
         component,
         derived: DerivedKeys::default(),
+        recorder,
     })
 }
 
@@ -76,6 +80,10 @@ fn seed() -> u64 {
 }
 
 impl HostedComponent {
+    pub(crate) fn uses_network(&self) -> bool {
+        self.component.contents().interface.imports_network()
+    }
+
     fn descriptor(&self) -> Result<&HostDescriptor, Failure> {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
@@ -104,6 +112,14 @@ impl Subject for HostedComponent {
 
     fn log(&self) -> Vec<String> {
         calls::log()
+    }
+
+    fn visible_secrets(&self) -> Vec<Vec<u8>> {
+        calls::visible_secrets()
+    }
+
+    fn successful_requests(&self) -> u64 {
+        self.recorder.successful_requests()
     }
 
     fn describe(&self) -> Result<Descriptor, Failure> {

@@ -2,10 +2,12 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use keyhost_compliance::subject::{Failure, FailureKind};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_sandbox::fault::Fault;
+use keyhost_sandbox::observer::Observer;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::shown_text;
 
@@ -14,6 +16,36 @@ use crate::stderr::StderrLog;
 thread_local! {
     /// The messages of this thread's last call.
     static LOG: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
+    /// The secrets that the component saw in this thread's last call.
+    static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Records how a component uses its grants.
+#[derive(Default)]
+pub(super) struct Recorder {
+    successful_requests: AtomicU64,
+}
+
+impl Recorder {
+    pub(super) fn successful_requests(&self) -> u64 {
+        self.successful_requests.load(Ordering::Relaxed)
+    }
+}
+
+impl Observer for Recorder {
+    fn secret(&self, secret: &[u8]) {
+        SECRETS.with_borrow_mut(|secrets| secrets.push(secret.to_vec()));
+    }
+
+    fn response(&self, status: u16) {
+        if (200..300).contains(&status) {
+            self.successful_requests.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+pub(super) fn visible_secrets() -> Vec<Vec<u8>> {
+    SECRETS.take()
 }
 
 /// Keeps messages to be judged, and shows them where that is wanted.
@@ -38,6 +70,7 @@ pub(super) fn log() -> Vec<String> {
 /// Calls a component, with a log of its own.
 pub(super) fn call<T>(call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Failure> {
     LOG.take();
+    SECRETS.take();
     call().map_err(|error| {
         let kind = match &error {
             CallError::Guest { kind, .. } => match kind {
