@@ -1,1 +1,39 @@
 //! The HTTP client of keyhost.
+//!
+//! The client is blocking, selects proxies as Go programs do, retries transient failures within
+//! a deadline, bounds responses and follows no redirects unless asked to. Secrets enter a
+//! [`Request`] as typed values, so an error response that echoes one can be withheld.
+//!
+//! ```no_run
+//! use keyhost_http::{Client, Field, Request};
+//! use keyhost_secrets::secret::Secret;
+//!
+//! # fn wrap(token: &Secret, key: &Secret) -> keyhost_http::Result<()> {
+//! let client = Client::builder().build()?;
+//! let request = Request::post("https://kms.example/encrypt")?
+//!     .bearer(token)?
+//!     .json(&[("name", Field::Text("state")), ("plaintext", Field::Secret(key))])?;
+//! let response = client.send(&request)?;
+//! assert!(response.status.is_success(), "{}", response.summary());
+//! # Ok(())
+//! # }
+//! ```
+
+mod client;
+mod error;
+mod proxy;
+mod request;
+mod response;
+mod retry;
+mod tls;
+mod transport;
+
+pub use client::{Client, ClientBuilder};
+pub use error::{Error, ErrorKind, Result, without_userinfo};
+pub use http::{Method, StatusCode};
+pub use keyhost_secrets::shown_text::Redactions;
+pub use proxy::Proxies;
+pub use request::{Field, Request, path_segment};
+pub use response::Response;
+pub use tls::Tls;
+pub use url::Url;

@@ -3,6 +3,8 @@
 
 mod key_material;
 
+mod search;
+
 use std::path::Path;
 
 use base64::Engine;
@@ -50,16 +52,36 @@ pub fn path(path: &Path) -> String {
     }
 }
 
-/// The secrets that may not show in a guest's texts.
-#[derive(Default)]
-pub struct Redactions(Vec<Secret>);
+/// Secrets to keep out of messages and to detect in responses.
+#[derive(Clone, Default)]
+pub struct Redactions {
+    secrets: Vec<Secret>,
+    /// Too short to mask in a message, but still detected by [`Self::occur_in`].
+    short: Vec<Secret>,
+}
 
 impl Redactions {
-    /// Remembers a secret.
+    /// Remembers a secret, up to a limit of 256.
     pub fn remember(&mut self, secret: &Secret) {
-        if secret.len() >= MINIMUM_REDACTED_LENGTH && self.0.len() < MAXIMUM_SECRETS {
-            self.0.push(secret.clone());
+        let list = match secret.len() {
+            MINIMUM_REDACTED_LENGTH.. => &mut self.secrets,
+            _ => &mut self.short,
+        };
+        if list.len() < MAXIMUM_SECRETS {
+            list.push(secret.clone());
         }
+    }
+
+    /// Whether `body` contains one of the secrets, or 16 consecutive letters and digits of one:
+    /// raw, in hexadecimal, decimal or base64, or with JSON, URL or numeric HTML escapes.
+    ///
+    /// A secret shorter than 8 bytes counts only as a whole word.
+    pub fn occur_in(&self, body: &[u8]) -> bool {
+        let plain = unescaped(body);
+        self.secrets.iter().chain(&self.short).any(|secret| {
+            search::contains(body, secret.expose())
+                || (*plain != body && search::contains(&plain, secret.expose()))
+        })
     }
 
     /// Makes a guest's text fit to be shown.
@@ -115,7 +137,7 @@ impl Redactions {
             return false;
         }
         let plain = unescaped(text.as_bytes());
-        let mut secrets = self.0.iter();
+        let mut secrets = self.secrets.iter();
         secrets.any(|secret| {
             let start = &secret.expose()[..secret.len().min(MAXIMUM_SPELLING)];
             memmem::find(&plain, &unescaped(start)).is_some()
@@ -125,7 +147,7 @@ impl Redactions {
     /// The places of secrets in a text, in order.
     fn hidden(&self, text: &str) -> Vec<(usize, usize)> {
         let mut places = Vec::new();
-        for spelling in self.0.iter().flat_map(spellings) {
+        for spelling in self.secrets.iter().flat_map(spellings) {
             for start in memmem::find_iter(text.as_bytes(), &*spelling) {
                 let end = match spelling.len() {
                     ..MAXIMUM_SPELLING => start + spelling.len(),

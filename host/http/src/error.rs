@@ -1,0 +1,61 @@
+//! Why a request has no response.
+
+use keyhost_secrets::shown_text;
+
+/// The result of building or sending a request.
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// A failure to build or send a request. An error status is a response, not an `Error`.
+///
+/// The message is safe to print, and may end with a `help:` line.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct Error {
+    kind: ErrorKind,
+    message: String,
+}
+
+/// The category of an [`Error`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// A URL, header, proxy or certificate is invalid. Nothing was sent.
+    Configuration,
+    /// The connection failed or broke.
+    Connection,
+    /// The server's certificate was rejected.
+    Certificate,
+    /// TLS failed for another reason.
+    Tls,
+    /// The deadline passed.
+    Timeout,
+    /// The response exceeds the size limit.
+    TooLarge,
+    /// A redirect was invalid or unsafe.
+    Redirect,
+}
+
+impl Error {
+    pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+        let message = message.into();
+        Self { kind, message }
+    }
+
+    pub(crate) fn configuration(message: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Configuration, message)
+    }
+
+    /// The category of this error.
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+}
+
+/// Formats a URL, valid or not, without its user name and password.
+pub fn without_userinfo(url: &str) -> String {
+    let start = url.find("://").map_or(0, |scheme| scheme + 3);
+    let (scheme, rest) = url.split_at(start);
+    // A password may contain unescaped slashes.
+    let host = rest.rsplit('@').next().unwrap_or_default();
+    shown_text::fit(&format!("{scheme}{host}"))
+}

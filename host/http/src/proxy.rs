@@ -1,0 +1,140 @@
+//! Proxy selection by the rules of Go's `golang.org/x/net/http/httpproxy`, so that keyhost
+//! takes the same route as OpenTofu.
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::{env, fmt};
+
+use ipnet::IpNet;
+use url::{Host, Url};
+
+use crate::error::{Error, Result, without_userinfo};
+
+/// The IPv6 address of the EC2 instance metadata service.
+const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
+
+/// Proxy settings. An empty string is unset, and the default uses no proxy.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Proxies {
+    /// The proxy for `http` URLs.
+    pub http: String,
+    /// The proxy for `https` URLs.
+    pub https: String,
+    /// Comma-separated domains, addresses and CIDR ranges to reach directly.
+    pub no_proxy: String,
+    /// A proxy for every URL, loopback included. It overrides the other fields.
+    pub forced: String,
+}
+
+impl Proxies {
+    /// Reads `HTTP_PROXY`, `HTTPS_PROXY` and `NO_PROXY`, or their lowercase forms.
+    pub fn from_env() -> Self {
+        let read = |name: &str| {
+            let values = [env::var(name), env::var(name.to_lowercase())];
+            let mut values = values.into_iter().flatten();
+            values.find(|value| !value.is_empty()).unwrap_or_default()
+        };
+        Self {
+            http: read("HTTP_PROXY"),
+            https: read("HTTPS_PROXY"),
+            no_proxy: read("NO_PROXY"),
+            forced: String::new(),
+        }
+    }
+
+    /// Selects the proxy for `url`. Loopback and cloud metadata addresses are reached directly.
+    ///
+    /// # Errors
+    /// If the selected proxy is not an `http`, `https`, `socks5` or `socks5h` URL.
+    pub fn for_url(&self, url: &Url) -> Result<Option<Url>> {
+        if !self.forced.is_empty() {
+            return parse(&self.forced).map(Some);
+        }
+        let proxy = match url.scheme() {
+            "https" => &self.https,
+            _ => &self.http,
+        };
+        if proxy.is_empty() || self.is_direct(url) {
+            return Ok(None);
+        }
+        parse(proxy).map(Some)
+    }
+
+    pub(crate) fn validate(&self) -> Result<()> {
+        [&self.http, &self.https, &self.forced]
+            .into_iter()
+            .filter(|proxy| !proxy.is_empty())
+            .try_for_each(|proxy| parse(proxy).map(drop))
+    }
+
+    fn is_direct(&self, url: &Url) -> bool {
+        let address = match url.host() {
+            Some(Host::Ipv4(address)) => Some(IpAddr::V4(address)),
+            Some(Host::Ipv6(address)) => Some(address.to_canonical()),
+            _ => None,
+        };
+        let is_local = match address {
+            Some(IpAddr::V4(address)) => address.is_loopback() || address.is_link_local(),
+            Some(IpAddr::V6(address)) => address.is_loopback() || address == EC2_METADATA,
+            None => matches!(url.domain(), Some("localhost" | "metadata.google.internal")),
+        };
+        let mut entries = self.no_proxy.split(',').map(str::trim);
+        is_local || entries.any(|entry| matches(entry, url, address))
+    }
+}
+
+/// Proxy URLs may contain passwords.
+impl fmt::Debug for Proxies {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Proxies").finish_non_exhaustive()
+    }
+}
+
+/// Whether one `NO_PROXY` entry covers `url`, whose host may be the IP `address`.
+fn matches(entry: &str, url: &Url, address: Option<IpAddr>) -> bool {
+    if entry == "*" {
+        return true;
+    }
+    if let Ok(network) = entry.parse::<IpNet>() {
+        return address.is_some_and(|address| network.contains(&address));
+    }
+    let host = match entry.rsplit_once(':') {
+        Some((host, port)) if host.ends_with(']') || !host.contains(':') => {
+            if !port.is_empty() && port.parse().ok() != url.port_or_known_default() {
+                return false;
+            }
+            host
+        }
+        _ => entry,
+    };
+    if let Ok(listed) = host.trim_matches(['[', ']']).parse::<IpAddr>() {
+        return address == Some(listed.to_canonical());
+    }
+    let parent = host.strip_prefix("*.").or_else(|| host.strip_prefix('.'));
+    let Ok(Host::Domain(listed)) = Host::parse(parent.unwrap_or(host)) else {
+        return false;
+    };
+    let prefix = url.domain().and_then(|domain| domain.strip_suffix(&listed));
+    prefix.is_some_and(|prefix| prefix.ends_with('.') || (prefix.is_empty() && parent.is_none()))
+}
+
+fn parse(proxy: &str) -> Result<Url> {
+    let (scheme, rest) = proxy
+        .trim()
+        .split_once("://")
+        .unwrap_or(("http", proxy.trim()));
+    let url = match scheme.to_ascii_lowercase().as_str() {
+        "http" | "https" => Url::parse(&format!("{scheme}://{rest}")).ok(),
+        // Go lets a SOCKS proxy resolve names under either scheme.
+        "socks5" | "socks5h" => Url::parse(&format!("socks5h://{rest}")).ok(),
+        _ => None,
+    };
+    // reqwest silently connects directly if the proxy is not also a valid `Uri`.
+    let url = url.filter(|url| url.has_host() && url.as_str().parse::<http::Uri>().is_ok());
+    url.ok_or_else(|| {
+        Error::configuration(format!(
+            "invalid proxy \"{}\": expected an http, https or socks5 URL",
+            without_userinfo(proxy)
+        ))
+    })
+}

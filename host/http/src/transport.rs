@@ -1,0 +1,181 @@
+//! A single exchange over reqwest.
+
+mod failure;
+
+use std::collections::HashMap;
+use std::io::{self, Read};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use std::{fmt, mem, panic, thread};
+
+use bytes::Bytes;
+use http::header::{CONTENT_LENGTH, HOST};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use reqwest::blocking;
+use url::{Position, Url};
+use zeroize::Zeroizing;
+
+use crate::error::Result;
+use crate::proxy::Proxies;
+use crate::request::Request;
+use crate::response::Response;
+use crate::tls::Tls;
+
+/// Shorter than the deadline, so that an unreachable address leaves time for a retry.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Holds any response with a key, because a buffer that grows leaves copies behind.
+const INITIAL_CAPACITY: usize = 16 << 10;
+
+pub(crate) struct Transport {
+    tls: rustls::ClientConfig,
+    server_name: Option<String>,
+    proxies: Proxies,
+    unix_socket: Option<PathBuf>,
+    max_response_size: usize,
+    /// Created on first use, because each starts a thread.
+    pools: Mutex<HashMap<Route, blocking::Client>>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum Route {
+    Direct,
+    Socket(PathBuf),
+    Proxy(Url),
+    /// reqwest takes SNI from the URL, so the URL gets this name, which resolves to the server.
+    Alias(String, Vec<SocketAddr>),
+}
+
+impl Transport {
+    pub(crate) fn new(
+        tls: &Tls,
+        proxies: Proxies,
+        unix_socket: Option<PathBuf>,
+        max_response_size: usize,
+    ) -> Result<Self> {
+        Ok(Self {
+            tls: tls.client_config()?,
+            server_name: tls.server_name.clone(),
+            proxies,
+            unix_socket,
+            max_response_size,
+            pools: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn send(&self, request: &Request, url: &Url, deadline: Instant) -> Result<Response> {
+        let host = authority(url);
+        let (route, peer) = match (&self.unix_socket, self.proxies.for_url(url)?) {
+            (Some(path), _) => (Ok(Route::Socket(path.clone())), shown_text::path(path)),
+            (None, Some(proxy)) => {
+                let peer = format!("{host} through the proxy {}", authority(&proxy));
+                (Ok(Route::Proxy(proxy)), peer)
+            }
+            (None, None) => (self.direct_route(url), host.to_owned()),
+        };
+        // reqwest's blocking client may panic inside an async runtime, and callers may be in one.
+        let outcome = thread::scope(|scope| {
+            thread::Builder::new()
+                .spawn_scoped(scope, || self.exchange(request, url, &route?, deadline))?
+                .join()
+                .unwrap_or_else(|payload| panic::resume_unwind(payload))
+        });
+        outcome.map_err(|error| failure::explain(&error, &peer, request.secrets()))
+    }
+
+    fn direct_route(&self, url: &Url) -> io::Result<Route> {
+        let is_domain = |name| matches!(url::Host::parse(name), Ok(url::Host::Domain(_)));
+        Ok(match self.server_name.as_deref() {
+            Some(name) if url.scheme() == "https" && is_domain(name) => {
+                Route::Alias(name.to_ascii_lowercase(), url.socket_addrs(|| None)?)
+            }
+            _ => Route::Direct,
+        })
+    }
+
+    fn exchange(
+        &self,
+        request: &Request,
+        url: &Url,
+        route: &Route,
+        deadline: Instant,
+    ) -> io::Result<Response> {
+        let (mut target, mut headers) = (url.clone(), request.headers.clone());
+        if let Route::Alias(name, _) = route {
+            target.set_host(Some(name)).map_err(io::Error::other)?;
+            headers.insert(HOST, authority(url).parse().map_err(io::Error::other)?);
+        }
+        // hyper omits the length of an empty body, which some servers answer with 411.
+        if request.body.is_empty() && matches!(request.method.as_str(), "POST" | "PUT" | "PATCH") {
+            headers.insert(CONTENT_LENGTH, 0.into());
+        }
+        let mut response = self
+            .pool(route)
+            .map_err(io::Error::other)?
+            .request(request.method.clone(), target)
+            .headers(headers)
+            .body(Bytes::from_owner(request.body.clone().into_bytes()))
+            .timeout(deadline.saturating_duration_since(Instant::now()))
+            .send()
+            .map_err(|error| io::Error::other(error.without_url()))?;
+        Ok(Response {
+            status: response.status(),
+            headers: mem::take(response.headers_mut()),
+            body: self.read_body(response)?,
+            is_withheld: false,
+        })
+    }
+
+    fn read_body(&self, response: blocking::Response) -> io::Result<Secret> {
+        let limit = self.max_response_size;
+        let mut body = Zeroizing::new(Vec::with_capacity(INITIAL_CAPACITY));
+        response
+            .take((limit as u64).saturating_add(1))
+            .read_to_end(&mut body)?;
+        if body.len() > limit {
+            let message = format!("the response is larger than {limit} bytes");
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+        }
+        Ok(Secret::new(mem::take(&mut *body)))
+    }
+
+    fn pool(&self, route: &Route) -> reqwest::Result<blocking::Client> {
+        let mut pools = self.pools.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(pool) = pools.get(route) {
+            return Ok(pool.clone());
+        }
+        let builder = reqwest_builder(self.tls.clone());
+        let builder = match route {
+            Route::Direct => builder,
+            Route::Socket(path) => builder.unix_socket(path.clone()),
+            Route::Proxy(proxy) => builder.proxy(reqwest::Proxy::all(proxy.clone())?),
+            Route::Alias(name, addresses) => builder.resolve_to_addrs(name, addresses),
+        };
+        let pool = builder.build()?;
+        pools.insert(route.clone(), pool.clone());
+        Ok(pool)
+    }
+}
+
+impl fmt::Debug for Transport {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Transport").finish_non_exhaustive()
+    }
+}
+
+/// A builder without proxies or redirects.
+pub(crate) fn reqwest_builder(tls: rustls::ClientConfig) -> blocking::ClientBuilder {
+    blocking::Client::builder()
+        .tls_backend_preconfigured(tls)
+        .no_proxy()
+        .redirect(reqwest::redirect::Policy::none())
+        .connect_timeout(CONNECT_TIMEOUT)
+        .user_agent(concat!("keyhost/", env!("CARGO_PKG_VERSION")))
+}
+
+fn authority(url: &Url) -> &str {
+    &url[Position::BeforeHost..Position::AfterPort]
+}

@@ -1,0 +1,93 @@
+//! Retries, redirects and limits.
+
+use std::io::Write;
+use std::thread;
+use std::time::Duration;
+
+use keyhost_http::{Client, ErrorKind, Field, Request, Result, path_segment};
+
+use crate::server::{Server, get, read_request, send};
+
+#[test]
+fn only_transient_statuses_are_retried() -> Result<()> {
+    for (first, requests) in [
+        ("503 X", 2),
+        ("429 X", 2),
+        ("412 X", 2),
+        ("400 X", 1),
+        ("501 X", 1),
+        // The server asks for a delay that ends after the deadline.
+        ("429 X\r\nretry-after: 3600", 1),
+        ("429 X\r\nretry-after: 18446744073709551615", 1),
+        ("503 X\r\nretry-after: Fri, 31 Dec 9999 23:59:59 GMT", 1),
+    ] {
+        let server = Server::echo(&[first, "200 OK"]);
+        let builder = Client::builder().retry_if(|response| response.status == 412);
+        assert_eq!(
+            get(builder, &server.url())?.status == 200,
+            requests == 2,
+            "{first}"
+        );
+        assert_eq!(server.seen().len(), requests, "{first}");
+    }
+    Ok(())
+}
+
+#[test]
+fn broken_connections_are_retried_up_to_the_limit() {
+    let server = Server::start(|stream, record| read_request(&stream).map(record));
+    let error = get(Client::builder().max_attempts(2), &server.url()).expect_err("no response");
+    assert_eq!(error.kind(), ErrorKind::Connection);
+    assert_eq!(server.seen().len(), 2);
+}
+
+#[test]
+fn redirects_are_followed_only_on_request() -> Result<()> {
+    let target = Server::echo(&["307 X\r\nlocation: /again"]);
+    let server = Server::echo(&[&format!("307 X\r\nlocation: {}", target.url())]);
+    assert_eq!(get(Client::builder(), &server.url())?.status, 307);
+    assert_eq!(target.seen().len(), 0);
+    get(Client::builder().max_redirects(1), &server.url())?;
+    assert_eq!(target.seen().len(), 1);
+    Ok(())
+}
+
+#[test]
+fn an_endless_body_hits_the_size_limit_or_the_deadline() {
+    for (builder, kind) in [
+        (Client::builder().max_response_size(3), ErrorKind::TooLarge),
+        (
+            Client::builder().timeout(Duration::from_millis(300)),
+            ErrorKind::Timeout,
+        ),
+    ] {
+        let server = Server::start(|mut stream, _| {
+            read_request(&stream)?;
+            stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
+            loop {
+                stream.write_all(b"x")?;
+                thread::sleep(Duration::from_millis(10));
+            }
+        });
+        assert_eq!(
+            get(builder, &server.url()).expect_err("endless").kind(),
+            kind
+        );
+    }
+}
+
+#[test]
+fn user_text_stays_text() -> Result<()> {
+    let server = Server::echo(&["200 OK"]);
+    let fields = [("a", Field::Text("\"&b=\n"))];
+    let request = Request::post(&(server.url() + &path_segment("../a?b#c")?))?;
+    send(&request.clone().json(&fields)?)?;
+    send(&request.clone().form(&fields)?)?;
+    let seen = server.seen();
+    assert!(seen[0].starts_with("POST /..%2Fa%3Fb%23c "), "{seen:?}");
+    assert!(seen[0].ends_with(r#"{"a":"\"&b=\n"}"#), "{seen:?}");
+    assert!(seen[1].ends_with("a=%22%26b%3D%0A"), "{seen:?}");
+    assert!(request.header("a", "b\r\nc: d").is_err());
+    assert!(path_segment("..").is_err());
+    Ok(())
+}

@@ -1,0 +1,130 @@
+//! Expected values follow the documentation of Go's `httpproxy.Config`.
+
+use std::io::{Read, Write};
+
+use keyhost_http::{Client, Proxies, Url};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+
+use crate::server::{Server, get, read_request, respond};
+
+fn proxies(http: &str, https: &str, no_proxy: &str) -> Proxies {
+    let mut proxies = Proxies::default();
+    (proxies.http, proxies.https, proxies.no_proxy) = (http.into(), https.into(), no_proxy.into());
+    proxies
+}
+
+/// Only selects; nothing is sent.
+fn is_direct(proxies: &Proxies, url: &str) -> bool {
+    proxies
+        .for_url(&Url::parse(url).expect(url))
+        .expect(url)
+        .is_none()
+}
+
+#[test]
+fn the_scheme_selects_the_proxy() {
+    assert!(is_direct(&proxies("p:1", "", ""), "https://a.example"));
+    assert!(is_direct(&proxies("", "p:1", ""), "http://a.example"));
+    assert!(!is_direct(&proxies("p:1", "", ""), "http://a.example"));
+}
+
+#[test]
+fn no_proxy_follows_go() {
+    for (no_proxy, host, expected) in [
+        ("", "localhost", true),
+        ("", "127.9.9.9", true),
+        ("", "[::1]", true),
+        (" , ,.", "a.example", false),
+        ("*", "a.example", true),
+        ("corp.example", "corp.example", true),
+        ("x, CORP.example ", "bao.corp.example", true),
+        ("corp.example", "notcorp.example", false),
+        (".corp.example", "corp.example", false),
+        ("*.corp.example", "bao.corp.example", true),
+        ("a.example:443", "a.example", true),
+        ("a.example:8200", "a.example", false),
+        ("192.0.2.0/25", "192.0.2.127", true),
+        ("192.0.2.0/25", "192.0.2.128", false),
+        ("192.0.2.1:8200", "192.0.2.1:8200", true),
+        ("2001:db8::1", "[2001:db8::1]", true),
+        ("[2001:db8::1]:1", "[2001:db8::1]", false),
+        ("2001:db8::/32", "[2001:db8::1]", true),
+        ("bücher.example", "xn--bcher-kva.example", true),
+    ] {
+        let url = format!("https://{host}");
+        assert_eq!(
+            is_direct(&proxies("", "p:1", no_proxy), &url),
+            expected,
+            "{no_proxy} {host}"
+        );
+    }
+}
+
+#[test]
+fn malformed_entries_do_not_affect_others() {
+    let mut random = StdRng::seed_from_u64(1);
+    let parts = ["[", "]", ":", ".", "/", "*.", "1", "é", " ", ",", "%", "b"];
+    for _ in 0..2_000 {
+        let noise: String = (0..6)
+            .filter_map(|_| parts.choose(&mut random).copied())
+            .collect();
+        let proxies = proxies("", "p:1", &format!("{noise},a.example"));
+        assert!(is_direct(&proxies, "https://a.example"), "{noise}");
+        assert!(!is_direct(&proxies, "https://c.example"), "{noise}");
+    }
+}
+
+#[test]
+fn http_is_forwarded_and_https_is_tunnelled() {
+    let proxy = Server::echo(&["403 X"]);
+    let mut proxies = Proxies::default();
+    proxies.forced = format!("ci:hunter22@{}", proxy.address);
+    let builder = Client::builder().proxies(proxies).max_attempts(1);
+    get(builder.clone(), &proxy.url()).expect("a response");
+    let error = get(builder, &format!("https://{}", proxy.address)).expect_err("refused");
+    assert!(
+        error.to_string().contains("through the proxy 127.0.0.1:"),
+        "{error}"
+    );
+    let seen = proxy.seen();
+    assert!(seen[0].starts_with("GET http://127.0.0.1:"), "{seen:?}");
+    assert!(seen[1].starts_with("CONNECT 127.0.0.1:"), "{seen:?}");
+    assert!(
+        seen.iter()
+            .all(|request| request.contains("Basic Y2k6aHVudGVyMjI="))
+    );
+}
+
+/// The handshake is that of RFC 1928.
+#[test]
+fn a_socks_proxy_resolves_the_name() {
+    let proxy = Server::start(|mut stream, record| {
+        stream.read_exact(&mut [0; 3])?;
+        stream.write_all(&[5, 0])?;
+        let mut connect = [0; 16];
+        stream.read_exact(&mut connect)?;
+        record(String::from_utf8_lossy(&connect[5..14]).into_owned());
+        stream.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0])?;
+        read_request(&stream)?;
+        respond(stream, "200 OK", "")
+    });
+    let mut proxies = Proxies::default();
+    proxies.forced = format!("socks5://{}", proxy.address);
+    let url = proxy.url().replace("127.0.0.1", "localhost");
+    get(Client::builder().proxies(proxies), &url).expect("a response");
+    assert_eq!(proxy.seen(), ["localhost"]);
+}
+
+#[test]
+fn an_unsupported_proxy_is_an_error() {
+    let url = Url::parse("https://a.example").expect("URL");
+    let error = proxies("", "ftp://ci:hunter22@p", "")
+        .for_url(&url)
+        .expect_err("ftp");
+    assert_eq!(
+        error.to_string(),
+        "invalid proxy \"ftp://p\": expected an http, https or socks5 URL"
+    );
+}
