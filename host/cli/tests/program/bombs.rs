@@ -91,7 +91,8 @@ fn inspect(path: &Path) -> Option<String> {
 
 /// What a running process has taken, as Linux counts it, in hundredths of a second.
 fn processor_time(child: &Child) -> Duration {
-    let stat = fs::read_to_string(format!("/proc/{}/stat", child.id())).unwrap_or_default();
+    let stat = fs::read_to_string(format!("/proc/{}/stat", child.id()));
+    let stat = stat.expect("the bounds cannot be measured without /proc");
     let fields = stat.rsplit(')').next().unwrap_or_default();
     let times = fields.split_whitespace().skip(11).take(2);
     let hundredths: u64 = times.filter_map(|time| time.parse::<u64>().ok()).sum();
@@ -120,6 +121,7 @@ fn each_kind(count: fn(&Kind) -> usize, judge: fn(&str, Option<String>)) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn no_small_file_takes_much_memory_or_time() {
     each_kind(
         |kind| (kind.accepted.max(2) * FAR_MORE.0).min(kind.accepted + FAR_MORE.1),

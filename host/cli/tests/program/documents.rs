@@ -1,39 +1,55 @@
 //! What documents promise: the tests that they name exist, and their tables are
 //! whole.
 
-use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs;
 use std::path::Path;
+
+use keyhost_test_support::repository;
 
 fn document(name: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
     fs::read_to_string(path.join(name)).expect("document")
 }
 
-/// Names of modules and functions in the Rust files below a directory.
-fn names(directory: &Path, into: &mut BTreeSet<String>) {
+/// Collects the tests and transcripts under a directory as `::crate::module::test::`.
+fn collect_tests(directory: &Path, prefix: &str, tests: &mut Vec<String>) {
     for entry in fs::read_dir(directory).expect("directory") {
         let path = entry.expect("entry").path();
-        let stem = path.file_stem().expect("stem").to_string_lossy();
-        into.insert(stem.into_owned());
-        if path.is_dir() {
-            names(&path, into);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(&path).expect("text");
-            let functions = text.split("fn ").skip(1);
-            let names = functions.filter_map(|rest| rest.split(['(', '<']).next());
-            into.extend(names.map(str::to_owned));
+        let module = match path.file_stem().and_then(OsStr::to_str).expect("name") {
+            "target" => continue,
+            "src" | "lib" | "main" => prefix.to_owned(),
+            name => format!("{prefix}{name}::"),
+        };
+        match path.extension().and_then(OsStr::to_str) {
+            _ if path.is_dir() => collect_tests(&path, &module, tests),
+            Some("md") if directory.ends_with("transcripts") => tests.push(module),
+            Some("rs") => {
+                let text = fs::read_to_string(&path).expect("text");
+                let inline = if text.contains("mod tests {") {
+                    "tests::"
+                } else {
+                    ""
+                };
+                let items = text.split("#[test]").skip(1);
+                let names = items.filter_map(|item| item.split_once("fn ")?.1.split('(').next());
+                tests.extend(names.map(|name| format!("{module}{inline}{name}::")));
+            }
+            _ => {}
         }
     }
 }
 
 #[test]
 fn the_threat_model_names_tests_that_exist() {
-    let mut known = BTreeSet::new();
-    names(
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join(".."),
-        &mut known,
-    );
+    let mut known = Vec::new();
+    collect_tests(&repository().join("host"), "::", &mut known);
+    let exists = |citation: &str| {
+        let path = format!("::{}::", citation.trim_start_matches("unit: "));
+        known.iter().any(|test| test.contains(&path))
+    };
+    assert!(!exists("documents::collect_tests"), "not a test");
+    assert!(!exists("faulty::every_check_is_documented"), "wrong module");
     let text = document("threat-model.md");
     let tests: Vec<_> = text
         .split('`')
@@ -42,11 +58,7 @@ fn the_threat_model_names_tests_that_exist() {
         .filter(|code| code.contains("::"))
         .collect();
     assert!(tests.len() > 40, "{tests:?}");
-    let parts = tests.iter().flat_map(|test| test.split("::"));
-    let missing: Vec<_> = parts
-        .map(|part| part.trim_start_matches("unit: "))
-        .filter(|part| !known.contains(*part))
-        .collect();
+    let missing: Vec<_> = tests.iter().filter(|test| !exists(test)).collect();
     assert!(missing.is_empty(), "{missing:?}");
 }
 

@@ -339,6 +339,18 @@ fn no_kill_leaves_a_lease_open() {
     thread::scope(|scope| {
         for (worker, scene) in (0..).zip(&scenes) {
             scope.spawn(move || {
+                // On a slow machine, all the timed signals could arrive before a lease is open.
+                for sent in [Signal::TERM, Signal::USR1, Signal::KILL] {
+                    let hold = scene.0.path().join("hold");
+                    fs::write(&hold, "").expect("write");
+                    let script = "while [ -e hold ]; do sleep 0.05; done";
+                    let mut child = scene.start(&[SESSION, ENV, "--", "sh", "-c", script]);
+                    scene.wait_for(1);
+                    signal(&child, sent);
+                    fs::remove_file(hold).expect("remove");
+                    child.wait().expect("ends");
+                    scene.wait_for(0);
+                }
                 for round in 0..KILLS / 4 {
                     let mut child = scene.start(&[SESSION, ENV, "--", "sleep", "0.15"]);
                     let pause = (round * 7919 + worker * 104_729) % 250;

@@ -100,3 +100,17 @@ fn every_configuration_ends_as_expected() {
     });
     deviations.into_inner().expect("lock").all_seen();
 }
+
+/// Where OpenTofu 1.11 and its main branch disagree, keyhost follows 1.11 unless that panics.
+#[test]
+fn configurations_that_differ_between_opentofu_versions() {
+    let vectors = data("vectors/negative_configs_v1.11.14_differences.json");
+    each(&vectors, |vector| {
+        let outcomes = ["v1_11_14", "main"].map(|version| vector[version]["outcome"].as_str());
+        let outcome = outcomes
+            .into_iter()
+            .flatten()
+            .find(|outcome| *outcome != "panic");
+        check(vector, outcome.ok_or("no outcome")?)
+    });
+}
