@@ -1,23 +1,18 @@
 //! The examples, run.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
+
+use keyhost_test_support::{component, example, guest};
 
 const STATE: &str = include_str!("../../cli/tests/transcripts/data/static.tfstate");
 
 /// Runs an example beside a configuration with one key.
-fn run(example: &str, argument: &str) -> String {
-    let target = Path::new(env!("CARGO_TARGET_TMPDIR")).join("..");
-    let guest = target.join("guests/static.wasm");
-    let bytes = fs::read(&guest).expect("`make guests` builds it");
-    let digest = keyhost_secrets::sha256::Digest::of(&bytes);
+fn run(name: &str, argument: &str) -> String {
+    let component = component("static", &guest("static"), "");
     let config = format!(
         r#"
-component "static" {{
-  path   = "{}"
-  sha256 = "{digest}"
-}}
+{component}
 encryption {{
   key_provider "static" "a" {{
     key = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
@@ -30,14 +25,11 @@ encryption {{
   }}
 }}
 "#,
-        guest.display()
     );
     let directory = tempfile::tempdir().expect("directory");
     fs::write(directory.path().join("keyhost.hcl"), config).expect("configuration");
     fs::write(directory.path().join("a.tfstate"), STATE).expect("state");
-    let tests = std::env::current_exe().expect("path");
-    let examples = tests.with_file_name("../examples");
-    let run = Command::new(examples.join(example))
+    let run = Command::new(example(name))
         .arg(argument)
         .current_dir(&directory)
         .output()

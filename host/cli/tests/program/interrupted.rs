@@ -104,8 +104,8 @@ fn interrupt(
     input: &str,
     check: impl Fn(&Scene, bool),
 ) {
-    if Command::new("strace").arg("-V").output().is_err() {
-        return skipped("strace is not installed: nothing is interrupted");
+    if !cfg!(target_os = "linux") {
+        return skipped("strace exists only on Linux");
     }
     let names = CALLS.map(|(call, _)| call).join(",");
     let (run, whole) = traced(&Scene::new(&prepare), arguments, input, &[&names]);

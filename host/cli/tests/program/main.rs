@@ -14,14 +14,11 @@ mod faulty;
 #[path = "../../../fuzz/src/lib.rs"]
 mod fuzz;
 mod fuzzed;
-#[path = "../guests/mod.rs"]
-mod guests;
 mod interrupted;
 mod key_services;
 mod languages;
 mod output;
 mod sensitive;
-mod server;
 mod state;
 mod support;
 mod vectors;

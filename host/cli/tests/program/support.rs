@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::Write;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::sync::{Arc, Mutex};
 
 use keyhost::key_provider::KeyProviders;
@@ -16,7 +16,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
-pub(crate) use crate::guests::{component, guest};
+pub(crate) use keyhost_test_support::{Run, component, guest, run};
 
 /// The three guests, as components.
 pub(crate) fn components() -> String {
@@ -96,13 +96,6 @@ pub(crate) fn data(name: &str) -> Vec<serde_json::Value> {
     serde_json::from_slice(&text).expect(name)
 }
 
-/// What a run of the program did.
-pub(crate) struct Run {
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-}
-
 /// The built program, without the environment's own settings.
 pub(crate) fn program() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_keyhost"));
@@ -111,27 +104,6 @@ pub(crate) fn program() -> Command {
         Path::new(env!("CARGO_TARGET_TMPDIR")).join("cache"),
     );
     command
-}
-
-/// Runs the program with some input.
-pub(crate) fn run(command: &mut Command, input: &[u8]) -> Run {
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the program starts");
-    let mut stdin = child.stdin.take().expect("stdin");
-    let input = input.to_vec();
-    // A program that does not read all of it closes the pipe: that is its right.
-    let writer = std::thread::spawn(move || stdin.write_all(&input).is_ok());
-    let output = child.wait_with_output().expect("the program ends");
-    writer.join().expect("writer");
-    Run {
-        code: output.status.code(),
-        stdout: String::from_utf8(output.stdout).expect("UTF-8"),
-        stderr: String::from_utf8(output.stderr).expect("UTF-8"),
-    }
 }
 
 /// The largest resident set that the program has had, in bytes. `None` once it has

@@ -1,10 +1,12 @@
-//! The build without the compiler, which `make packed` makes.
+//! The build without the compiler, from `make without-compiler`.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
-use crate::support::{component, guest, program, run, skipped};
+use keyhost_test_support::repository;
+
+use crate::support::{component, guest, program, run};
 
 const ENCRYPTION: &str = r#"encryption {
   key_provider "static" "s" {
@@ -13,18 +15,15 @@ const ENCRYPTION: &str = r#"encryption {
 }
 "#;
 
-fn lean_program() -> Option<PathBuf> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/without-compiler/keyhost");
-    if path.exists() {
-        return Some(path);
-    }
-    skipped("the build without the compiler: run `make packed` first");
-    None
+fn lean_program() -> PathBuf {
+    let path = repository().join("target/without-compiler/debug/keyhost");
+    assert!(path.exists(), "run `make without-compiler` first");
+    path
 }
 
 #[test]
 fn runs_what_comes_with_keyhost() {
-    let Some(lean) = lean_program() else { return };
+    let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");
     fs::write(&config, ENCRYPTION).expect("write");
@@ -38,7 +37,7 @@ fn runs_what_comes_with_keyhost() {
 
 #[test]
 fn runs_what_the_whole_build_precompiled_and_nothing_else() {
-    let Some(lean) = lean_program() else { return };
+    let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");
     let text = component("static", &guest("static"), "") + ENCRYPTION;

@@ -17,10 +17,8 @@ fn log(scene: &Scene) -> String {
 
 #[test]
 fn init_fails_and_the_log_has_the_reason() {
-    let Some(scene) = Scene::with_failing_helper(TOKEN) else {
-        return;
-    };
-    scene.client.init(&module_at(HOST)).expect_failure();
+    let scene = Scene::with_failing_helper(TOKEN);
+    scene.init(&module_at(HOST)).expect_failure();
     assert!(scene.registry.anonymous_since(0));
 
     // terraform shows nothing of what a failing `get` says.
@@ -31,20 +29,16 @@ fn init_fails_and_the_log_has_the_reason() {
 /// An empty object would mean that there surely is no token.
 #[test]
 fn a_failing_get_is_no_answer() {
-    let Some(scene) = Scene::with_failing_helper(TOKEN) else {
-        return;
-    };
-    let get = scene.client.helper("get", HOST, "").expect_failure();
+    let scene = Scene::with_failing_helper(TOKEN);
+    let get = scene.helper("get", HOST, "").expect_failure();
     assert_eq!(get.stdout, "");
     assert!(get.stderr.contains(&reason(&scene)), "{get:?}");
 }
 
 #[test]
 fn login_and_logout_show_the_reason() {
-    let Some(scene) = Scene::with_failing_helper(TOKEN) else {
-        return;
-    };
-    for run in [scene.client.login(HOST, TOKEN), scene.client.logout(HOST)] {
+    let scene = Scene::with_failing_helper(TOKEN);
+    for run in [scene.login(HOST, TOKEN), scene.logout(HOST)] {
         let run = run.expect_failure();
         assert!(run.stderr.contains(&reason(&scene)), "{run:?}");
     }
@@ -52,10 +46,8 @@ fn login_and_logout_show_the_reason() {
 
 #[test]
 fn a_failing_store_shows_no_token() {
-    let Some(scene) = Scene::with_failing_helper(TOKEN) else {
-        return;
-    };
-    let login = scene.client.login(HOST, TOKEN).expect_failure();
+    let scene = Scene::with_failing_helper(TOKEN);
+    let login = scene.login(HOST, TOKEN).expect_failure();
     for text in [&login.stdout, &login.stderr, &log(&scene)] {
         assert!(!text.contains(TOKEN), "{text}");
     }
@@ -63,10 +55,8 @@ fn a_failing_store_shows_no_token() {
 
 #[test]
 fn an_unknown_verb_fails() {
-    let Some(scene) = Scene::start(TOKEN) else {
-        return;
-    };
-    let run = scene.client.helper("list", HOST, "").expect_failure();
+    let scene = Scene::start(TOKEN);
+    let run = scene.helper("list", HOST, "").expect_failure();
     assert_eq!(run.stdout, "");
     assert_ne!(run.stderr, "");
 }

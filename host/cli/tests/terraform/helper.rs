@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::guests::{component, guest};
+use keyhost_test_support::{component, guest};
 
 /// The variable that names the helper's log.
 const LOG_FILE: &str = "KEYHOST_LOG_FILE";

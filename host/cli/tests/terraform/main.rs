@@ -1,12 +1,9 @@
-//! The credentials helper under the real `terraform`, which talks to a private
+//! The credentials helper under `tofu` or `terraform`, which talks to a private
 //! module registry of our own. Nothing leaves the machine.
 
 #![allow(missing_docs)]
 
-mod client;
 mod failures;
-#[path = "../guests/mod.rs"]
-mod guests;
 mod helper;
 mod listener;
 mod login;
@@ -14,5 +11,4 @@ mod modules;
 mod objects;
 mod proxy;
 mod registry;
-mod run;
 mod scene;

@@ -20,13 +20,11 @@ fn header_safe_tokens() -> [String; 5] {
 #[test]
 fn unusual_tokens_reach_the_registry() {
     for token in header_safe_tokens() {
-        let Some(scene) = Scene::start(&token) else {
-            return;
-        };
+        let scene = Scene::start(&token);
         let object = json!({"token": token});
-        scene.client.store(HOST, &object);
-        assert_eq!(scene.client.stored(HOST), object);
-        scene.client.init(&module_at(HOST)).expect_success();
+        scene.store(HOST, &object);
+        assert_eq!(scene.stored(HOST), object);
+        scene.init(&module_at(HOST)).expect_success();
         assert_eq!(scene.registry.bearers(HOST), BTreeSet::from([token]));
     }
 }
@@ -34,34 +32,28 @@ fn unusual_tokens_reach_the_registry() {
 #[test]
 fn unusual_tokens_survive_a_login() {
     for token in header_safe_tokens() {
-        let Some(scene) = Scene::start(&token) else {
-            return;
-        };
-        scene.client.login(HOST, &token).expect_success();
-        assert_eq!(scene.client.stored(HOST), json!({"token": token}));
+        let scene = Scene::start(&token);
+        scene.login(HOST, &token).expect_success();
+        assert_eq!(scene.stored(HOST), json!({"token": token}));
     }
 }
 
 /// No header can carry them, and an empty token would be sent as one.
 #[test]
 fn tokens_that_cannot_be_sent_are_refused() {
-    let Some(scene) = Scene::start(TOKEN) else {
-        return;
-    };
+    let scene = Scene::start(TOKEN);
     for token in ["two\nlines\r\n", "a\ttab", "\u{1}\u{7f}\u{0}", ""] {
         let object = json!({"token": token}).to_string();
-        let run = scene.client.helper("store", HOST, &object);
+        let run = scene.helper("store", HOST, &object);
         assert_eq!(run.code, Some(1), "{token:?}");
         assert!(run.stderr.contains("the token "), "{}", run.stderr);
-        assert_eq!(scene.client.stored(HOST), json!({}));
+        assert_eq!(scene.stored(HOST), json!({}));
     }
 }
 
 #[test]
 fn unknown_properties_come_back_unchanged() {
-    let Some(scene) = Scene::start(TOKEN) else {
-        return;
-    };
+    let scene = Scene::start(TOKEN);
     let object = json!({
         "expires": null,
         "token": TOKEN,
@@ -71,19 +63,17 @@ fn unknown_properties_come_back_unchanged() {
             "serial": 9_007_199_254_740_993_u64,
         },
     });
-    scene.client.store(HOST, &object);
-    assert_eq!(scene.client.stored(HOST), object);
-    scene.client.init(&module_at(HOST)).expect_success();
+    scene.store(HOST, &object);
+    assert_eq!(scene.stored(HOST), object);
+    scene.init(&module_at(HOST)).expect_success();
 }
 
 #[test]
 fn a_stored_object_replaces_all_of_the_earlier_one() {
-    let Some(scene) = Scene::start(TOKEN) else {
-        return;
-    };
+    let scene = Scene::start(TOKEN);
     let earlier = json!({"token": "an-old-token", "future": "kept with its token"});
-    scene.client.store(HOST, &earlier);
+    scene.store(HOST, &earlier);
     let object = json!({"token": TOKEN});
-    scene.client.store(HOST, &object);
-    assert_eq!(scene.client.stored(HOST), object);
+    scene.store(HOST, &object);
+    assert_eq!(scene.stored(HOST), object);
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use self::server::{Server, certificates};
+use self::server::certificates;
 use super::RedisStorage;
 use crate::{Storage, StorageError, suite};
 
@@ -25,42 +25,36 @@ fn unavailable(storage: &RedisStorage) -> String {
 
 #[test]
 fn behaves_as_a_storage() {
-    let Some(server) = Server::start(&[]) else {
-        return;
-    };
-    suite::run(&storage(&server.url()));
+    let server = server::start(&[]);
+    suite::run(&storage(&server.url("redis")));
 }
 
 #[test]
 fn two_storages_share_a_server_and_databases_do_not_mix() {
-    let Some(server) = Server::start(&[]) else {
-        return;
-    };
-    let first = storage(&server.url());
+    let server = server::start(&[]);
+    let first = storage(&server.url("redis"));
     first.set("b", "k", b"v").expect("it writes");
-    let second = storage(&server.url());
+    let second = storage(&server.url("redis"));
     assert_eq!(
         second.get("b", "k").expect("it reads").as_deref(),
         Some(&b"v"[..])
     );
-    let other = storage(&format!("{}/1", server.url()));
+    let other = storage(&format!("{}/1", server.url("redis")));
     assert!(!other.exists("b", "k").expect("it reads"));
 }
 
 #[test]
 fn a_value_that_comes_and_goes_is_never_half_there() {
-    let Some(server) = Server::start(&[]) else {
-        return;
-    };
+    let server = server::start(&[]);
     thread::scope(|scope| {
         let writer = scope.spawn(|| {
-            let storage = storage(&server.url());
+            let storage = storage(&server.url("redis"));
             for _ in 0..2000 {
                 storage.set("b", "k", b"v").expect("it writes");
                 storage.delete("b", "k").expect("it deletes");
             }
         });
-        let storage = storage(&server.url());
+        let storage = storage(&server.url("redis"));
         while !writer.is_finished() {
             let value = storage.get("b", "k").expect("it reads");
             assert!(value.is_none_or(|value| value == b"v"), "half there");
@@ -70,12 +64,10 @@ fn a_value_that_comes_and_goes_is_never_half_there() {
 
 #[test]
 fn keys_of_others_are_neither_shown_nor_read() {
-    let Some(server) = Server::start(&[]) else {
-        return;
-    };
-    let storage = storage(&server.url());
+    let server = server::start(&[]);
+    let storage = storage(&server.url("redis"));
     storage.set("b", "k", b"v").expect("it writes");
-    let client = redis::Client::open(server.url()).expect("the address is right");
+    let client = redis::Client::open(server.url("redis")).expect("the address is right");
     let mut raw = client.get_connection().expect("the server runs");
     for name in ["keyhost:b:a b", "keyhost:b:%zz", "keyhost:b", "b:k"] {
         let set = redis::cmd("SET").arg(name).arg("x").exec(&mut raw);
@@ -91,12 +83,10 @@ fn keys_of_others_are_neither_shown_nor_read() {
 
 #[test]
 fn a_connection_that_the_server_closed_is_replaced() {
-    let Some(server) = Server::start(&[]) else {
-        return;
-    };
-    let storage = storage(&server.url());
+    let server = server::start(&[]);
+    let storage = storage(&server.url("redis"));
     storage.set("b", "k", b"v").expect("it writes");
-    let client = redis::Client::open(server.url()).expect("the address is right");
+    let client = redis::Client::open(server.url("redis")).expect("the address is right");
     let mut raw = client.get_connection().expect("the server runs");
     let mut kill = redis::cmd("CLIENT");
     kill.arg(&["KILL", "TYPE", "normal"]);
@@ -107,9 +97,7 @@ fn a_connection_that_the_server_closed_is_replaced() {
 
 #[test]
 fn a_password() {
-    let Some(server) = Server::start(&["--requirepass", "right-pa55"]) else {
-        return;
-    };
+    let server = server::start(&["--requirepass", "right-pa55"]);
     let place = format!("127.0.0.1:{}", server.port);
     let right = storage(&format!("redis://:right-pa55@{place}"));
     right.set("b", "k", b"v").expect("it writes");
@@ -203,9 +191,7 @@ fn wrong_addresses() {
 
 #[test]
 fn tls() {
-    let Some((server, files)) = Server::start_tls() else {
-        return;
-    };
+    let (server, files) = server::start_tls();
     let with_ca = |host: &str, ca: &Path| {
         storage(&format!("rediss://:pa55@{host}:{}", server.port))
             .with_ca(ca)
@@ -230,9 +216,7 @@ fn tls() {
 
 #[test]
 fn tls_with_a_server_that_has_none() {
-    let Some(server) = Server::start(&[]) else {
-        return;
-    };
+    let server = server::start(&[]);
     let storage = storage(&format!("rediss://127.0.0.1:{}", server.port));
     // redis takes the greeting for the beginning of a command.
     let message = unavailable(&storage.with_timeout(Duration::from_millis(500)));

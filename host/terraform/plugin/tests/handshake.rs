@@ -1,7 +1,6 @@
 //! How a plugin starts, whom it lets in, and how it ends: without terraform, by the
 //! fake provider of `examples/`.
 
-use std::env;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -13,6 +12,7 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use keyhost_test_support::example;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair, PKCS_ECDSA_P256_SHA256};
 use rustix::process::{Pid, Signal, kill_process};
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, ServerName};
@@ -130,12 +130,7 @@ impl Plugin {
 }
 
 fn fake(home: &Path) -> Command {
-    let test = env::current_exe().expect("this program");
-    let profile = test
-        .parent()
-        .and_then(Path::parent)
-        .expect("target directory");
-    let mut command = Command::new(profile.join("examples/terraform-provider-fake"));
+    let mut command = Command::new(example("terraform-provider-fake"));
     command
         .env_clear()
         .env("FAKE_CALLS", home.join("calls"))

@@ -1,20 +1,18 @@
-//! Ephemeral resources under the real `terraform`, backed by the built guests.
-//! Skipped, and loudly so, where there is no terraform.
+//! keyhost's ephemeral resources under `tofu` or `terraform`.
 
 #![allow(missing_docs)]
 
-mod client;
-#[path = "../../../cli/tests/guests/mod.rs"]
-mod guests;
+mod fixture;
 
 use std::fs;
 use std::thread;
 use std::time::Duration;
 
 use keyhost_storage::Storage;
+use keyhost_test_support::{component, guest};
 use rustix::process::Signal;
 
-use client::{Client, SECOND};
+use fixture::{Fixture, KEY};
 
 /// A session that a command uses for a while.
 const SESSION: &str = r#"
@@ -34,17 +32,15 @@ resource "terraform_data" "consumer" {
 
 #[test]
 fn a_session_is_renewed_during_the_apply_and_revoked_after() {
-    let Some(client) = Client::new(SESSION) else {
-        return;
-    };
+    let client = Fixture::new(SESSION);
     let mut apply = client.start(&["apply", "-auto-approve"]);
     let lease = client.wait_for_lease();
     let mut records = Vec::new();
-    while apply.try_wait().expect("terraform").is_none() {
+    while !apply.has_exited() {
         records.extend(client.lease(&lease));
-        thread::sleep(SECOND / 5);
+        thread::sleep(Duration::from_millis(200));
     }
-    assert!(apply.wait().expect("terraform").success());
+    apply.finish().expect_success();
     records.dedup();
     // Seven seconds with a lease of three.
     assert!(records.len() >= 3, "renewed {} times", records.len() - 1);
@@ -76,16 +72,13 @@ resource "terraform_data" "consumer" {
   }
 }
 "#;
-    let Some(client) = Client::new(configuration) else {
-        return;
-    };
-    let run = client.run(&["apply", "-auto-approve"]);
-    assert!(run.success, "{}", run.output);
+    let client = Fixture::new(configuration);
+    client.run(&["apply", "-auto-approve"]).expect_success();
     let keys = fs::read_to_string(client.work().join("keys")).expect("keys");
     let (key, subkey) = keys.split_once(' ').expect("two keys");
-    assert_eq!(key, client::KEY);
+    assert_eq!(key, KEY);
     // As in the guest's own cases.
-    let cases = guests::guest("derived-key").with_extension("compliance.toml");
+    let cases = guest("derived-key").with_extension("compliance.toml");
     let cases = fs::read_to_string(cases).expect("cases");
     assert!(cases.contains(&format!("hex = \"{subkey}\"")), "{subkey}");
     client.assert_not_in_state(key);
@@ -116,25 +109,21 @@ resource "terraform_data" "consumer" {
   }
 }
 "#;
-    let Some(client) = Client::new(configuration) else {
-        return;
-    };
+    let client = Fixture::new(configuration);
     client.configure(&format!(
         "variable \"key\" {{\n  command = [\"sh\", \"-c\", \"echo asked >> asked; echo {}\"]\n}}\n",
-        client::KEY
+        KEY
     ));
     let config = client.work().join("keyhost.hcl");
     let text = fs::read_to_string(&config).expect("configuration");
-    let text = text.replace(&format!("key = \"{}\"", client::KEY), "key = var.key");
+    let text = text.replace(&format!("key = \"{}\"", KEY), "key = var.key");
     fs::write(config, text).expect("configuration");
-    let run = client.run_in_run(&["apply", "-auto-approve"]);
-    assert!(run.success, "{}", run.output);
-    let read = |name: &str| fs::read_to_string(client.work().join(name)).expect(name);
-    assert_eq!(read("key"), client::KEY);
+    client.exec(&["apply", "-auto-approve"]).expect_success();
+    let read = |name| client.read(name);
+    assert_eq!(read("key"), KEY);
     assert!(read("token").starts_with("ey"), "{}", read("token"));
     assert_eq!(read("asked"), "asked\n".repeat(2));
-    let run = client.run_in_run(&["apply", "-auto-approve"]);
-    assert!(run.success, "{}", run.output);
+    client.exec(&["apply", "-auto-approve"]).expect_success();
     assert_eq!(read("asked"), "asked\n".repeat(3));
 }
 
@@ -164,20 +153,16 @@ output "token" {
   ephemeral = true
 }
 "#;
-    let Some(client) = Client::new(configuration) else {
-        return;
-    };
+    let client = Fixture::new(configuration);
     client.write_module("session", module);
-    let run = client.run(&["get"]);
-    assert!(run.success, "{}", run.output);
+    client.run(&["get"]).expect_success();
     // A saved plan opens in the plan and again in its apply.
     for arguments in [
         &["plan", "-out=plan"][..],
         &["apply", "plan"],
         &["destroy", "-auto-approve"],
     ] {
-        let run = client.run(arguments);
-        assert!(run.success, "{}", run.output);
+        client.run(arguments).expect_success();
         client.assert_nothing_open();
     }
     let token = fs::read_to_string(client.work().join("token")).expect("token");
@@ -214,12 +199,9 @@ fn mistakes_are_told_at_their_attribute() {
             "The argument \"subject\" is required",
         ),
     ] {
-        let Some(client) = Client::new(&SESSION.replace(from, to)) else {
-            return;
-        };
-        let run = client.run(&["plan"]);
-        assert!(!run.success, "{}", run.output);
-        let output = run.output.replace("\n│ ", " ");
+        let client = Fixture::new(&SESSION.replace(from, to));
+        let run = client.run(&["plan"]).expect_failure();
+        let output = run.output();
         assert!(output.contains(told), "{told}: {output}");
         client.assert_nothing_open();
     }
@@ -227,24 +209,20 @@ fn mistakes_are_told_at_their_attribute() {
 
 #[test]
 fn a_missing_configuration_is_a_diagnostic() {
-    let Some(client) = Client::new(SESSION) else {
-        return;
-    };
+    let client = Fixture::new(SESSION);
     fs::remove_file(client.work().join("keyhost.hcl")).expect("configuration");
     let configuration =
         "ephemeral \"keyhost_key\" \"a\" {\n  key_provider = \"key_provider.static.main\"\n}\n";
-    client.write(configuration);
-    let run = client.run(&["plan"]);
-    assert!(!run.success, "{}", run.output);
-    // Terraform breaks lines anywhere.
-    let output = run.output.replace('\n', " ");
+    client.write_module(".", configuration);
+    let run = client.run(&["plan"]).expect_failure();
+    let output = run.output();
     assert!(output.contains("No configuration"), "{output}");
 }
 
 #[test]
 fn what_is_wrong_with_the_configuration_is_shown() {
     let grants = "grants {\n storage = true\n}";
-    let session = |name: &str| guests::component(name, &guests::guest("session"), grants);
+    let session = |name: &str| component(name, &guest("session"), grants);
     for (more, told) in [
         ("variable {".to_owned(), "not valid HCL"),
         (
@@ -260,13 +238,10 @@ fn what_is_wrong_with_the_configuration_is_shown() {
             "keyhost's own type would both be keyhost_key",
         ),
     ] {
-        let Some(client) = Client::new(SESSION) else {
-            return;
-        };
+        let client = Fixture::new(SESSION);
         client.configure(&more);
-        let run = client.run(&["plan"]);
-        assert!(!run.success, "{}", run.output);
-        let output = run.output.replace("\n│ ", " ").replace('\n', " ");
+        let run = client.run(&["plan"]).expect_failure();
+        let output = run.output();
         assert!(output.contains(told), "{told}: {output}");
     }
 }
@@ -274,35 +249,27 @@ fn what_is_wrong_with_the_configuration_is_shown() {
 #[test]
 fn a_lease_that_ends_too_early_is_a_warning() {
     let short = SESSION.replace("lifetime = 3", "lifetime = 3\n  maximum_lifetime = 3");
-    let Some(client) = Client::new(&short) else {
-        return;
-    };
-    let run = client.run(&["apply", "-auto-approve"]);
-    assert!(run.success, "{}", run.output);
+    let client = Fixture::new(&short);
+    let run = client.run(&["apply", "-auto-approve"]).expect_success();
     let told = "The lease ended while its values were in use";
-    assert!(run.output.contains(told), "{}", run.output);
+    assert!(run.output().contains(told), "{run:?}");
 }
 
 #[test]
 fn a_failing_consumer_leaves_no_lease() {
-    let Some(client) = Client::new(&SESSION.replace("sleep 7", "exit 1")) else {
-        return;
-    };
-    let run = client.run(&["apply", "-auto-approve"]);
-    assert!(!run.success, "{}", run.output);
+    let client = Fixture::new(&SESSION.replace("sleep 7", "exit 1"));
+    client.run(&["apply", "-auto-approve"]).expect_failure();
     client.assert_nothing_open();
 }
 
 #[test]
 fn an_interrupted_or_killed_terraform_leaves_no_lease() {
     for signal in [Signal::INT, Signal::KILL] {
-        let Some(client) = Client::new(&SESSION.replace("sleep 7", "sleep 3")) else {
-            return;
-        };
-        let mut apply = client.start(&["apply", "-auto-approve"]);
-        client.wait_for_token();
-        client::send(&apply, signal);
-        apply.wait().expect("terraform");
+        let client = Fixture::new(&SESSION.replace("sleep 7", "sleep 3"));
+        let apply = client.start(&["apply", "-auto-approve"]);
+        client.wait_for_file("token");
+        apply.signal(signal);
+        apply.finish();
         thread::sleep(Duration::from_millis(500));
         client.assert_nothing_open();
     }
@@ -310,9 +277,7 @@ fn an_interrupted_or_killed_terraform_leaves_no_lease() {
 
 #[test]
 fn the_reference_has_every_type() {
-    let Some(client) = Client::new(SESSION) else {
-        return;
-    };
+    let client = Fixture::new(SESSION);
     let docs = client.plugin("docs");
     for part in [
         "# keyhost_session",

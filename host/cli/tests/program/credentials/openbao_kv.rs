@@ -7,15 +7,16 @@ use std::process::Command;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use keyhost_test_support::{Server, tool};
+
 use super::{Scene, TOKEN, base, done, kept, object, refused, shows};
-use crate::server::Server;
 use crate::support::{Run, component, guest, run};
 
 /// What the server knows the helper by.
 const ACCESS: &str = "root-of-this-test-alone-8Jw";
 
 /// A server with [`TOKEN`] for `example.com`.
-fn server(options: &[&str]) -> Option<Server> {
+fn server(options: &[&str]) -> Server {
     let server = Server::start("bao", |port, _| {
         let address = format!("-dev-listen-address=0.0.0.0:{port}");
         let root = format!("-dev-root-token-id={ACCESS}");
@@ -25,8 +26,8 @@ fn server(options: &[&str]) -> Option<Server> {
             .into_iter()
             .map(str::to_owned)
             .collect()
-    })?;
-    let mut put = Command::new("bao");
+    });
+    let mut put = Command::new(tool("bao"));
     put.args(["kv", "put", "-mount=secret", "terraform/example.com"])
         .arg(format!("token={TOKEN}"))
         .env("BAO_TOKEN", ACCESS);
@@ -39,7 +40,7 @@ fn server(options: &[&str]) -> Option<Server> {
     // It listens before it has a store.
     for _ in 0..50 {
         if put.output().expect("bao runs").status.success() {
-            return Some(server);
+            return server;
         }
         thread::sleep(Duration::from_millis(100));
     }
@@ -98,7 +99,7 @@ impl Listener {
 
 #[test]
 fn a_token_comes_from_the_server() {
-    let Some(server) = server(&[]) else { return };
+    let server = server(&[]);
     let place = format!("127.0.0.1:{}", server.port);
     let scene = scene(&format!("http://{place}"), &place);
     done(&scene.get("example.com"), &kept());
@@ -114,9 +115,7 @@ fn a_token_comes_from_the_server() {
 
 #[test]
 fn a_certificate_proves_the_server() {
-    let Some(server) = server(&["-dev-tls", "-dev-tls-cert-dir=."]) else {
-        return;
-    };
+    let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");
     let place = format!("127.0.0.1:{}", server.port);
     let right = scene(&format!("https://{place}"), &place);
@@ -128,9 +127,7 @@ fn a_certificate_proves_the_server() {
 /// has none.
 #[test]
 fn a_server_of_another_name_is_told_nothing() {
-    let Some(server) = server(&["-dev-tls", "-dev-tls-cert-dir=."]) else {
-        return;
-    };
+    let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");
     let place = format!("127.0.0.2:{}", server.port);
     let named = scene(&format!("https://{place}"), &place);

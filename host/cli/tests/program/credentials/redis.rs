@@ -4,25 +4,14 @@
 use std::sync::Barrier;
 use std::thread;
 
+use keyhost_test_support::{Server, free_port};
+
 use super::{Scene, done, kept, object, refused, shows, stored};
-use crate::server::{Server, free_port};
 
 const PASSWORD: &str = "pa55-of-the-server";
 
-fn server(options: &[&str]) -> Option<Server> {
-    Server::start("redis-server", |port, directory| {
-        let common = ["--port", port, "--bind", "127.0.0.1", "--save", ""];
-        let more = ["--appendonly", "no", "--dir", directory];
-        [&common[..], &more, options]
-            .concat()
-            .into_iter()
-            .map(str::to_owned)
-            .collect()
-    })
-}
-
-fn url(server: &Server) -> String {
-    format!("redis://127.0.0.1:{}", server.port)
+fn server(options: &[&str]) -> Server {
+    Server::redis("--port", options)
 }
 
 /// A machine with the storage at this address, and this key.
@@ -34,10 +23,8 @@ fn machine(url: &str, key: &str) -> Scene {
 
 #[test]
 fn what_one_machine_stores_another_gets() {
-    let Some(server) = server(&[]) else {
-        return;
-    };
-    let [a, b] = [(); 2].map(|()| machine(&url(&server), "main"));
+    let server = server(&[]);
+    let [a, b] = [(); 2].map(|()| machine(&server.url("redis"), "main"));
     done(&b.get("example.com"), "{}\n");
     a.keep("example.com");
     done(&b.get("example.com"), &kept());
@@ -58,12 +45,10 @@ fn what_one_machine_stores_another_gets() {
 
 #[test]
 fn the_server_gets_no_token() {
-    let Some(server) = server(&[]) else {
-        return;
-    };
-    let scene = machine(&url(&server), "main");
+    let server = server(&[]);
+    let scene = machine(&server.url("redis"), "main");
     scene.keep("example.com");
-    let client = redis::Client::open(url(&server)).expect("address");
+    let client = redis::Client::open(server.url("redis")).expect("address");
     let mut connection = client.get_connection().expect("connection");
     let names: Vec<String> = redis::cmd("KEYS")
         .arg("*")
@@ -80,12 +65,10 @@ fn the_server_gets_no_token() {
 /// The salt of the first key is one for all, whoever was first.
 #[test]
 fn first_stores_at_once_share_their_key() {
-    let Some(server) = server(&[]) else {
-        return;
-    };
+    let server = server(&[]);
     let hosts = ["a.example", "b.example", "c.example"];
     for database in 0..5 {
-        let url = format!("{}/{database}", url(&server));
+        let url = format!("{}/{database}", server.url("redis"));
         let machines = hosts.map(|_| machine(&url, "main"));
         let start = Barrier::new(hosts.len());
         thread::scope(|scope| {
@@ -143,9 +126,7 @@ fn a_server_that_is_down_is_told_without_its_password() {
 
 #[test]
 fn a_password_is_used_and_a_wrong_one_not_shown() {
-    let Some(server) = server(&["--requirepass", PASSWORD]) else {
-        return;
-    };
+    let server = server(&["--requirepass", PASSWORD]);
     let place = format!("127.0.0.1:{}", server.port);
     let right = machine(&format!("redis://:{PASSWORD}@{place}"), "s");
     right.keep("example.com");
@@ -175,10 +156,8 @@ fn a_wrong_address_is_told_without_its_password() {
 
 #[test]
 fn another_key_overwrites_nothing() {
-    let Some(server) = server(&[]) else {
-        return;
-    };
-    let scene = machine(&url(&server), "s");
+    let server = server(&[]);
+    let scene = machine(&server.url("redis"), "s");
     scene.keep("example.com");
     // To another key without the old one, and back: nothing was overwritten.
     let config = std::fs::read_to_string(scene.config()).expect("configuration");

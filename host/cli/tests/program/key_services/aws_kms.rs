@@ -3,11 +3,10 @@
 use std::fs;
 use std::process::Command;
 
+use keyhost_test_support::{Server, tool};
 use serde_json::{Value, json};
 
 use super::{Scene, refused};
-use crate::server::Server;
-use crate::support::skipped;
 
 struct Aws {
     _server: Server,
@@ -16,30 +15,26 @@ struct Aws {
 }
 
 impl Aws {
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         let server = Server::start("moto_server", |port, _| {
             vec!["-p".to_owned(), port.to_owned()]
-        })?;
+        });
         let endpoint = format!("http://127.0.0.1:{}", server.port);
         let script = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/tests/program/key_services/aws.py"
         );
-        let output = Command::new("python3")
+        let output = Command::new(tool("python3"))
             .args([script, &endpoint])
             .output()
             .expect("python3");
-        if !output.status.success() {
-            let said = String::from_utf8_lossy(&output.stderr);
-            skipped(&format!("python3 has no boto3 beside moto_server: {said}"));
-            return None;
-        }
+        assert!(output.status.success(), "{output:?}");
         let made = serde_json::from_slice(&output.stdout).expect("JSON");
-        Some(Self {
+        Self {
             _server: server,
             endpoint,
             made,
-        })
+        }
     }
 
     fn text(&self, name: &str) -> &str {
@@ -78,7 +73,7 @@ impl Aws {
 
 #[test]
 fn a_writer_need_not_read_and_a_reader_need_not_write() {
-    let Some(aws) = Aws::start() else { return };
+    let aws = Aws::start();
     let scene = aws.scene("");
     scene.round_trip(&aws.of("writer"), &aws.of("reader"));
     let denied = scene.run(&["state", "decrypt", "state.json"], &aws.of("writer"));
@@ -99,7 +94,7 @@ fn a_writer_need_not_read_and_a_reader_need_not_write() {
 /// The context comes from the metadata, whatever the block says now.
 #[test]
 fn metadata_is_that_of_opentofu() {
-    let Some(aws) = Aws::start() else { return };
+    let aws = Aws::start();
     let scene = aws.scene(&aws.by_role());
     let metadata = json!({
         "ciphertext_blob": aws.text("ciphertext"),
@@ -112,7 +107,7 @@ fn metadata_is_that_of_opentofu() {
 /// A profile assumes a role as another profile.
 #[test]
 fn roles_are_assumed() {
-    let Some(aws) = Aws::start() else { return };
+    let aws = Aws::start();
     let (reader, role) = (&aws.made["reader"], aws.text("role"));
     let (id, secret) = (
         reader[0].as_str().expect("id"),

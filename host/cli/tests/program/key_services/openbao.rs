@@ -7,10 +7,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use keyhost_test_support::{Server, tool};
 use serde_json::{Value, json};
 
 use super::{Scene, refused};
-use crate::server::Server;
 
 const ROOT: &str = "root-of-this-test-alone-8Jw";
 
@@ -21,14 +21,14 @@ struct OpenBao {
 
 impl OpenBao {
     /// A server with the transit key `tofu`, and a token for each half of its use.
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         let server = Server::start("bao", |port, _| {
             let address = format!("-dev-listen-address=127.0.0.1:{port}");
             let root = format!("-dev-root-token-id={ROOT}");
             let common = ["server", "-dev", "-dev-no-store-token", "-log-level=error"];
             let own = [address, root];
             common.into_iter().map(str::to_owned).chain(own).collect()
-        })?;
+        });
         let address = format!("http://127.0.0.1:{}", server.port);
         let bao = Self { server, address };
         // It listens before it has a store.
@@ -51,11 +51,11 @@ impl OpenBao {
             fs::write(&file, rule).expect("policy");
             bao.run(&["policy", "write", name, &file.display().to_string()]);
         }
-        Some(bao)
+        bao
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new("bao");
+        let mut command = Command::new(tool("bao"));
         command
             .args(arguments)
             .env("BAO_ADDR", &self.address)
@@ -96,7 +96,7 @@ impl OpenBao {
 /// One may only encrypt, the other only decrypt.
 #[test]
 fn a_writer_need_not_read_and_a_reader_need_not_write() {
-    let Some(bao) = OpenBao::start() else { return };
+    let bao = OpenBao::start();
     let scene = bao.scene("");
     let (writer, reader) = (bao.token("writer"), bao.token("reader"));
     let (writer, reader) = ([("BAO_TOKEN", &*writer)], [("VAULT_TOKEN", &*reader)]);
@@ -116,7 +116,7 @@ fn a_writer_need_not_read_and_a_reader_need_not_write() {
 /// What OpenTofu stores: the server's text in base64 once more.
 #[test]
 fn metadata_is_that_of_opentofu() {
-    let Some(bao) = OpenBao::start() else { return };
+    let bao = OpenBao::start();
     let scene = bao.scene("    key_length = 16\n    associated_data = \"YWFk\"");
     let environment = [("BAO_TOKEN", ROOT)];
 
@@ -151,7 +151,7 @@ fn metadata_is_that_of_opentofu() {
 
 #[test]
 fn an_application_logs_in() {
-    let Some(bao) = OpenBao::start() else { return };
+    let bao = OpenBao::start();
     bao.run(&["auth", "enable", "approle"]);
     bao.run(&[
         "write",
@@ -208,7 +208,7 @@ impl Signer {
 
 #[test]
 fn a_ci_job_logs_in_with_its_token() {
-    let Some(bao) = OpenBao::start() else { return };
+    let bao = OpenBao::start();
     let signer = Signer::new();
     bao.run(&["auth", "enable", "-path=gitlab", "jwt"]);
     let public = format!("jwt_validation_pubkeys={}", signer.public);

@@ -1,20 +1,18 @@
 //! Runs in which something fails.
 
-use crate::client::Client;
+use crate::fixture::Fixture;
 
-fn session(fail: &str) -> Option<Client> {
-    Client::new(&format!(
+fn session(fail: &str) -> Fixture {
+    Fixture::new(&format!(
         "ephemeral \"fake_session\" \"s\" {{\n  name = \"one\"\n  fail = \"{fail}\"\n}}\n"
     ))
 }
 
 #[track_caller]
 fn plan_fails_saying(fail: &str, message: &str) {
-    let Some(client) = session(fail) else {
-        return;
-    };
+    let client = session(fail);
     let run = client.run(&["plan"]).expect_failure();
-    assert!(run.said().contains(message), "{run:?}");
+    assert!(run.output().contains(message), "{run:?}");
     client.assert_nothing_left();
 }
 
@@ -46,7 +44,7 @@ fn a_failed_close_fails_the_plan() {
 /// Terraform closes nothing then: the plugin does, and is given the time.
 #[test]
 fn a_failed_consumer_leaves_nothing_open() {
-    let Some(client) = Client::new(
+    let client = Fixture::new(
         r#"
 ephemeral "fake_session" "first" {
   name        = "first"
@@ -68,9 +66,7 @@ resource "terraform_data" "consumer" {
   }
 }
 "#,
-    ) else {
-        return;
-    };
+    );
     client.apply().expect_failure();
     client.assert_nothing_left();
     let calls = client.calls();

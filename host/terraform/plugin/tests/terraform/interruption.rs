@@ -1,6 +1,6 @@
 //! Runs that somebody ends.
 
-use crate::client::Client;
+use crate::fixture::Fixture;
 
 /// The second resource opens slowly while the first is open.
 const SLOW_PLAN: &str = r#"
@@ -38,9 +38,7 @@ resource "terraform_data" "consumer" {
 
 #[test]
 fn an_interrupted_plan_leaves_nothing_open() {
-    let Some(client) = Client::new(SLOW_PLAN) else {
-        return;
-    };
+    let client = Fixture::new(SLOW_PLAN);
     let running = client.start(&["plan"]);
     client.wait_for_call("open", 2);
     running.interrupt();
@@ -51,14 +49,12 @@ fn an_interrupted_plan_leaves_nothing_open() {
 
 #[test]
 fn an_interrupted_apply_leaves_nothing_open() {
-    let Some(client) = Client::new(SLOW_APPLY) else {
-        return;
-    };
+    let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);
     client.wait_for_file("started");
     running.interrupt();
     let run = running.finish().expect_failure();
-    assert!(!run.said().contains("plugin"), "{run:?}");
+    assert!(!run.output().contains("plugin"), "{run:?}");
     client.assert_nothing_left();
     // The plan's were closed by terraform, in an order of its own.
     assert_eq!(client.calls().closed_names()[2..], ["second", "first"]);
@@ -67,7 +63,7 @@ fn an_interrupted_apply_leaves_nothing_open() {
 /// The call cannot be stopped, but the process ends without it.
 #[test]
 fn an_open_that_hangs_ends_with_the_run() {
-    let Some(client) = Client::new(
+    let client = Fixture::new(
         r#"
 ephemeral "fake_session" "first" {
   name = "first"
@@ -79,9 +75,7 @@ ephemeral "fake_session" "second" {
   depends_on = [ephemeral.fake_session.first]
 }
 "#,
-    ) else {
-        return;
-    };
+    );
     let running = client.start(&["plan"]);
     client.wait_for_call("open", 2);
     running.kill();
@@ -92,9 +86,7 @@ ephemeral "fake_session" "second" {
 
 #[test]
 fn a_killed_plan_leaves_nothing_open() {
-    let Some(client) = Client::new(SLOW_PLAN) else {
-        return;
-    };
+    let client = Fixture::new(SLOW_PLAN);
     let running = client.start(&["plan"]);
     client.wait_for_call("open", 2);
     running.kill();
@@ -105,9 +97,7 @@ fn a_killed_plan_leaves_nothing_open() {
 
 #[test]
 fn a_killed_apply_leaves_nothing_open() {
-    let Some(client) = Client::new(SLOW_APPLY) else {
-        return;
-    };
+    let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);
     client.wait_for_file("started");
     running.kill();
@@ -119,9 +109,7 @@ fn a_killed_apply_leaves_nothing_open() {
 /// A closed terminal ends terraform without a word to its plugins.
 #[test]
 fn a_lost_terminal_leaves_nothing_open() {
-    let Some(client) = Client::new(SLOW_APPLY) else {
-        return;
-    };
+    let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);
     client.wait_for_file("started");
     running.hang_up();

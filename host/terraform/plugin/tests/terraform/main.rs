@@ -1,12 +1,9 @@
-//! The real terraform runs the fake provider of `examples/`. Skipped, and loudly so,
-//! where there is no terraform. A plain `cargo test` builds the fake, `--test` alone
-//! takes the last one built.
+//! `tofu` or `terraform` runs the fake provider in `examples/`.
 //!
 //! However a run ends: each lease was closed once, no process is left, no socket.
 
 mod calls;
-mod client;
-mod run;
+mod fixture;
 
 mod failure;
 mod interruption;

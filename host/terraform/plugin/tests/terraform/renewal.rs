@@ -1,9 +1,9 @@
 //! Runs that last longer than their leases.
 
-use crate::client::Client;
+use crate::fixture::Fixture;
 
-fn client(fail: &str) -> Option<Client> {
-    Client::new(&format!(
+fn client(fail: &str) -> Fixture {
+    Fixture::new(&format!(
         r#"
 ephemeral "fake_session" "s" {{
   name        = "one"
@@ -23,9 +23,7 @@ resource "terraform_data" "consumer" {{
 
 #[test]
 fn a_slow_apply_renews_and_closes_the_newest() {
-    let Some(client) = client("nothing") else {
-        return;
-    };
+    let client = client("nothing");
     client.apply().expect_success();
     let calls = client.calls();
     assert_eq!(calls.count("renew"), 2, "{calls:#?}");
@@ -38,12 +36,10 @@ fn a_slow_apply_renews_and_closes_the_newest() {
 
 #[test]
 fn a_failed_renewal_is_shown_at_the_end_and_not_tried_again() {
-    let Some(client) = client("renew") else {
-        return;
-    };
+    let client = client("renew");
     let run = client.apply().expect_success();
-    assert!(run.said().contains("Warning: The fake fails"), "{run:?}");
-    assert!(run.said().contains("In renew."), "{run:?}");
+    assert!(run.output().contains("Warning: The fake fails"), "{run:?}");
+    assert!(run.output().contains("In renew."), "{run:?}");
     let calls = client.calls();
     assert_eq!(calls.count("renew"), 1);
     assert_eq!(calls.of("log"), ["session: The fake fails: In renew."]);

@@ -1,6 +1,6 @@
 //! Runs in which all goes well.
 
-use crate::client::Client;
+use crate::fixture::Fixture;
 
 /// Every kind of attribute, and a consumer that writes down what it gets.
 const CONFIGURATION: &str = r#"
@@ -37,11 +37,12 @@ const SECRET: &str = "s3cr3t-";
 
 #[test]
 fn validate_opens_nothing() {
-    let Some(client) = Client::new(CONFIGURATION) else {
-        return;
-    };
+    let client = Fixture::new(CONFIGURATION);
     let run = client.run(&["validate"]).expect_success();
-    assert!(run.said().contains("The configuration is valid"), "{run:?}");
+    assert!(
+        run.output().contains("The configuration is valid"),
+        "{run:?}"
+    );
     assert_eq!(client.calls().count("validate"), 1);
     assert_eq!(client.calls().count("open"), 0);
     client.assert_nothing_left();
@@ -49,9 +50,7 @@ fn validate_opens_nothing() {
 
 #[test]
 fn plan_opens_and_closes() {
-    let Some(client) = Client::new(CONFIGURATION) else {
-        return;
-    };
+    let client = Fixture::new(CONFIGURATION);
     client.run(&["plan"]).expect_success();
     assert_eq!(client.calls().count("opened"), 1);
     client.assert_nothing_left();
@@ -59,9 +58,7 @@ fn plan_opens_and_closes() {
 
 #[test]
 fn apply_brings_the_value_to_its_consumer() {
-    let Some(client) = Client::new(CONFIGURATION) else {
-        return;
-    };
+    let client = Fixture::new(CONFIGURATION);
     let run = client.apply().expect_success();
     assert_eq!(client.calls().count("opened"), 2);
     client.assert_nothing_left();
@@ -71,14 +68,12 @@ fn apply_brings_the_value_to_its_consumer() {
     let rest = r#"[0.12345678901234567890123,false,["a","b"],{"k":"v"},null]"#;
     assert_eq!(client.read("rest"), rest);
     assert!(!client.read("terraform.tfstate").contains(SECRET));
-    assert!(!run.said().contains(SECRET));
+    assert!(!run.output().contains(SECRET));
 }
 
 #[test]
 fn a_saved_plan_holds_no_secret_and_opens_again() {
-    let Some(client) = Client::new(CONFIGURATION) else {
-        return;
-    };
+    let client = Fixture::new(CONFIGURATION);
     client.run(&["plan", "-out=saved"]).expect_success();
     let shown = client.run(&["show", "-json", "saved"]).expect_success();
     assert!(shown.stdout.contains("terraform_data"));
@@ -92,9 +87,7 @@ fn a_saved_plan_holds_no_secret_and_opens_again() {
 
 #[test]
 fn destroy_leaves_nothing_open() {
-    let Some(client) = Client::new(CONFIGURATION) else {
-        return;
-    };
+    let client = Fixture::new(CONFIGURATION);
     client.apply().expect_success();
     client.run(&["destroy", "-auto-approve"]).expect_success();
     client.assert_nothing_left();
@@ -102,7 +95,7 @@ fn destroy_leaves_nothing_open() {
 
 #[test]
 fn unknown_configuration_is_opened_only_at_apply() {
-    let Some(client) = Client::new(
+    let client = Fixture::new(
         r#"
 resource "terraform_data" "name" {}
 
@@ -117,9 +110,7 @@ resource "terraform_data" "consumer" {
   }
 }
 "#,
-    ) else {
-        return;
-    };
+    );
     client.run(&["plan"]).expect_success();
     assert_eq!(client.calls().count("open"), 0);
     client.apply().expect_success();
@@ -129,17 +120,15 @@ resource "terraform_data" "consumer" {
 
 #[test]
 fn a_warning_of_the_provider_is_shown() {
-    let Some(client) = Client::new(
+    let client = Fixture::new(
         r#"
 ephemeral "fake_session" "s" {
   name = "one"
   fail = "warn"
 }
 "#,
-    ) else {
-        return;
-    };
+    );
     let run = client.run(&["plan"]).expect_success();
-    assert!(run.said().contains("Warning: The fake warns"), "{run:?}");
+    assert!(run.output().contains("Warning: The fake warns"), "{run:?}");
     client.assert_nothing_left();
 }

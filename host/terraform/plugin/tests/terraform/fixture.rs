@@ -1,0 +1,85 @@
+//! A client with the fake provider installed.
+
+use std::fs;
+use std::ops::Deref;
+use std::os::unix::fs::symlink;
+use std::path::PathBuf;
+
+use keyhost_test_support::{Client, eventually, example};
+
+use crate::calls::Calls;
+
+const PROVIDER: &str = "terraform-provider-fake";
+
+const HEAD: &str = r#"
+terraform {
+  required_providers {
+    fake = { source = "example.test/keyhost/fake" }
+  }
+}
+"#;
+
+pub(crate) struct Fixture(Client);
+
+impl Deref for Fixture {
+    type Target = Client;
+
+    fn deref(&self) -> &Client {
+        &self.0
+    }
+}
+
+impl Fixture {
+    pub(crate) fn new(configuration: &str) -> Self {
+        let mut client = Client::from_env();
+        let providers = client.home().join("providers");
+        fs::create_dir(&providers).expect("directory");
+        symlink(example(PROVIDER), providers.join(PROVIDER)).expect("link");
+        let settings = format!(
+            "provider_installation {{\n  dev_overrides {{\n    \
+             \"example.test/keyhost/fake\" = \"{}\"\n  }}\n  direct {{}}\n}}\n",
+            providers.display(),
+        );
+        client.set_cli_config(&settings);
+        client.set("FAKE_CALLS", client.home().join("calls"));
+        client.write("main.tf", &format!("{HEAD}{configuration}"));
+        Self(client)
+    }
+
+    pub(crate) fn calls(&self) -> Calls {
+        Calls::read(&self.home().join("calls"))
+    }
+
+    /// Waits until the provider was called like this.
+    #[track_caller]
+    pub(crate) fn wait_for_call(&self, verb: &str, count: usize) {
+        let called = || self.calls().count(verb) >= count;
+        assert!(eventually(called), "no {verb}: {:#?}", self.calls());
+    }
+
+    /// Each lease was closed once, no process is left, no socket.
+    #[track_caller]
+    pub(crate) fn assert_nothing_left(&self) {
+        let processes = self.calls().processes();
+        let ended = || !processes.iter().any(|process| lives(*process));
+        assert!(
+            eventually(ended),
+            "the provider lives on: {:#?}",
+            self.calls()
+        );
+        self.calls().assert_closed_once();
+        let left = fs::read_dir(self.home().join("tmp")).expect("tmp");
+        let left: Vec<_> = left.map(|entry| entry.expect("entry").path()).collect();
+        let socket = |path: &PathBuf| path.to_string_lossy().contains("tf-plugin-");
+        assert!(!left.iter().any(socket), "{left:?}");
+    }
+}
+
+/// A process that has ended may wait for its parent to notice.
+fn lives(process: u32) -> bool {
+    let Ok(stat) = fs::read_to_string(format!("/proc/{process}/stat")) else {
+        return false;
+    };
+    let state = stat.rsplit_once(") ").map(|(_, rest)| rest);
+    !state.is_some_and(|state| state.starts_with('Z'))
+}
