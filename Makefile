@@ -1,25 +1,35 @@
-# make demo   build, and decrypt states that real OpenTofu encrypted
-# make test   set up and run every test
-# make install  the program, the Terraform plugin, manuals and completions, into
-#             PREFIX (/usr/local) below DESTDIR; make uninstall removes them
-# make deb    the same as a Debian package, make archive as a tar archive, make sbom
-#             what is in them, into target/release-files
-# make packed  pack the crates, and build from them a keyhost without the compiler of components
-# make picture  draw docs/run.svg
-# make guests build the guests of every language into target/guests
-# make components  build anew what comes with keyhost
-# make secrecy  a million random programs that look for a secret
-# make endurance  what takes hours: docs/testing.md
-# make check  format, lints, docs
-# make bench  keyhost beside its peers; writes docs/benchmarks.md, and the figures
-#             of docs/state-files.md
+# make demo           build keyhost and decrypt states that OpenTofu encrypted
+# make test           install the test tools and run every test
+# make check          check formatting, lints, documentation and dependencies
+# make compat         check the public Rust API against the last release
+# make guests         build the guests of every language into target/guests
+# make components     rebuild the bundled components
+# make secrecy        run a million random programs that look for a secret
+# make endurance      run the tests that take hours
+# make bench          run the benchmarks and write their tables into docs/
+# make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
+# make deb            write a Debian package to target/release-files; see also archive, sbom
+# make check-deb      run the quick start with the program from the Debian package
+# make check-install  run the quick start with the program from `cargo install --git`
+# make packed         check that the packaged crates compile
+# make picture        draw docs/run.svg from the quick start's transcript
 
 CARGO ?= cargo
 KEYHOST = target/debug/keyhost
 GUESTS = target/guests
-TOOLS = target/tools
-# What the tests compile too: a component in Python takes a minute.
-CACHE = $(CURDIR)/target/tmp/cache
+TOOLS ?= $(CURDIR)/target/tools
+export PATH := $(TOOLS)/bin:$(PATH)
+export GOTOOLCHAIN = local
+export GOPROXY = off
+
+BUILD_DIR = $(shell $(CARGO) metadata --no-deps --format-version 1 | sed 's/.*"build_directory":"\([^"]*\)".*/\1/')
+# Lets a command with its own target directory reuse the compiled dependencies.
+SHARE_BUILD_DIR = CARGO_BUILD_BUILD_DIR="$(BUILD_DIR)"
+# The tests' compile cache. Compiling a Python component takes a minute.
+CACHE = $(BUILD_DIR)/tmp/cache
+INSTALL_TOOLS = python3 host/test-support/install_tools.py "$(TOOLS)"
+PRYSK = env -u TF_ENCRYPTION -u KEYHOST_CONFIG prysk --shell /bin/bash --indent 4
+TRANSCRIPTS = host/cli/tests/transcripts/*.md
 # Every guest in Rust but the SDK and the faulty ones.
 OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst guest-providers/,,$(wildcard guest-providers/*/Cargo.toml))))
 
@@ -27,7 +37,8 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance fuzz test transcripts guests components bindings secrecy check bench setup tools keyhost clean
+.PHONY: demo endurance fuzz test transcripts guests components bindings secrecy bench setup tools keyhost clean
+.PHONY: without-compiler check check-rust check-scripts check-dependencies check-components compat
 
 secrecy: guests
 	KEYHOST_PROGRAMS=1000000 $(CARGO) test --locked --workspace --test secrecy -- --nocapture
@@ -42,27 +53,38 @@ fuzz: setup
 	command -v cargo-fuzz >/dev/null || $(CARGO) install --locked cargo-fuzz@0.13.2
 	sh host/fuzz/run.sh $(FUZZ_SECONDS)
 
-demo: setup
-	$(CARGO) build --locked --package keyhost-demo
-	target/debug/keyhost-demo
+demo: without-compiler
+	@PATH="$(CURDIR)/target/without-compiler/debug:$$PATH" bash host/packaging/demo.sh
+
+# The bundled components are precompiled, so this much smaller build can run them.
+without-compiler: setup
+	$(SHARE_BUILD_DIR) $(CARGO) build --locked --package keyhost-cli --no-default-features --target-dir target/without-compiler
 
 # Many tests wait for something: more run at once than there are processors.
 export RUST_TEST_THREADS ?= 4
 
-test: tools guests packed transcripts
-	PATH="$(CURDIR)/$(TOOLS)/bin:$$PATH" $(CARGO) test --locked --workspace
-	$(KEYHOST) compliance $(GUESTS)/*.wasm --strict --jobs 2 --grant secrets --grant network --cache-dir "$(CACHE)" \
-		--format junit --output target/compliance.junit.xml
+# These need a server, so transcripts run their compliance checks.
+NETWORK_GUESTS = openbao-kv
+# Only the bundled files, recognised by digest, may use these clouds' credentials.
+CLOUD_GUESTS = azure_vault gcp_kms
+
+test: guests without-compiler transcripts
+	$(CARGO) test --locked --workspace --no-fail-fast
+	if command -v terraform >/dev/null; then KEYHOST_TEST_CLIENT=terraform $(CARGO) test --locked --workspace --test terraform; \
+		else echo "SKIPPED: terraform is not installed, so the helper and plugin tests ran only with tofu"; fi
+	$(KEYHOST) compliance $(filter-out $(patsubst %,$(GUESTS)/%.wasm,$(NETWORK_GUESTS) $(CLOUD_GUESTS)),$(shell ls $(GUESTS)/*.wasm)) \
+		--strict --jobs 2 --cache-dir "$(CACHE)" --format junit --output target/compliance.junit.xml
+	for name in $(CLOUD_GUESTS); do $(KEYHOST) compliance host/components/$$name.wasm --strict \
+		--cases $(GUESTS)/$$name.compliance.toml --cache-dir "$(CACHE)" || exit; done
 	cd guest-providers && $(CARGO) test --quiet --locked --workspace --lib && $(CARGO) test --quiet --locked --doc --package keyhost-guest
 
 # What users type and see, with the installed program. UPDATE=-iy writes what they see now.
 transcripts: tools guests
 	$(MAKE) install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
-	env -u TF_ENCRYPTION -u KEYHOST_CONFIG PATH="$(CURDIR)/target/installed/usr/bin:$(CURDIR)/$(TOOLS)/bin:$$PATH" \
-		GUESTS="$(CURDIR)/$(GUESTS)" KEYHOST_CACHE_DIR="$(CACHE)" \
-		sh -c 'ls -S host/cli/tests/transcripts/*.md | xargs -n 1 -P 4 $(TOOLS)/bin/prysk --shell /bin/bash --indent 4 $(UPDATE)'
+	ls -S $(TRANSCRIPTS) | PATH="$(CURDIR)/target/installed/usr/bin:$$PATH" GUESTS="$(CURDIR)/$(GUESTS)" \
+		KEYHOST_CACHE_DIR="$(CACHE)" xargs -n 1 -P 4 $(PRYSK) $(UPDATE)
 
-guests: keyhost
+guests: tools keyhost
 	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)" & \
 	sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)" --all && wait $$!
 
@@ -85,14 +107,38 @@ setup:
 	@command -v cc >/dev/null || { echo "error: no C compiler: install gcc or clang (Debian: apt-get install gcc libc6-dev)" >&2; exit 1; }
 
 tools: setup
-	sh host/test-support/setup.sh "$(CURDIR)/$(TOOLS)"
+	sh host/test-support/setup.sh "$(TOOLS)"
 
-check: setup
+check: check-rust check-scripts check-dependencies
+
+check-rust: setup
 	$(CARGO) fmt --all --check
 	cd guest-providers && $(CARGO) fmt --all --check
 	$(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	cd guest-providers && $(CARGO) clippy --locked --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --locked --workspace --no-deps
+
+check-scripts: tools
+	"$(TOOLS)/bin/pip" install --quiet --disable-pip-version-check --requirement .ci/requirements.txt
+	bash .ci/lint.sh
+
+# DENY=advisories needs the internet.
+DENY = bans licenses sources
+check-dependencies: setup
+	$(INSTALL_TOOLS) cargo-deny
+	$(CARGO) deny --locked check $(DENY)
+	$(CARGO) deny --locked --manifest-path guest-providers/Cargo.toml check --config "$(CURDIR)/deny.toml" $(DENY)
+	@if $(CARGO) tree --locked --package keyhost --edges normal --prefix none | grep -E '^(clap|redis|keyhost-terraform-plugin) '; then \
+		echo "error: the keyhost library must not depend on these crates by default" >&2; exit 1; fi
+
+check-components: guests
+	@for name in $(OFFICIAL); do cmp host/components/$$name $(GUESTS)/$$name || { \
+		echo "error: the bundled $$name differs from a build of its source" >&2; \
+		echo "help: run \`make components\`, or build with $$(cat host/components/COMPILER)" >&2; exit 1; }; done
+
+compat: setup
+	$(INSTALL_TOOLS) cargo-semver-checks
+	$(SHARE_BUILD_DIR) bash .ci/compat.sh
 
 bench: guests
 	$(CARGO) bench --locked --workspace --bench peers -- --write "$(CURDIR)/docs/benchmarks.md"

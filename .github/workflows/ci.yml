@@ -3,6 +3,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  # Security advisories are published between pushes too.
+  schedule:
+    - cron: "17 5 * * 1"
 
 permissions:
   contents: read
@@ -16,20 +19,44 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+          # `make compat` reads the last release.
+          fetch-depth: 0
       - uses: actions/cache@v5
         with:
           path: ~/.cache/keyhost-ci
           key: compiled-${{ hashFiles('**/Cargo.lock') }}
+      - run: git config --global --add safe.directory "$PWD"
+      - run: python3 host/test-support/install_tools.py /usr/local terraform
       - run: bash .ci/run
 
-  # Apart, since cargo-deny takes minutes to build.
-  crates:
+  advisories:
     runs-on: ubuntu-24.04
     container: rust:1.95-bookworm
+    permissions:
+      contents: read
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: cargo install --locked cargo-deny@0.20.2
-      - run: cargo deny --locked check
-      - run: cargo deny --locked --config "$PWD/deny.toml" --manifest-path guest-providers/Cargo.toml check
+      - run: make check-dependencies DENY=advisories
+
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04-arm, macos-15]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+          # `cargo install --git` cannot fetch from a shallow clone.
+          fetch-depth: 0
+      - run: rustup default 1.95
+      - if: runner.os == 'macOS'
+        run: brew install age pass redis shellcheck
+      - if: runner.os == 'Linux'
+        run: sudo sh host/test-support/setup.sh --system-packages
+      - run: make check-install PROFILE=dev
+      - run: cargo test --locked --workspace --lib --bins

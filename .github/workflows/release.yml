@@ -6,22 +6,40 @@ on:
 permissions: {}
 
 jobs:
-  build:
-    strategy:
-      matrix:
-        # The oldest, whose C library is no newer than its users'.
-        runner: [ubuntu-22.04, ubuntu-22.04-arm, macos-15, macos-15-intel]
-    runs-on: ${{ matrix.runner }}
+  advisories:
+    runs-on: ubuntu-24.04
+    container: rust:1.95-bookworm
     permissions:
       contents: read
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - run: make check-dependencies DENY=advisories
+
+  build:
+    strategy:
+      matrix:
+        include:
+          # An old container, because users need at least its version of glibc.
+          - { runner: ubuntu-24.04, container: "rust:1.95-bullseye" }
+          - { runner: ubuntu-24.04-arm, container: "rust:1.95-bullseye" }
+          - { runner: macos-15 }
+          - { runner: macos-15-intel }
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - if: runner.os == 'macOS'
+        run: rustup default 1.95
       - run: make archive
       - if: runner.os == 'Linux'
         run: make deb
-      - if: matrix.runner == 'ubuntu-22.04'
+      - if: matrix.runner == 'ubuntu-24.04'
         run: make sbom
       - uses: actions/upload-artifact@v7
         with:
@@ -30,7 +48,7 @@ jobs:
           if-no-files-found: error
 
   draft:
-    needs: build
+    needs: [advisories, build]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -16,7 +16,7 @@ INSTALLED = bin/keyhost bin/terraform-provider-keyhost $(PLUGIN) \
 	share/bash-completion/completions/keyhost share/zsh/site-functions/_keyhost \
 	share/fish/vendor_completions.d/keyhost.fish
 
-.PHONY: install uninstall archive deb sbom packed picture
+.PHONY: install uninstall archive deb sbom packed picture check-deb check-install
 
 install: setup
 	$(CARGO) build --profile $(PROFILE) --locked --workspace --bins
@@ -52,7 +52,19 @@ sbom:
 	rm -f host/*/*.cdx.json host/terraform/plugin/*.cdx.json
 
 packed: setup
-	sh host/packaging/packed.sh
+	$(SHARE_BUILD_DIR) sh host/packaging/packed.sh
+
+# Both checks unpack or install into a temporary directory outside the checkout.
+TEMPORARY_ROOT = root=$$(mktemp -d) && trap 'rm -rf "$$root"' EXIT
+QUICK_START = test -x "$$root/usr/bin/keyhost" && PATH="$$root/usr/bin:$$PATH" $(PRYSK) host/cli/tests/transcripts/quick-start.md
+
+check-deb: tools deb
+	$(TEMPORARY_ROOT) && dpkg-deb --extract "$(FILES)"/keyhost_$(VERSION)_*.deb "$$root" && $(QUICK_START)
+
+# Installs HEAD. The wrapper keeps its artifacts apart from the working tree's.
+check-install: tools
+	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER=env $(CARGO) install --locked --profile $(PROFILE) \
+		--git "file://$(CURDIR)" --root "$$root/usr" --target-dir "$$root/target" keyhost-cli && $(QUICK_START)
 
 picture:
-	python3 host/packaging/picture.py host/cli/tests/transcripts/init.md docs/run.svg
+	python3 host/packaging/picture.py host/cli/tests/transcripts/quick-start.md docs/run.svg

@@ -1,6 +1,6 @@
 """Makes real programs available to the tests in DIRECTORY/bin.
 
-Usage: install_tools.py DIRECTORY [NAME...]
+Usage: install_tools.py DIRECTORY NAME...
 
 Each program comes from PATH, else from conda-forge through micromamba, else from its maker's
 release, verified against the published checksums. KEYHOST_TOOLS_MIRROR replaces the "https://"
@@ -22,20 +22,38 @@ from typing import NamedTuple
 class Tool(NamedTuple):
     version: str
     conda_package: str
-    release: str
-    asset: str
-    checksums: str
+    # Without a release, the program is built from crates.io.
+    release: str = ""
+    asset: str = ""
+    checksums: str = ""
     # The directory of the executable within the archive.
     subdirectory: str = ""
 
 
 TOOLS = {
+    "cargo-deny": Tool("0.19.0", "cargo-deny"),
+    "cargo-semver-checks": Tool("0.51.0", "cargo-semver-checks"),
+    "go": Tool(
+        "1.26.3",
+        "go-nocgo",
+        "dl.google.com/go",
+        "go{version}.{os}-{arch}.tar.gz",
+        "go{version}.{os}-{arch}.tar.gz.sha256",
+        "go/bin",
+    ),
     "sops": Tool(
         "3.13.1",
         "go-sops",
         "github.com/getsops/sops/releases/download/v{version}",
         "sops-v{version}.{os}.{arch}",
         "sops-v{version}.checksums.txt",
+    ),
+    "terraform": Tool(
+        "1.15.5",
+        "terraform",
+        "releases.hashicorp.com/terraform/{version}",
+        "terraform_{version}_{os}_{arch}.zip",
+        "terraform_{version}_SHA256SUMS",
     ),
     "terragrunt": Tool(
         "1.0.6",
@@ -69,7 +87,7 @@ def from_path(name, links):
 
 def from_conda(name, tool, prefix):
     program = prefix / "bin" / name
-    if not program.exists() and shutil.which("micromamba"):
+    if shutil.which("micromamba"):
         command = ["micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels"]
         command += ["--channel", "conda-forge", f"{tool.conda_package}={tool.version}"]
         if subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode != 0:
@@ -88,8 +106,6 @@ def download(location):
 
 def from_release(name, tool, prefix):
     program = Path(tool.subdirectory, name)
-    if (prefix / program).exists():
-        return prefix / program
     arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     release, asset, checksums = (
         text.format(version=tool.version, os=platform.system().lower(), arch=arch)
@@ -114,17 +130,31 @@ def from_release(name, tool, prefix):
     return prefix / program
 
 
+def from_crates_io(name, tool, prefix):
+    # An unoptimized build is fast enough, and compiles several times faster.
+    command = ["cargo", "install", "--quiet", "--locked", "--debug", "--root", prefix, f"{name}@{tool.version}"]
+    with tempfile.TemporaryDirectory() as build:
+        environment = os.environ | {"CARGO_BUILD_BUILD_DIR": build, "CARGO_PROFILE_DEV_DEBUG": "false"}
+        subprocess.run(command, env=environment, check=True)
+    return prefix / "bin" / name
+
+
+def install(name, directory):
+    tool = TOOLS[name]
+    prefix = directory / f"{name}-{tool.version}"
+    for program in (prefix / "bin" / name, prefix / tool.subdirectory / name):
+        if program.exists():
+            return program
+    fallback = from_release if tool.release else from_crates_io
+    return from_conda(name, tool, prefix) or fallback(name, tool, prefix)
+
+
 def main():
     directory = Path(sys.argv[1]).resolve()
     links = directory / "bin"
     links.mkdir(parents=True, exist_ok=True)
-    for name in sys.argv[2:] or TOOLS:
-        tool = TOOLS[name]
-        program = (
-            from_path(name, links)
-            or from_conda(name, tool, directory / f"{name}-{tool.version}-conda")
-            or from_release(name, tool, directory / f"{name}-{tool.version}")
-        )
+    for name in sys.argv[2:]:
+        program = from_path(name, links) or install(name, directory)
         (links / name).unlink(missing_ok=True)
         (links / name).symlink_to(os.path.abspath(program))
 

@@ -2,7 +2,7 @@
 # Installs the programs that the tests work with: real clients and servers, and the tool
 # that runs transcripts. Without root, it says which packages are missing.
 #
-# Usage: setup.sh DIRECTORY
+# Usage: setup.sh DIRECTORY | --system-packages
 set -eu
 
 tools=$1
@@ -11,15 +11,19 @@ packages=
 need() { command -v "$1" >/dev/null || packages="$packages $2"; }
 need age age
 need curl curl
-need dbus-run-session dbus-daemon
-need gnome-keyring-daemon gnome-keyring
 need gpg gnupg
 need npm "nodejs npm"
+need openssl openssl
 need pass pass
 need redis-server redis-server
-need secret-tool libsecret-tools
+need shellcheck shellcheck
 need ssh-keygen openssh-client
-[ "$(uname)" != Linux ] || need strace strace
+if [ "$(uname)" = Linux ]; then
+    need dbus-run-session dbus-daemon
+    need gnome-keyring-daemon gnome-keyring
+    need secret-tool libsecret-tools
+    need strace strace
+fi
 python3 -c 'import ensurepip, venv' 2>/dev/null || packages="$packages python3-venv"
 if [ -n "$packages" ]; then
     if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
@@ -30,9 +34,11 @@ if [ -n "$packages" ]; then
     # shellcheck disable=SC2086
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
 fi
+[ "$tools" != --system-packages ] || exit 0
 if ! cmp -s "$here/requirements.txt" "$tools/requirements.txt"; then
     [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
     "$tools/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$here/requirements.txt"
     cp "$here/requirements.txt" "$tools"
 fi
-python3 "$here/install_tools.py" "$tools"
+python3 "$here/install_tools.py" "$tools" go sops terragrunt tofu vault
+ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"

@@ -1,0 +1,49 @@
+#!/bin/bash
+# Checks the public API of every library crate against the last release. Run it with `make compat`.
+#
+# Left to itself, cargo-semver-checks compiles the dependencies again for each crate and version.
+# Giving it rustdoc's JSON reuses what `cargo clippy` has already compiled.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+release=6aed5bf
+# The release's manifests use resolver 1, which would share no compiled dependencies.
+manifests=d2e5c2f
+baseline=$CARGO_BUILD_BUILD_DIR/api-$release-$(rustc --version | cut -d ' ' -f 2)
+work=$PWD/target/compat
+rm -rf "$work"
+mkdir -p "$work"
+
+# JSON output is unstable. Setting RUSTC_BOOTSTRAP for Cargo itself would rebuild everything.
+export RUSTDOC=$work/rustdoc
+cat >"$RUSTDOC" <<'END'
+#!/bin/sh
+RUSTC_BOOTSTRAP=1 exec rustdoc -Z unstable-options --output-format json \
+    --document-private-items --document-hidden-items --cap-lints allow "$@"
+END
+chmod +x "$RUSTDOC"
+
+# document SOURCE TARGET_DIRECTORY
+document() {
+    local options=(--quiet --locked --lib --no-deps --target-dir "$2")
+    cargo doc "${options[@]}" --manifest-path "$1/Cargo.toml" --workspace
+    cargo doc "${options[@]}" --manifest-path "$1/guest-providers/Cargo.toml" --package keyhost-guest
+}
+
+if [ ! -d "$baseline" ]; then
+    git cat-file -e $release || { echo "help: run \`git fetch --unshallow\`" >&2; exit 1; }
+    mkdir "$work/source"
+    git archive $manifests | tar -C "$work/source" -xmf -
+    git archive $release '*.rs' | tar -C "$work/source" -xmf -
+    # The wrapper keeps the release's artifacts apart from the working tree's.
+    RUSTC_WORKSPACE_WRAPPER=$(command -v env) document "$work/source" "$work/release"
+    mv "$work/release/doc" "$baseline"
+fi
+document . "$work/current"
+
+status=0
+for api in "$baseline"/*.json; do
+    cargo semver-checks --release-type minor --baseline-rustdoc "$api" \
+        --current-rustdoc "$work/current/doc/${api##*/}" || status=1
+done
+exit $status

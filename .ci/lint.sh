@@ -1,0 +1,19 @@
+#!/bin/bash
+# Lints scripts, workflows and WIT. Run it with `make check-scripts`.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+# files PATHSPEC...: lists matching files, except scripts that predate these linters.
+files() {
+    git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf .ci/unlinted.txt || true
+}
+
+status=0
+files '*.py' | xargs -r ruff check --no-cache || status=1
+# One file at a time, because separate projects use the same module names.
+files '*.py' ':!*/tests/*' ':!host/test-support' | xargs -r -n 1 mypy --strict --cache-dir target/mypy || status=1
+files '*.sh' .ci/run | xargs -r shellcheck --external-sources || status=1
+actionlint .github/workflows/*.yml guest-providers/templates/common/.github/workflows/*.yml || status=1
+zizmor --quiet --offline --strict-collection .github compliance/action.yml || status=1
+wasm-tools component wit wit >/dev/null || status=1
+exit $status

@@ -1,0 +1,26 @@
+# The states in this directory come from `tofu apply -state=NAME.tfstate -var environment=NAME`.
+
+variable "environment" {}
+
+variable "passphrase" {
+  sensitive = true
+}
+
+terraform {
+  encryption {
+    key_provider "pbkdf2" "main" {
+      passphrase = var.passphrase
+    }
+    method "aes_gcm" "main" {
+      keys = key_provider.pbkdf2.main
+    }
+    state {
+      method = method.aes_gcm.main
+    }
+  }
+}
+
+output "database_password" {
+  value     = "swordfish-${var.environment}"
+  sensitive = true
+}
