@@ -72,7 +72,8 @@ modules="$CARGO_TARGET_DIR/$target/release"
 mkdir -p "$output"
 for module in "$modules"/*_provider.wasm "$modules"/*_helper.wasm "$modules"/*_resource.wasm; do
     [ -e "$module" ] || continue
-    guest=$(basename "${module%_*}" | tr _ -)
+    guest=$(basename "${module%_*}")
+    [ -d "$guest" ] || guest=$(echo "$guest" | tr _ -)
     "$keyhost" componentize --output "$output/$guest.wasm" "$module"
     cp "$guest/$guest.compliance.toml" "$output/"
 done

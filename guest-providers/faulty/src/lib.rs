@@ -3,6 +3,7 @@
 
 pub mod ephemeral;
 pub mod helper;
+pub mod kms;
 
 use keyhost_guest::derivation::pbkdf2;
 use keyhost_guest::handles::random_bytes;

@@ -1,0 +1,7 @@
+//! Adds an option that weakens the encryption.
+
+keyhost_faulty_guests::kms_fault! {
+    fn service(service: &mut Service) {
+        service.wrap_fields.push(("nonce".into(), "AAAA".into()));
+    }
+}

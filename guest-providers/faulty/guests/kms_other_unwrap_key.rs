@@ -1,0 +1,7 @@
+//! Unwraps with a different key.
+
+keyhost_faulty_guests::kms_fault! {
+    fn service(service: &mut Service) {
+        service.unwrap_url = service.unwrap_url.replace("/state/", "/author/");
+    }
+}

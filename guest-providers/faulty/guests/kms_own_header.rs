@@ -1,0 +1,8 @@
+//! Sets the Authorization header through the URL.
+
+keyhost_faulty_guests::kms_fault! {
+    fn service(service: &mut Service) {
+        service.wrap_url = service.wrap_url.replace("://", "://author:pw@");
+        service.unwrap_url = service.unwrap_url.replace("://", "://author:pw@");
+    }
+}

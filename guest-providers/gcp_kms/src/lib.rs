@@ -1,0 +1,92 @@
+//! Google Cloud KMS, with the attributes and metadata of OpenTofu's `gcp_kms`.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use keyhost_guest::kms::{Ciphertext, KmsProvider, Service, UnwrapRequest, segment};
+use keyhost_guest::{Attribute, Descriptor, Plugin};
+
+const AAD_FIELD: &str = "additionalAuthenticatedData";
+
+/// Google's limit, in bytes.
+const MAX_AAD: usize = 64 << 10;
+
+#[derive(serde::Deserialize)]
+struct GcpKms {
+    kms_encryption_key: String,
+    #[serde(default)]
+    additional_authenticated_data: String,
+}
+
+impl Plugin for GcpKms {
+    type Attributes = Self;
+
+    fn describe() -> Descriptor {
+        Descriptor {
+            id: "gcp_kms".to_owned(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            attributes: vec![
+                Attribute::string(
+                    "kms_encryption_key",
+                    "The key's resource name: projects/P/locations/L/keyRings/R/cryptoKeys/K.",
+                )
+                .required(),
+                Attribute::string(
+                    "additional_authenticated_data",
+                    "Base64 data to bind to the wrapped key. It is not stored, and is needed to decrypt.",
+                ),
+            ],
+        }
+    }
+
+    fn check(block: &Self) -> Result<(), String> {
+        let parts: Vec<_> = block.kms_encryption_key.split('/').collect();
+        let [
+            "projects",
+            project,
+            "locations",
+            location,
+            "keyRings",
+            ring,
+            "cryptoKeys",
+            key,
+        ] = parts[..]
+        else {
+            return Err("kms_encryption_key must have the form projects/P/locations/L/keyRings/R/cryptoKeys/K, without a version".to_owned());
+        };
+        // A domain-scoped project ID contains a colon.
+        for name in project.split(':').chain([location, ring, key]) {
+            segment("each part of kms_encryption_key", name)?;
+        }
+        match BASE64_STANDARD.decode(&block.additional_authenticated_data) {
+            Ok(data) if data.len() <= MAX_AAD => Ok(()),
+            _ => Err("additional_authenticated_data must be at most 64 KiB, in base64".to_owned()),
+        }
+    }
+}
+
+impl KmsProvider for GcpKms {
+    const AUTHENTICATION: &str = "google";
+    type Response = Ciphertext;
+    type Metadata = Ciphertext;
+
+    fn service(block: Self) -> Result<Service, String> {
+        let key = &block.kms_encryption_key;
+        let url = |verb| format!("https://cloudkms.googleapis.com/v1/{key}:{verb}");
+        let mut service = Service::new(url("encrypt"), url("decrypt"));
+        // Asymmetric keys have their own method, `asymmetricDecrypt`.
+        service.symmetric = true;
+        Ok(service.with_field(AAD_FIELD, block.additional_authenticated_data))
+    }
+
+    fn metadata(_: Self, response: Ciphertext) -> Result<Ciphertext, String> {
+        Ok(response)
+    }
+
+    fn unwrap(block: Self, metadata: Ciphertext) -> Result<UnwrapRequest, String> {
+        let decoded = BASE64_STANDARD.decode(&metadata.ciphertext);
+        decoded.map_err(|_| "the ciphertext is not valid base64")?;
+        let request = UnwrapRequest::new("ciphertext", metadata.ciphertext)?;
+        Ok(request.with_field(AAD_FIELD, block.additional_authenticated_data))
+    }
+}
+
+keyhost_guest::export_kms_provider!(GcpKms);
