@@ -1,8 +1,6 @@
 //! Reading and writing files and standard streams, whole or not at all.
 
-mod atomic;
 mod names;
-mod original;
 mod output;
 mod read;
 
@@ -12,14 +10,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use keyhost::file::{Content, Warning};
 use keyhost_secrets::process::is_output_closed;
 
-use output::Content;
+use crate::stderr;
 
+pub(crate) use keyhost::file::Access;
 pub(crate) use names::{are_one, in_shell, is_standard_stream, name, parent, shown};
-pub(crate) use original::{Access, Original};
 pub(crate) use output::{print, print_json, print_with};
-pub(crate) use read::{read, standard_input};
+pub(crate) use read::{MAXIMUM_SIZE, read, standard_input};
 
 /// Replaces a file in one step. Standard output (`-`) and what is no regular
 /// file, such as a device or a pipe, is written to and left in its place.
@@ -66,10 +65,7 @@ pub(crate) fn replace_with(
 
 fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
     match fs::metadata(path) {
-        // A link stays a link; where it leads is replaced.
-        Ok(metadata) if metadata.is_file() => {
-            return Original::open(path)?.replace(content, access).map(drop);
-        }
+        Ok(metadata) if metadata.is_file() => {}
         // Where standard output was closed, /dev/stdout leads to /dev/null.
         Ok(_)
             if is_output_closed()
@@ -82,14 +78,13 @@ fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
-    if path.is_symlink() {
-        return Err(io::Error::other("it is a dangling symbolic link"));
+    warn(path, &keyhost::file::replace(path, content, access)?);
+    Ok(())
+}
+
+/// Prints the warnings from replacing a file.
+pub(crate) fn warn(path: &Path, warnings: &[Warning]) {
+    for warning in warnings {
+        stderr::warning(&format!("{} {warning}", shown(path)));
     }
-    let mode = match access {
-        Access::OwnerOnly => 0o600,
-        Access::Kept(mode) => mode,
-    };
-    // The mask of the process does not count.
-    let set_mode = |file: &File| file.set_permissions(Permissions::from_mode(mode));
-    atomic::replace(path, content, set_mode, || Ok(())).map(drop)
 }

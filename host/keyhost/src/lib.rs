@@ -27,6 +27,7 @@ pub mod envelope;
 pub mod ephemeral;
 pub mod error;
 pub mod external_key_provider;
+pub mod file;
 pub mod key_provider;
 pub mod log_file;
 pub mod lone_component;

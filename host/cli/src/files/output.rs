@@ -3,13 +3,11 @@
 use std::io::{self, Write};
 
 use anyhow::Context;
+use keyhost::file::Content;
 use keyhost_secrets::process::is_output_closed;
 use keyhost_secrets::shown_text;
 use serde::Serialize;
 use zeroize::Zeroizing;
-
-/// What is written, piece by piece.
-pub(crate) type Content<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
 
 /// Writes to standard output. A reader that closed it has enough.
 pub(crate) fn print(text: impl AsRef<[u8]>) -> anyhow::Result<()> {

@@ -12,7 +12,7 @@ use super::names::{is_standard_stream, name};
 use crate::error::UsageError;
 
 /// The largest input, in bytes.
-pub(super) const MAXIMUM_SIZE: usize = 1 << 30;
+pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 
 /// Standard input, for the first who asks: a second would find it empty, and tell of
 /// that.

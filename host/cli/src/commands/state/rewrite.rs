@@ -7,13 +7,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use keyhost::envelope::Contents;
+use keyhost::file::LockedFile;
 use keyhost::state::Sealed;
 
 use super::batch::{Batch, with_contents};
 use super::targets::Targets;
 use crate::cli::{Destination, Global, StateFiles};
 use crate::error::UsageError;
-use crate::files::{self, Access, Original};
+use crate::files::{self, Access};
 use crate::stderr;
 
 /// What became of a file.
@@ -44,11 +45,25 @@ pub(super) fn run(
     let results = batch.map(|path| {
         one(path, destination, &failure, |contents| {
             let (sealed, outcome) = change(&targets, contents)?;
-            if outcome.changed && matches!(sealed, Sealed::Envelope(_)) {
+            if outcome.changed
+                && let Sealed::Envelope(envelope) = &sealed
+            {
                 ensure!(
                     !files::parent(path).ends_with(".terraform"),
                     "it is tofu's record of the backend, not a state"
                 );
+                let written = destination
+                    .in_place
+                    .then_some(path)
+                    .or(destination.output.as_deref());
+                if let Some(replaced) = written.filter(|path| path.is_file())
+                    && let Some(reason) = targets.encrypt_only(envelope.kind())
+                {
+                    let name = files::shown(replaced);
+                    stderr::warning(&format!(
+                        "replacing {name} with a file that you cannot decrypt\n  {reason}"
+                    ));
+                }
             }
             if let (false, Some(fallback)) = (destination.in_place, &outcome.fallback) {
                 stderr::note(&format!("opened by the fallback {fallback}"));
@@ -99,22 +114,22 @@ fn replace(
     in_place: bool,
     change: impl Fn(Contents) -> anyhow::Result<(Sealed, Outcome)>,
 ) -> anyhow::Result<Outcome> {
-    let original = Original::open(path)?;
-    let (sealed, outcome) = change(Contents::of(original.read()?)?)?;
+    let original = LockedFile::open(path)?;
+    let (sealed, outcome) = change(Contents::of(original.read(files::MAXIMUM_SIZE)?)?)?;
     if in_place && !outcome.changed {
         return Ok(outcome);
     }
     let content = |writer: &mut dyn Write| sealed.write(writer);
     let name = files::name(path);
     if in_place && matches!(sealed, Sealed::Unencrypted(_)) {
-        original.replace_in_the_clear(&content)?;
+        files::warn(path, &original.replace_with_plaintext(&content)?);
         if original.is_readable_by_others() {
             stderr::warning(&format!("{name} is in the clear, and others may read it"));
         }
     } else {
-        original.replace(&content, access(&sealed))?;
+        files::warn(path, &original.replace(&content, access(&sealed))?);
     }
-    if in_place && original.has_other_names() {
+    if in_place && original.has_hard_links() {
         stderr::warning(&format!(
             "{name} has other names (hard links), which keep the old content"
         ));

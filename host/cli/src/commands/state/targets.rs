@@ -26,6 +26,17 @@ impl<'a> Targets<'a> {
         }
     }
 
+    /// Why this user cannot decrypt what a target has encrypted, if that is the case.
+    pub(super) fn encrypt_only(&self, kind: Kind) -> Option<String> {
+        let name = self.chosen.unwrap_or(match kind {
+            Kind::State => &TargetName::State,
+            Kind::Plan => &TargetName::Plan,
+        });
+        let target = self.config.target(name).ok()?;
+        self.providers
+            .encrypt_only(target.methods[0].method.key_provider()?)
+    }
+
     /// The target of a file by what it says of itself, and what is to be in the file.
     pub(super) fn of(
         &self,

@@ -1,7 +1,7 @@
-//! A file that is read and then replaced by what was made of it.
+//! A file that stays locked from reading to replacement.
 
 use std::fs::{self, File, Metadata, Permissions};
-use std::io;
+use std::io::{self, Seek};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
@@ -9,43 +9,51 @@ use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::io::Errno;
 use zeroize::Zeroizing;
 
-use super::names::shown;
-use super::output::Content;
-use super::{atomic, read};
-use crate::stderr;
+use super::atomic::{self, Content, OWNER_ONLY};
+use super::stale;
+use super::warning::Warning;
 
 /// The mode without the file's type.
 const PERMISSIONS: u32 = 0o7777;
 
-/// The mode of what nobody but the owner reads.
-const OWNER_ONLY: u32 = 0o600;
-
-/// Who may read a file that is written. The owner of an existing file stays.
-#[derive(Clone, Copy)]
-pub(crate) enum Access {
-    /// Its owner alone, whatever was there before.
+/// The permissions of a written file. An existing file keeps its owner and group.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub enum Access {
+    /// Mode 600, even if the file exists.
     OwnerOnly,
-    /// As before, or for a new file these.
+    /// The existing mode, or this one for a new file.
     Kept(u32),
 }
 
-/// A file, kept locked: OpenTofu does not write it meanwhile.
-pub(crate) struct Original {
-    /// Where it is, whatever links lead there.
+/// A file that OpenTofu cannot lock until this value is dropped.
+///
+/// As with all POSIX locks, closing another descriptor for the file in this process releases it.
+#[derive(Debug)]
+pub struct LockedFile {
+    /// The canonical path.
     path: PathBuf,
     file: File,
     metadata: Metadata,
+    /// Whether it was named by an inherited descriptor, such as `/dev/stdout`.
+    is_descriptor: bool,
 }
 
-impl Original {
-    /// Opens and locks a file.
-    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+impl LockedFile {
+    /// Opens and locks a file without waiting.
+    ///
+    /// # Errors
+    /// If it is locked, unreadable or not a regular file.
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let is_descriptor = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"]
+            .iter()
+            .any(|prefix| path.starts_with(prefix));
         let path = fs::canonicalize(path)?;
         // Opening a pipe would wait for its other end.
         if !fs::metadata(&path)?.is_file() {
             return Err(io::Error::other("it is not a regular file"));
         }
-        let file = File::open(&path)?;
+        let file = stale::open(&path)?;
         // OpenTofu takes this kind of lock, for writing.
         if let Err(Errno::AGAIN | Errno::ACCESS) =
             fcntl_lock(&file, FlockOperation::NonBlockingLockShared)
@@ -58,26 +66,38 @@ impl Original {
             path,
             file,
             metadata,
+            is_descriptor,
         })
     }
 
     /// Whether others than the owner may read it.
-    pub(crate) fn is_readable_by_others(&self) -> bool {
+    pub fn is_readable_by_others(&self) -> bool {
         self.metadata.mode() & 0o044 != 0
     }
 
     /// Whether there are hard links to it besides this name.
-    pub(crate) fn has_other_names(&self) -> bool {
+    pub fn has_hard_links(&self) -> bool {
         self.metadata.nlink() > 1
     }
 
-    /// Reads all of it.
-    pub(crate) fn read(&self) -> io::Result<Zeroizing<Vec<u8>>> {
-        keyhost_secrets::file::read_open(&self.file, read::MAXIMUM_SIZE)
+    /// Reads the whole file.
+    ///
+    /// # Errors
+    /// If reading fails or the file exceeds `maximum` bytes.
+    pub fn read(&self, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
+        (&self.file).rewind()?;
+        keyhost_secrets::file::read_open(&self.file, maximum)
     }
 
-    /// Replaces it; owner and group stay. Returns the new file.
-    pub(crate) fn replace(&self, content: Content<'_>, access: Access) -> io::Result<File> {
+    /// Replaces the file atomically.
+    ///
+    /// # Errors
+    /// If writing fails or the file changed since it was opened. It is then left as it is.
+    pub fn replace(&self, content: Content<'_>, access: Access) -> io::Result<Vec<Warning>> {
+        Ok(self.swap(content, access)?.1)
+    }
+
+    fn swap(&self, content: Content<'_>, access: Access) -> io::Result<(File, Vec<Warning>)> {
         let keep_access = |new: &File| {
             let made = new.metadata()?;
             let (uid, gid) = (self.metadata.uid(), self.metadata.gid());
@@ -93,25 +113,29 @@ impl Original {
             // After the owner, whose change takes some bits away.
             new.set_permissions(Permissions::from_mode(mode))
         };
-        atomic::replace(&self.path, content, keep_access, || self.refuse_changed())
+        let (new, unsynced) =
+            atomic::replace(&self.path, content, keep_access, || self.refuse_changed())?;
+        let mut warnings = Vec::from_iter(unsynced);
+        if !self.is_descriptor {
+            warnings.extend(stale::invalidate(&self.file, warnings.is_empty()));
+        }
+        Ok((new, warnings))
     }
 
-    /// Replaces it by what is in the clear; mode, owner and group stay. Until
-    /// it is in place, only the owner may read the plaintext.
-    pub(crate) fn replace_in_the_clear(&self, content: Content<'_>) -> io::Result<()> {
-        let new = self.replace(content, Access::OwnerOnly)?;
-        // It is replaced, whatever comes of this.
+    /// Replaces the file and keeps its mode. Only the owner can read the temporary file.
+    ///
+    /// # Errors
+    /// As for [`Self::replace`].
+    pub fn replace_with_plaintext(&self, content: Content<'_>) -> io::Result<Vec<Warning>> {
+        let (new, mut warnings) = self.swap(content, Access::OwnerOnly)?;
         let kept = self
             .mode()
             .and_then(|mode| new.set_permissions(Permissions::from_mode(mode)));
-        if let Err(error) = kept {
-            let name = shown(&self.path);
-            stderr::warning(&format!("{name} has the mode {OWNER_ONLY:o} now: {error}"));
-        }
-        Ok(())
+        warnings.extend(kept.err().map(Warning::ModeChanged));
+        Ok(warnings)
     }
 
-    /// The mode that it has now: somebody may just have changed it.
+    /// The current mode, which may have changed since the file was opened.
     fn mode(&self) -> io::Result<u32> {
         Ok(self.file.metadata()?.mode() & PERMISSIONS)
     }
@@ -150,7 +174,7 @@ mod tests {
     use std::io::Write;
     use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 
-    use super::{Access, Original};
+    use super::{Access, LockedFile};
 
     const KEPT: Access = Access::Kept(0o600);
 
@@ -177,8 +201,8 @@ mod tests {
         ];
         for change in changes {
             fs::write(&path, "old").expect("write");
-            let original = Original::open(&path).expect("open");
-            assert_eq!(*original.read().expect("read"), b"old");
+            let original = LockedFile::open(&path).expect("open");
+            assert_eq!(*original.read(10).expect("read"), b"old");
             // Clocks of file systems are coarse.
             std::thread::sleep(std::time::Duration::from_millis(20));
             change();
@@ -200,7 +224,7 @@ mod tests {
         let (path, other) = (directory.path().join("a"), directory.path().join("b"));
         fs::write(&path, "old").expect("write");
         fs::hard_link(&path, &other).expect("link");
-        let original = Original::open(&path).expect("open");
+        let original = LockedFile::open(&path).expect("open");
         std::thread::sleep(std::time::Duration::from_millis(20));
         fs::remove_file(&other).expect("remove");
         original
@@ -215,7 +239,7 @@ mod tests {
         let (path, link) = (directory.path().join("a"), directory.path().join("link"));
         fs::write(&path, "old").expect("write");
         symlink("a", &link).expect("link");
-        let original = Original::open(&link).expect("open");
+        let original = LockedFile::open(&link).expect("open");
         original
             .replace(&|writer: &mut dyn Write| writer.write_all(b"new"), KEPT)
             .expect("replaced");
@@ -229,14 +253,14 @@ mod tests {
         let path = directory.path().join("a");
         fs::write(&path, "old").expect("write");
         fs::set_permissions(&path, Permissions::from_mode(0o644)).expect("chmod");
-        let original = Original::open(&path).expect("open");
-        let new = original
-            .replace(&|writer| writer.write_all(b"new"), Access::OwnerOnly)
+        let original = LockedFile::open(&path).expect("open");
+        let (new, _) = original
+            .swap(&|writer| writer.write_all(b"new"), Access::OwnerOnly)
             .expect("replaced");
         assert_eq!(new.metadata().expect("metadata").mode() & 0o777, 0o600);
         fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("chmod");
-        Original::open(&path)
-            .and_then(|original| original.replace_in_the_clear(&|_| Ok(())))
+        LockedFile::open(&path)
+            .and_then(|original| original.replace_with_plaintext(&|_| Ok(())))
             .expect("replaced");
         assert_eq!(fs::metadata(&path).expect("metadata").mode() & 0o777, 0o640);
     }

@@ -1,35 +1,34 @@
-//! A file is replaced by a whole one, or stays. The new one has no name until it
-//! is whole, so that nothing is left behind where the program is killed; only
-//! file systems that know no such files get a temporary name.
+//! Replaces a file with a complete new one, or not at all.
+//!
+//! Where the file system supports it, the new file has no name until it is complete, so a killed
+//! process leaves no partial file behind.
 
-use std::fs::{File, OpenOptions};
-use std::io;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::File;
+use std::io::{self, Write};
 use std::path::Path;
 
-use rustix::fs::{AtFlags, CWD, OFlags};
+use super::warning::Warning;
 
-use super::names::{parent, shown};
-use super::output::Content;
-use crate::stderr;
+/// Streams the new content of a file. It may be called more than once.
+pub type Content<'a> = &'a dyn Fn(&mut dyn Write) -> io::Result<()>;
 
-/// How temporary files are called.
+/// The prefix of temporary file names.
 const PREFIX: &str = ".keyhost-";
 
-/// Until it is finished, a new file is its owner's alone.
-const MODE: u32 = 0o600;
+pub(super) const OWNER_ONLY: u32 = 0o600;
 
-/// Replaces what is at a path, or makes it. `prepare` is given the
-/// written file, `check` is asked last, before the file takes its place. Returns
-/// the new file.
+/// Creates or replaces a file and returns it. `prepare` receives the written file, and `check`
+/// runs just before the rename.
 pub(super) fn replace(
     path: &Path,
     content: Content<'_>,
     prepare: impl Fn(&File) -> io::Result<()>,
     check: impl Fn() -> io::Result<()>,
-) -> io::Result<File> {
-    let directory = parent(path);
+) -> io::Result<(File, Option<Warning>)> {
+    let directory = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
+    let directory = directory.unwrap_or(Path::new("."));
     let fill = |file: &mut File| {
         content(file)?;
         prepare(file)?;
@@ -42,24 +41,23 @@ pub(super) fn replace(
         Some(file) => file,
         None => named(directory, path, fill)?,
     };
-    // The file is in its place: what fails now does not undo that.
-    if let Some(warning) = unsettled(opened, path) {
-        stderr::warning(&warning);
-    }
-    Ok(file)
+    Ok((file, sync_directory(opened)))
 }
 
-/// Sees that a directory's new entry is on the disk. Returns a warning if not.
-fn unsettled(directory: io::Result<File>, path: &Path) -> Option<String> {
-    let error = directory.and_then(|directory| directory.sync_all()).err()?;
-    let name = shown(path);
-    Some(format!(
-        "{name} is written, but a power failure could bring the old file back: {error}"
-    ))
+/// The rename has happened, so a failure is only a warning.
+fn sync_directory(directory: io::Result<File>) -> Option<Warning> {
+    let synced = directory.and_then(|directory| directory.sync_all());
+    synced.err().map(Warning::NotDurable)
+}
+
+/// A path to an open file, even if it has no name.
+#[cfg(target_os = "linux")]
+pub(super) fn descriptor_path(file: &File) -> String {
+    format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(file))
 }
 
 #[cfg(not(target_os = "linux"))]
-const fn unnamed(
+fn unnamed(
     _: &Path,
     _: &Path,
     _: impl Fn(&mut File) -> io::Result<()>,
@@ -67,23 +65,27 @@ const fn unnamed(
     Ok(None)
 }
 
-/// Fills a file that has no name until it is whole. Not every file system knows such.
+/// Uses `O_TMPFILE`. Returns `None` if the file system does not support it.
 #[cfg(target_os = "linux")]
 fn unnamed(
     directory: &Path,
     path: &Path,
     fill: impl Fn(&mut File) -> io::Result<()>,
 ) -> io::Result<Option<File>> {
-    let opened = OpenOptions::new()
+    use std::os::unix::fs::OpenOptionsExt;
+
+    use rustix::fs::{AtFlags, CWD, OFlags};
+
+    let opened = File::options()
         .write(true)
-        .mode(MODE)
+        .mode(OWNER_ONLY)
         .custom_flags(OFlags::TMPFILE.bits().cast_signed())
         .open(directory);
     let Ok(mut file) = opened else {
         return Ok(None);
     };
     fill(&mut file)?;
-    let own = format!("/proc/self/fd/{}", file.as_raw_fd());
+    let own = descriptor_path(&file);
     let link = |name: &Path| {
         let linked = rustix::fs::linkat(CWD, &own, CWD, name, AtFlags::SYMLINK_FOLLOW);
         linked.map_err(io::Error::from)
@@ -107,7 +109,7 @@ fn named(
     let mut file = tempfile::Builder::new()
         .prefix(PREFIX)
         .tempfile_in(directory)
-        // Its own words name a file that nobody knows.
+        // The original message names the temporary file, which would confuse users.
         .map_err(|error| {
             let kind = error.kind();
             let told = error.to_string();
@@ -130,7 +132,7 @@ mod tests {
     use std::io;
     use std::path::Path;
 
-    use super::{named, replace, unnamed, unsettled};
+    use super::{named, replace, sync_directory, unnamed};
 
     fn listing(directory: &Path) -> Vec<String> {
         let entries = fs::read_dir(directory).expect("listing");
@@ -171,7 +173,7 @@ mod tests {
             replace(&path, &|_| failure(), fine, || Ok(())),
             replace(&path, &|_| Ok(()), |_| failure(), || Ok(())),
             replace(&path, &|_| Ok(()), fine, failure),
-            named(directory.path(), &path, |_| failure()),
+            named(directory.path(), &path, |_| failure()).map(|file| (file, None)),
         ] {
             assert!(failed.is_err());
             assert_eq!(fs::read(&path).expect("read"), b"old");
@@ -184,14 +186,13 @@ mod tests {
     /// Not every file system can do this, and the file is in its place already.
     #[test]
     fn a_directory_that_cannot_be_synced_is_warned_of() {
-        let path = Path::new("a\n");
-        assert_eq!(unsettled(File::open("."), path), None);
+        assert!(sync_directory(File::open(".")).is_none());
         for directory in [
             File::open("/proc"),
             Err(io::ErrorKind::PermissionDenied.into()),
         ] {
-            let warning = unsettled(directory, path).expect("warning");
-            assert!(warning.starts_with("a\\u{a} is written, but"), "{warning}");
+            let warning = sync_directory(directory).expect("warning").to_string();
+            assert!(warning.starts_with("is written, but"), "{warning}");
         }
     }
 
