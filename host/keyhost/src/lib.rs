@@ -31,6 +31,7 @@ pub mod file;
 pub mod key_provider;
 pub mod log_file;
 pub mod lone_component;
+pub mod readers;
 pub mod run;
 pub mod state;
 pub mod storage;

@@ -9,9 +9,10 @@
 
 mod files;
 mod provider;
+mod recipient;
 
 #[cfg(feature = "age")]
-mod age;
+pub mod age;
 #[cfg(feature = "aws_kms")]
 mod aws_kms;
 #[cfg(feature = "http")]
@@ -20,6 +21,7 @@ mod http;
 mod openbao;
 
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
+pub use recipient::Recipient;
 
 /// All of them, by name.
 pub static ALL: &[Native] = &[

@@ -104,6 +104,9 @@ pub enum EnvelopeError {
     /// What is to be inside is something else.
     #[error("it is not a {0}")]
     Content(Kind),
+    /// Text as Windows PowerShell redirects it.
+    #[error("it is encoded as UTF-16: convert it to UTF-8")]
+    Utf16,
 }
 
 impl Envelope {

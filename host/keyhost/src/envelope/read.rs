@@ -185,6 +185,13 @@ impl Contents {
         if bytes.starts_with("\u{feff}".as_bytes()) {
             return Err(EnvelopeError::ByteOrderMark);
         }
+        if let [0xff, 0xfe, _, 0, ..]
+        | [0xfe, 0xff, 0, ..]
+        | [b'{', 0, _, 0, ..]
+        | [0, b'{', 0, ..] = bytes[..]
+        {
+            return Err(EnvelopeError::Utf16);
+        }
         let parsed = if is_plan(&bytes) {
             Err(Kind::Plan)
         } else {

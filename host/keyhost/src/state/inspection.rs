@@ -1,13 +1,14 @@
 //! What an envelope says in the clear. All of it is hostile, none of it authenticated: texts
 //! are cut where they are long, and still have to be made fit to be shown.
 
-use keyhost_policy::limits::{Limit, Limits};
+use keyhost_policy::limits::Limits;
 use keyhost_secrets::shown_text::cut;
 use serde_json::{Map, Value};
 
 use crate::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind};
 use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::metadata;
+use crate::readers;
 use crate::run::is_for_runs;
 
 /// The most metadata entries that are shown.
@@ -15,6 +16,9 @@ const MAXIMUM_ENTRIES: usize = 100;
 
 /// The most values of one entry that are shown, those within others included.
 const MAXIMUM_VALUES: usize = 100;
+
+/// The most metadata that is copied for unwrapping, in bytes.
+const MAXIMUM_UNWRAPPED: u64 = 4 << 20;
 
 /// What can be told of a file without any key.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,7 +56,7 @@ pub struct Entry {
 /// What one provider stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parameters {
-    /// The first values.
+    /// The first values. For a key wrapped with age, `recipients` is complete.
     pub values: Map<String, Value>,
     /// How many values were left out, those within them not counted.
     pub more: usize,
@@ -79,7 +83,7 @@ impl Inspection {
     fn of_envelope(envelope: &Envelope) -> Self {
         // That of runs repeats the others, or has them inside.
         let lengths = envelope.metadata.values().map(|text| text.len() as u64);
-        let is_small = lengths.sum::<u64>() <= Limits::default().get(Limit::Metadata);
+        let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;
         let unwrapped = is_small.then(|| unwrap(envelope.metadata.clone()));
         let is_altered = unwrapped
             .as_ref()
@@ -129,16 +133,26 @@ fn shown(identity: &Identity) -> Identity {
 }
 
 fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
-    metadata::check(key, text, &Limits::default()).map_err(|error| error.to_string())?;
-    let Ok(Value::Object(fields)) = serde_json::from_str(text) else {
+    let recipients = readers::recipients(text);
+    if recipients.is_none() {
+        metadata::check(key, text, &Limits::default()).map_err(|error| error.to_string())?;
+    }
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(text) else {
         return Err("it is not a JSON object".to_owned());
     };
     let mut room = Room {
         left: MAXIMUM_VALUES,
         more: 0,
     };
+    if recipients.is_some() {
+        fields.remove("recipients");
+    }
+    let mut values = room.fields(fields);
+    if let Some(recipients) = recipients {
+        values.insert("recipients".to_owned(), serde_json::json!(recipients));
+    }
     Ok(Parameters {
-        values: room.fields(fields),
+        values,
         more: room.more,
     })
 }

@@ -1,139 +1,176 @@
-//! The private keys of whoever runs keyhost: of age, of SSH, and of plugins.
+//! Finds the user's private keys and tries each in turn.
 
+mod key_file;
+mod prompt;
 mod ssh_key;
 
-use std::io::Read;
+use std::collections::BTreeMap;
+use std::io::{self, Read};
+use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::{env, fs, iter, mem};
 
-use age::armor::ArmoredReader;
-use age::cli_common::UiCallbacks;
-use age::encrypted::EncryptedIdentity;
-use age::{DecryptError, Decryptor, Identity, IdentityFile};
+use age::DecryptError;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{file, shown_text};
 
-use super::MOST_RECIPIENTS;
-use super::said::said;
-use crate::files;
+use super::text::one_line;
+use super::wrapped_key::{WrappedKey, damaged};
 use crate::provider::{Error, Result, home};
+pub(super) use key_file::KeyFile;
 
-/// The keys of SSH that are tried where the operator names none.
+/// The environment variable that holds private keys.
+const VARIABLE: &str = "KEYHOST_AGE_IDENTITY";
+
+/// The environment variable that names a file of private keys.
+const FILE_VARIABLE: &str = "KEYHOST_AGE_IDENTITY_FILE";
+
 const DEFAULT_FILES: [&str; 2] = [".ssh/id_ed25519", ".ssh/id_rsa"];
+const MAXIMUM_FILE_SIZE: usize = 1 << 20;
+const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 
-/// The longest key that is decrypted, in bytes.
-const MAXIMUM_KEY_LENGTH: u64 = 1 << 10;
+/// Private keys. Each source is read only if the earlier ones cannot decrypt.
+pub struct Identities {
+    /// The lock also serializes passphrase prompts and access to hardware keys.
+    sources: Mutex<Vec<(Source, Option<KeyFile>)>>,
+}
 
-/// What stands before each recipient in an age file.
-const STANZA: &[u8] = b"\n-> ";
-
-type PrivateKeys = Vec<Box<dyn Identity + Send + Sync>>;
-
-/// Private keys. They are read when something is to be decrypted.
-pub(super) struct Identities {
-    files: Vec<PathBuf>,
-    keys: Option<PrivateKeys>,
+enum Source {
+    Value(&'static str, Secret),
+    File(PathBuf),
 }
 
 impl Identities {
-    pub(super) fn new(file: Option<PathBuf>) -> Self {
-        let defaults = home().into_iter().flat_map(|home| {
-            let files = DEFAULT_FILES.map(|file| home.join(file));
-            files.into_iter().filter(|file| file.exists())
-        });
+    /// Only the keys in one file, which may be a pipe.
+    pub fn from_file(path: PathBuf) -> Self {
+        Self::new(vec![Source::File(path)])
+    }
+
+    /// The keys from the environment and the configuration, or else the default SSH keys.
+    pub(super) fn of_user(value: Option<Secret>, file: Option<PathBuf>) -> Self {
+        let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
+        let explicit = [
+            variable(VARIABLE).map(|keys| Source::Value(VARIABLE, Secret::new(keys.into_vec()))),
+            variable(FILE_VARIABLE).map(|path| Source::File(path.into())),
+            value.map(|keys| Source::Value("the identity attribute", keys)),
+            file.map(Source::File),
+        ];
+        let mut sources: Vec<_> = explicit.into_iter().flatten().collect();
+        if sources.is_empty()
+            && let Some(home) = home()
+        {
+            let files = DEFAULT_FILES.iter().map(|file| home.join(file));
+            sources.extend(files.filter(|file| file.exists()).map(Source::File));
+        }
+        Self::new(sources)
+    }
+
+    fn new(sources: Vec<Source>) -> Self {
+        let sources = sources.into_iter().map(|source| (source, None));
         Self {
-            files: file.map_or_else(|| defaults.collect(), |file| vec![file]),
-            keys: None,
+            sources: Mutex::new(sources.collect()),
         }
     }
 
-    /// What an age file in armor holds.
-    pub(super) fn decrypt(&mut self, file: &str) -> Result<Secret> {
-        let mut bytes = Vec::new();
-        let read = ArmoredReader::new(file.as_bytes()).read_to_end(&mut bytes);
-        read.map_err(|error| Error::Metadata(error.to_string()))?;
-        let recipients = bytes.windows(STANZA.len()).filter(|part| *part == STANZA);
-        if recipients.count() > MOST_RECIPIENTS {
-            let message = format!("it has more than {MOST_RECIPIENTS} recipients");
-            return Err(Error::Metadata(message));
+    /// Decrypts the data key in stored metadata.
+    ///
+    /// # Errors
+    /// [`Error::AccessDenied`], with the reason for each unusable key, or [`Error::Metadata`].
+    pub fn unwrap_key(&self, metadata: &str) -> Result<Secret> {
+        let wrapped = WrappedKey::parse(metadata)?;
+        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut unmatched, mut problems) = (Vec::new(), Vec::new());
+        for (source, loaded) in sources.iter_mut() {
+            let name = source.name();
+            let unusable = |reason: &str| format!("cannot use {name}: {reason}");
+            let file = match loaded.take().map_or_else(|| source.load(), Ok) {
+                Ok(file) => loaded.insert(file),
+                Err(reason) => {
+                    problems.push(unusable(&reason));
+                    continue;
+                }
+            };
+            for key in &file.keys {
+                match wrapped
+                    .decryptor()?
+                    .decrypt(iter::once(&**key as &dyn age::Identity))
+                {
+                    Ok(reader) => return read_key(reader),
+                    Err(DecryptError::NoMatchingKeys) => unmatched.push(name.clone()),
+                    Err(
+                        error @ (DecryptError::InvalidHeader
+                        | DecryptError::InvalidMac
+                        | DecryptError::DecryptionFailed),
+                    ) => {
+                        return Err(damaged(error));
+                    }
+                    Err(error) => problems.push(unusable(&one_line(error))),
+                }
+            }
+            problems.extend(file.skipped.iter().map(|reason| unusable(reason)));
         }
-        let file = Decryptor::new_buffered(&bytes[..]);
-        let file = file.map_err(|error| Error::Metadata(said(&error)))?;
-        if self.keys.is_none() {
-            self.keys = Some(self.read()?);
+        unmatched.dedup();
+        if !unmatched.is_empty() {
+            problems.insert(
+                0,
+                format!(
+                    "none of your keys ({}) is a recipient; ask a recipient to add your public key and run `keyhost rekey`",
+                    unmatched.join(", ")
+                ),
+            );
         }
-        let keys = self.keys.iter().flatten();
-        let decrypted = file.decrypt(keys.map(|key| &**key as &dyn Identity));
-        let decrypted = decrypted.map_err(|error| match error {
-            DecryptError::NoMatchingKeys => Error::Failed(format!(
-                "none of your keys ({}) can decrypt it: ask a recipient to add your public key and run `keyhost state rotate`",
-                self.names()
-            )),
-            error => Error::Failed(said(&error)),
-        })?;
-        let mut key = Vec::with_capacity(MAXIMUM_KEY_LENGTH as usize);
-        let read = decrypted.take(MAXIMUM_KEY_LENGTH).read_to_end(&mut key);
-        read.map_err(|error| Error::Metadata(error.to_string()))?;
-        Ok(Secret::new(key))
-    }
-
-    fn read(&self) -> Result<PrivateKeys> {
-        if self.files.is_empty() {
-            let message =
-                "you have no SSH key that age can use: name your private key in identity_file";
-            return Err(Error::Failed(message.to_owned()));
+        if problems.is_empty() {
+            problems.push(format!(
+                "found no private key in ~/.ssh; set {VARIABLE}, {FILE_VARIABLE} or identity_file"
+            ));
         }
-        let mut keys = PrivateKeys::new();
-        for file in &self.files {
-            keys.extend(read(file)?);
-        }
-        Ok(keys)
-    }
-
-    fn names(&self) -> String {
-        let names = self.files.iter().map(|file| shown_text::path(file));
-        names.collect::<Vec<_>>().join(" and ")
+        Err(Error::AccessDenied(problems.join("; ")))
     }
 }
 
-/// The private keys of a file, which may have a passphrase.
-fn read(path: &Path) -> Result<PrivateKeys> {
-    let bytes = files::read(path)?;
-    let name = shown_text::path(path);
-    let failed = |error: String| Error::Failed(format!("{name} cannot be used: {error}"));
-    if let Ok(file) = Decryptor::new(ArmoredReader::new(bytes.expose())) {
-        let file = EncryptedIdentity::new(file, UiCallbacks, None);
-        let file = file.ok_or_else(|| failed("it is encrypted without a passphrase".to_owned()))?;
-        let keys = file
-            .decrypt(Some(&name))
-            .and_then(IdentityFile::into_identities);
-        return keys.map_err(|error| failed(said(&error)));
+impl Source {
+    fn name(&self) -> String {
+        match self {
+            Self::Value(name, _) => (*name).to_owned(),
+            Self::File(path) => shown_text::path(path),
+        }
     }
-    if bytes.expose().starts_with(b"-----BEGIN") {
-        return Ok(vec![ssh_key::read(&bytes, &name).map_err(failed)?]);
+
+    fn load(&self) -> std::result::Result<KeyFile, String> {
+        let bytes = match self {
+            Self::Value(_, bytes) => bytes.clone(),
+            Self::File(path) => read(path).map_err(one_line)?,
+        };
+        KeyFile::unlock(bytes.expose(), &self.name())
     }
-    let file = IdentityFile::from_buffer(bytes.expose());
-    let file = file.map_err(|error| failed(error.to_string()))?;
-    let keys = file.with_callbacks(UiCallbacks).into_identities();
-    keys.map_err(|error| failed(said(&error)))
 }
 
-#[cfg(test)]
-mod tests {
-    use std::io::Write;
+fn read(path: &Path) -> io::Result<Secret> {
+    // A process can read a pipe only once, however many providers and modules name it.
+    static PIPES: Mutex<BTreeMap<(u64, u64), Secret>> = Mutex::new(BTreeMap::new());
 
-    use age::armor::{ArmoredWriter, Format};
-
-    use super::Identities;
-    use crate::provider::Error;
-
-    #[test]
-    fn a_file_of_many_recipients_is_refused_at_once() {
-        let armor = ArmoredWriter::wrap_output(Vec::new(), Format::AsciiArmor);
-        let mut armor = armor.expect("armor");
-        let header = format!("age-encryption.org/v1\n{}--- ", "-> a\n\n".repeat(7_000));
-        armor.write_all(header.as_bytes()).expect("written");
-        let file = String::from_utf8(armor.finish().expect("armor")).expect("UTF-8");
-        let refused = Identities::new(None).decrypt(&file).expect_err("many");
-        assert!(matches!(refused, Error::Metadata(message) if message.contains("200 recipients")));
+    let read = || {
+        file::read_stream(path, MAXIMUM_FILE_SIZE)
+            .map(|mut bytes| Secret::new(mem::take(&mut *bytes)))
+    };
+    let metadata = fs::metadata(path)?;
+    if !metadata.file_type().is_fifo() {
+        return read();
     }
+    let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);
+    let id = (metadata.dev(), metadata.ino());
+    let bytes = pipes.get(&id).cloned().map_or_else(read, Ok)?;
+    pipes.insert(id, bytes.clone());
+    Ok(bytes)
+}
+
+fn read_key(reader: impl Read) -> Result<Secret> {
+    let mut key = Vec::with_capacity(MAXIMUM_KEY_LENGTH);
+    reader
+        .take(MAXIMUM_KEY_LENGTH as u64)
+        .read_to_end(&mut key)
+        .map_err(damaged)?;
+    Ok(Secret::new(key))
 }

@@ -2,8 +2,10 @@ use std::path::Path;
 
 use anyhow::Context;
 use keyhost::envelope::{Contents, VERSION};
+use keyhost::readers::Recipient;
 use keyhost::state::inspection::{Inspection, Parameters};
 use keyhost_secrets::shown_text::{self, fit};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::batch::Batch;
@@ -58,6 +60,14 @@ fn text(path: &Path, size: usize, inspection: &Inspection) -> String {
 
 /// Each on a line of its own.
 fn parameters_text(Parameters { values, more }: &Parameters) -> String {
+    if values.contains_key("encrypted_key")
+        && let Some(Ok(recipients)) = values.get("recipients").map(Vec::<Recipient>::deserialize)
+    {
+        return recipients
+            .iter()
+            .map(|one| format!("\n    recipient  {one}"))
+            .collect();
+    }
     let values = values.iter().map(|(name, value)| (fit(name), value));
     let values: Vec<_> = values.collect();
     let lengths = values.iter().map(|(name, _)| name.chars().count());

@@ -1,38 +1,86 @@
-//! Private keys of SSH, of which most have a passphrase.
+//! SSH private keys in OpenSSH, PKCS#1 and PKCS#8 format.
 
 use std::io;
 use std::sync::OnceLock;
 
-use age::cli_common::UiCallbacks;
-use age::ssh::{EncryptedKey, Identity, Recipient};
-use age::{Callbacks, DecryptError};
+use age::DecryptError;
+use age::ssh::{EncryptedKey, Identity, ParseRecipientKeyError, Recipient, UnsupportedKey};
 use age_core::format::{FileKey, Stanza};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
-use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
+use pkcs8::{ObjectIdentifier, PrivateKeyInfo};
+use zeroize::Zeroizing;
 
-/// Reads a key as OpenSSH writes it.
-pub(super) fn read(
-    bytes: &Secret,
-    name: &str,
-) -> Result<Box<dyn age::Identity + Send + Sync>, String> {
-    let key = Identity::from_buffer(bytes.expose(), None).map_err(|error| error.to_string())?;
+use super::prompt;
+use crate::age::public_key::{unsupported_type, wire_format};
+
+pub(super) type PrivateKey = Box<dyn age::Identity + Send + Sync>;
+
+/// `rsaEncryption`, from RFC 8017, appendix A.1.
+const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
+
+const DAMAGED: &str = "the SSH private key is truncated or damaged";
+
+/// Parses one PEM block.
+pub(super) fn parse(block: &str, name: &str) -> Result<PrivateKey, String> {
+    let convert =
+        |what| format!("{what} are not supported; convert the key with `ssh-keygen -p -f FILE`");
+    let block = block.trim_start_matches("-----BEGIN ");
+    let (label, rest) = block.split_once("-----").ok_or(DAMAGED)?;
+    let (body, _) = rest.split_once("-----END ").ok_or(DAMAGED)?;
+    if label == "ENCRYPTED PRIVATE KEY" || body.contains("Proc-Type:") {
+        return Err(convert("passphrase-protected PEM and PKCS#8 keys"));
+    }
+    // CI systems turn line breaks into spaces or `\n`.
+    let parts: Vec<_> = body.split("\\n").flat_map(str::split_whitespace).collect();
+    let der = STANDARD.decode(Zeroizing::new(parts.concat()).as_bytes());
+    let der = Zeroizing::new(der.map_err(|_| DAMAGED)?);
+    let key = match label {
+        "OPENSSH PRIVATE KEY" | "RSA PRIVATE KEY" => decode(label, &der)?,
+        "PRIVATE KEY" => match PrivateKeyInfo::try_from(&der[..]).map_err(|_| DAMAGED)? {
+            info if info.algorithm.oid == RSA => decode("RSA PRIVATE KEY", info.private_key)?,
+            _ => return Err(convert("PKCS#8 keys other than RSA")),
+        },
+        _ if label.ends_with("PUBLIC KEY") => {
+            return Err("it is a public key, not a private key".to_owned());
+        }
+        _ => return Err(unsupported_type(label).to_owned()),
+    };
     match key {
         Identity::Unencrypted(_) => Ok(Box::new(key)),
         Identity::Encrypted(ref encrypted) => Ok(Box::new(LockedKey {
             encrypted: encrypted.clone(),
-            tag: tag(key)?,
+            tag: stanza_tag(key)?,
             name: name.to_owned(),
             key: OnceLock::new(),
         })),
-        Identity::Unsupported(_) => {
-            Err("age supports only ssh-ed25519 and ssh-rsa keys".to_owned())
+        Identity::Unsupported(UnsupportedKey::Hardware(kind) | UnsupportedKey::Type(kind)) => {
+            Err(unsupported_type(&kind).to_owned())
         }
+        Identity::Unsupported(_) => Err(convert("keys protected with this cipher")),
     }
 }
 
-/// A key with a passphrase. It is asked for once, and only for what this key decrypts.
+/// The `age` crate accepts only cleanly formatted PEM.
+fn decode(label: &str, der: &[u8]) -> Result<Identity, &'static str> {
+    let body = Zeroizing::new(STANDARD.encode(der));
+    let pem = Zeroizing::new(
+        [
+            "-----BEGIN ",
+            label,
+            "-----\n",
+            &body,
+            "\n-----END ",
+            label,
+            "-----\n",
+        ]
+        .concat(),
+    );
+    Identity::from_buffer(pem.as_bytes(), None).map_err(|_| DAMAGED)
+}
+
+/// A passphrase-protected key. It prompts once, and only for a stanza addressed to it.
 struct LockedKey {
     encrypted: EncryptedKey,
     tag: String,
@@ -41,18 +89,15 @@ struct LockedKey {
 }
 
 impl LockedKey {
-    fn unlock(&self) -> Result<&Identity, DecryptError> {
+    fn unlock(&self) -> Result<&Identity, String> {
         if let Some(key) = self.key.get() {
             return Ok(key);
         }
-        let wrong = |problem: &str| {
-            let message = format!("{problem} for {}", self.name);
-            DecryptError::Io(io::Error::other(message))
-        };
-        let passphrase = UiCallbacks.request_passphrase(&format!("Passphrase of {}", self.name));
-        let passphrase = passphrase.ok_or_else(|| wrong("no passphrase given"))?;
-        let key = self.encrypted.decrypt(passphrase);
-        let key = key.map_err(|_| wrong("wrong passphrase"))?;
+        let passphrase = prompt::passphrase(&format!("Passphrase of {}", self.name))?;
+        let key = self
+            .encrypted
+            .decrypt(passphrase)
+            .map_err(|_| "wrong passphrase")?;
         Ok(self.key.get_or_init(|| key.into()))
     }
 }
@@ -64,19 +109,16 @@ impl age::Identity for LockedKey {
         }
         match self.unlock() {
             Ok(key) => key.unwrap_stanza(stanza),
-            Err(error) => Some(Err(error)),
+            Err(reason) => Some(Err(DecryptError::Io(io::Error::other(reason)))),
         }
     }
 }
 
-/// What an age file calls a key of SSH.
-fn tag(key: Identity) -> Result<String, String> {
-    let public = Recipient::try_from(key).map_err(|error| format!("{error:?}"))?;
-    let public = public.to_string();
-    let bytes = public
-        .split(' ')
-        .nth(1)
-        .and_then(|text| STANDARD.decode(text).ok());
-    let digest = Digest::of(&bytes.unwrap_or_default());
-    Ok(STANDARD_NO_PAD.encode(&digest.as_bytes()[..4]))
+fn stanza_tag(key: Identity) -> Result<String, &'static str> {
+    let public = Recipient::try_from(key).map_err(|error| match error {
+        ParseRecipientKeyError::Unsupported(kind) => unsupported_type(&kind),
+        ParseRecipientKeyError::RsaModulusTooLarge => "RSA keys must have 2048 to 4096 bits",
+        _ => DAMAGED,
+    })?;
+    Ok(STANDARD_NO_PAD.encode(&Digest::of(wire_format(&public)).as_bytes()[..4]))
 }

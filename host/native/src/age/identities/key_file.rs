@@ -1,0 +1,108 @@
+//! Parses a file of age, plugin and SSH private keys.
+
+use std::io::Read;
+use std::iter;
+
+use age::armor::ArmoredReader;
+use age::{DecryptError, Decryptor, IdentityFile};
+use zeroize::Zeroizing;
+
+use super::prompt::{self, PluginPrompts};
+use super::ssh_key::{self, PrivateKey};
+use crate::age::public_key::{PublicKey, Rejected};
+use crate::age::text::{self, one_line};
+
+/// The most unusable entries that an error lists.
+const MAXIMUM_REASONS: usize = 3;
+
+/// The limit of the `age` program. The crate's default depends on the machine's load.
+const MAXIMUM_WORK_FACTOR: u8 = 22;
+
+/// The usable keys in a file, and why the other entries are not.
+#[derive(Default)]
+pub(in crate::age) struct KeyFile {
+    pub(super) keys: Vec<PrivateKey>,
+    pub(super) skipped: Vec<String>,
+}
+
+impl KeyFile {
+    /// Parses a file, after asking for its passphrase if `age --passphrase` encrypted it.
+    pub(super) fn unlock(bytes: &[u8], name: &str) -> Result<Self, String> {
+        let text = text::decode(bytes);
+        let lines: Vec<_> = text::lines(&text).map(|(_, line)| line).collect();
+        let armor;
+        let encrypted = match lines.first().copied() {
+            Some("age-encryption.org/v1") => bytes,
+            Some("-----BEGIN AGE ENCRYPTED FILE-----") => {
+                armor = lines.join("\n");
+                armor.as_bytes()
+            }
+            _ => return Ok(Self::parse(&text, name)),
+        };
+        let file = Decryptor::new(ArmoredReader::new(encrypted)).map_err(one_line)?;
+        if !file.is_scrypt() {
+            return Err("it is encrypted to a public key, not with a passphrase".to_owned());
+        }
+        let mut identity =
+            age::scrypt::Identity::new(prompt::passphrase(&format!("Passphrase of {name}"))?);
+        identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
+        let mut reader = file
+            .decrypt(iter::once(&identity as _))
+            .map_err(|error| match error {
+                DecryptError::DecryptionFailed => "wrong passphrase".to_owned(),
+                other => one_line(other),
+            })?;
+        let mut plaintext = Zeroizing::new(Vec::with_capacity(bytes.len()));
+        reader.read_to_end(&mut plaintext).map_err(one_line)?;
+        Ok(Self::parse(&text::decode(&plaintext), name))
+    }
+
+    /// Parses unencrypted text, without prompting.
+    pub(in crate::age) fn parse(text: &str, name: &str) -> Self {
+        let mut file = Self::default();
+        let mut lines = text::lines(text);
+        while let Some((number, line)) = lines.next() {
+            let keys = if line.starts_with("-----BEGIN ") {
+                let mut block = vec![line];
+                while block.last().is_some_and(|line| !line.contains("-----END "))
+                    && let Some((_, line)) = lines.next()
+                {
+                    block.push(line);
+                }
+                ssh_key::parse(&Zeroizing::new(block.join("\n")), name).map(|key| vec![key])
+            } else if line.starts_with("PuTTY-User-Key-File") {
+                file.skipped
+                    .push("it is a PuTTY key; export it in OpenSSH format".to_owned());
+                break;
+            } else {
+                age_key(line).map_err(|reason| format!("line {number} {reason}"))
+            };
+            match keys {
+                Ok(keys) => file.keys.extend(keys),
+                Err(reason) => file.skipped.push(reason),
+            }
+            file.skipped.truncate(MAXIMUM_REASONS);
+        }
+        if file.keys.is_empty() && file.skipped.is_empty() {
+            file.skipped.push("it contains no private key".to_owned());
+        }
+        file
+    }
+}
+
+fn age_key(line: &str) -> Result<Vec<PrivateKey>, String> {
+    if let Ok(file) = IdentityFile::from_buffer(line.as_bytes()) {
+        let keys = file.with_callbacks(PluginPrompts).into_identities();
+        return keys.map_err(|error| format!("needs a plugin: {}", one_line(error)));
+    }
+    let reason = if line.starts_with("AGE-SECRET-KEY-PQ-") {
+        "is a post-quantum key; convert it with `age-plugin-pq -identity`"
+    } else if line.starts_with("AGE-") {
+        "is a truncated or mistyped age key"
+    } else if matches!(PublicKey::parse(line), Err(Rejected::Invalid(_))) {
+        "is not an age or SSH private key"
+    } else {
+        "is a public key, not a private key"
+    };
+    Err(reason.to_owned())
+}

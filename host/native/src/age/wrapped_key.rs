@@ -1,0 +1,166 @@
+//! The stored form of a data key: an armored age file and a list of its recipients.
+
+use std::io::{self, BufRead, Read};
+
+use age::Decryptor;
+use age::armor::ArmoredReader;
+use serde::{Deserialize, Serialize};
+
+use super::text::one_line;
+use crate::provider::{Error, Result};
+use crate::recipient::{ELLIPSIS, Recipient};
+
+/// Bounds the work that untrusted metadata can cause.
+pub(super) const MAXIMUM_RECIPIENTS: usize = 200;
+
+/// A plugin may write two stanzas for a recipient, and the `age` crate adds a grease stanza.
+const MAXIMUM_STANZAS: usize = 2 * MAXIMUM_RECIPIENTS + 1;
+
+#[derive(Deserialize, Serialize)]
+struct Metadata<R> {
+    encrypted_key: String,
+    recipients: Option<R>,
+}
+
+/// A data key encrypted with age.
+pub struct WrappedKey {
+    file: Vec<u8>,
+    header_length: usize,
+    recorded: Vec<Recipient>,
+}
+
+impl WrappedKey {
+    /// Parses stored metadata.
+    ///
+    /// # Errors
+    /// [`Error::Metadata`] if it is malformed or has too many recipients.
+    pub fn parse(metadata: &str) -> Result<Self> {
+        let metadata: Metadata<serde_json::Value> =
+            serde_json::from_str(metadata).map_err(damaged)?;
+        let mut file = Vec::new();
+        ArmoredReader::new(metadata.encrypted_key.as_bytes())
+            .read_to_end(&mut file)
+            .map_err(damaged)?;
+        let mac = memchr::memmem::find(&file, b"\n---").map(|newline| newline + 1);
+        let end = mac.and_then(|mac| Some(mac + memchr::memchr(b'\n', &file[mac..])? + 1));
+        // The list is only for reports, so damage to it must not prevent decryption.
+        let recorded = metadata
+            .recipients
+            .and_then(|list| serde_json::from_value(list).ok());
+        let key = Self {
+            header_length: end.unwrap_or(file.len()),
+            recorded: recorded.unwrap_or_default(),
+            file,
+        };
+        if key.stanzas().count() > MAXIMUM_STANZAS {
+            return Err(damaged(format!(
+                "it has more than {MAXIMUM_RECIPIENTS} recipients"
+            )));
+        }
+        key.decryptor()?;
+        Ok(key)
+    }
+
+    /// Returns metadata that [`Self::parse`] accepts.
+    pub(super) fn serialize(encrypted_key: String, recipients: Vec<Recipient>) -> Result<String> {
+        let metadata = Metadata {
+            encrypted_key,
+            recipients: Some(recipients),
+        };
+        let metadata = serde_json::to_string(&metadata).map_err(damaged)?;
+        Self::parse(&metadata)?;
+        Ok(metadata)
+    }
+
+    /// The recorded recipients, followed by any stanza that they do not account for.
+    pub fn recipients(&self) -> Vec<Recipient> {
+        let mut all: Vec<_> = self
+            .recorded
+            .iter()
+            .take(MAXIMUM_RECIPIENTS)
+            .cloned()
+            .collect();
+        let mut age_keys = all
+            .iter()
+            .filter(|known| !known.key.starts_with("ssh-"))
+            .count();
+        let is_recorded = !all.is_empty();
+        for stanza in self.stanzas() {
+            let stanza = String::from_utf8_lossy(stanza);
+            let (kind, tag) = stanza.split_once(' ').unwrap_or((&stanza, ""));
+            let mut found = Recipient {
+                key: kind.to_owned(),
+                fingerprint: None,
+                comment: None,
+            };
+            match kind {
+                "ssh-ed25519" | "ssh-rsa" => {
+                    // The tag is the first 32 bits of the fingerprint: five whole characters.
+                    found.fingerprint = Some(format!("SHA256:{tag:.5}{ELLIPSIS}"));
+                    if !all.iter().any(|known| known.has_same_key(&found)) {
+                        all.push(found);
+                    }
+                }
+                "X25519" if age_keys > 0 => age_keys -= 1,
+                "X25519" => all.push(found),
+                // Plugins choose the number and names of their stanzas.
+                _ if is_recorded || kind.ends_with("-grease") => {}
+                _ => all.push(found),
+            }
+        }
+        all
+    }
+
+    pub(super) fn decryptor(&self) -> Result<Decryptor<impl Read>> {
+        let (header, payload) = self.file.split_at(self.header_length);
+        Decryptor::new_buffered(WholeHeader(header.chain(payload))).map_err(damaged)
+    }
+
+    fn stanzas(&self) -> impl Iterator<Item = &[u8]> {
+        let lines = self.file[..self.header_length].split(|byte| *byte == b'\n');
+        lines.filter_map(|line| line.strip_prefix(b"-> "))
+    }
+}
+
+pub(super) fn damaged(error: impl std::fmt::Display) -> Error {
+    Error::Metadata(one_line(error))
+}
+
+/// Returns the whole header when asked for a line. The `age` crate reparses the header after
+/// each line, which takes quadratic time.
+struct WholeHeader<'a>(io::Chain<&'a [u8], &'a [u8]>);
+
+impl Read for WholeHeader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer)
+    }
+}
+
+impl BufRead for WholeHeader<'_> {
+    fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        self.0.fill_buf()
+    }
+
+    fn consume(&mut self, amount: usize) {
+        self.0.consume(amount);
+    }
+
+    fn read_until(&mut self, _: u8, buffer: &mut Vec<u8>) -> io::Result<usize> {
+        self.0.get_mut().0.read_to_end(buffer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Error, WrappedKey};
+
+    #[test]
+    fn a_file_of_many_recipients_is_refused_at_once() {
+        let header = format!("age-encryption.org/v1\n{}--- ", "-> a\n\n".repeat(7_000));
+        let metadata = serde_json::json!({ "encrypted_key": header }).to_string();
+        let refused = WrappedKey::parse(&metadata);
+        assert!(
+            matches!(refused, Err(Error::Metadata(message)) if message.contains("200 recipients"))
+        );
+    }
+}
