@@ -21,7 +21,7 @@ pub(crate) use compliance::{Compliance, ReportFormat};
 pub(crate) use credentials::{Credentials, CredentialsCommand, Install};
 pub(crate) use state::{
     Destination, State, StateDecrypt, StateEncrypt, StateFiles, StateInspect, StateRotate,
-    StateVerify,
+    StateTextconv, StateVerify,
 };
 pub(crate) use values::Format;
 

@@ -1,6 +1,7 @@
 //! Opening and sealing states and plans as OpenTofu does: by a target's first
 //! method, and for opening also by its fallbacks.
 
+pub mod indent;
 pub mod inspection;
 
 use std::io;

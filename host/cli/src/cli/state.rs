@@ -19,6 +19,14 @@ pub(crate) enum State {
     Rotate(StateRotate),
     /// Show which method opens each file
     Verify(StateVerify),
+    /// Print a state as indented JSON for `git diff`, decrypting it if necessary
+    Textconv(StateTextconv),
+}
+
+#[derive(Args)]
+pub(crate) struct StateTextconv {
+    /// The state; - is standard input
+    pub(crate) file: PathBuf,
 }
 
 /// What commands on encrypted files share.

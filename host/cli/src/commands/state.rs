@@ -4,6 +4,7 @@ mod decrypt;
 mod encrypt;
 mod inspect;
 mod rotate;
+mod textconv;
 mod verify;
 
 mod batch;
@@ -20,6 +21,7 @@ pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
         State::Decrypt(command) => decrypt::run(global, command),
         State::Encrypt(command) => encrypt::run(global, command),
         State::Rotate(command) => rotate::run(global, command),
+        State::Textconv(command) => textconv::run(global, command),
         State::Verify(command) => verify::run(global, command),
     }
 }
