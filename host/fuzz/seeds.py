@@ -75,6 +75,11 @@ for cases in root.glob("guest-providers/*/*.compliance.toml"):
 seed("description", "pbkdf2\n0.1.0\niterations\n600000\nHow often the hash function runs.")
 seed("credentials_object", '{"token":"0123"}')
 seed("external_answer", '{"magic":"OpenTofu-External-Encryption-Method","version":1}\n{"payload":"AAAA"}')
+seed(
+    "external_answer",
+    '{"magic":"OpenTofu-External-Key-Provider","version":1}\n'
+    '{"keys":{"encryption_key":"AAAA","decryption_key":[0,0,0]},"meta":{"external_data":{"n":1}}}',
+)
 seed("external_request", "null")
 seed("storage_entry", "value")
 # Message 1 of protocol 6's DynamicValue: MessagePack.

@@ -158,9 +158,10 @@ pub fn envelope(data: &[u8]) {
     }
 }
 
-/// What an external method answers.
+/// What an external method or key provider answers.
 pub fn external_answer(data: &[u8]) {
     read_external_answer(data);
+    keyhost::key_provider::is_external_response(data);
 }
 
 /// What OpenTofu asks an external key provider.

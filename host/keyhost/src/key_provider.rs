@@ -9,6 +9,7 @@ pub mod output;
 pub(crate) mod block;
 pub(crate) mod cache;
 pub(crate) mod derived;
+pub(crate) mod external;
 pub(crate) mod keyring;
 pub(crate) mod provider;
 pub(crate) mod registry;
@@ -29,6 +30,8 @@ mod providers;
 mod sources;
 mod stored_key;
 
+#[doc(hidden)]
+pub use external::response::is_external_response;
 pub use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Settings};
 pub use keyhost_policy::descriptor::{Attribute, AttributeType};
 pub use providers::KeyProviders;

@@ -1,6 +1,8 @@
 use std::fmt::Write;
 use std::path::Path;
 
+use keyhost::key_provider::Registry;
+
 use super::inspect::Facts;
 use crate::cli::Global;
 use crate::files;
@@ -24,12 +26,12 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
             facts.digest,
         );
     }
-    for native in keyhost_native::ALL {
-        let version = native.describe().version;
+    for native in Registry::default().descriptors() {
+        let version = &native.version;
         let _ = writeln!(
             text,
             "{:<11}  {:<18}  {version}  uses your credentials         built into keyhost",
-            native.name, "key provider",
+            native.id, "key provider",
         );
     }
     files::print(text)

@@ -33,7 +33,10 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
     let name = command.path.to_str();
     let official = name.and_then(keyhost_components::named);
     let official = official.filter(|_| !command.path.exists());
-    let native = name.and_then(keyhost_native::named);
+    let registry = keyhost::key_provider::Registry::default();
+    let native = registry
+        .descriptors()
+        .find(|native| name == Some(&native.id));
     if let (None, Some(native), false) = (official, native, command.path.exists()) {
         return match command.format {
             Format::Text => files::print(native::text(native)),

@@ -2,6 +2,7 @@
 //! keyhost differs on purpose, why.
 
 mod configurations;
+mod external;
 mod keys;
 mod metadata;
 mod states;

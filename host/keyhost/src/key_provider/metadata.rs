@@ -139,17 +139,22 @@ pub(super) fn check_new(key: &str, text: &str, limits: &Limits) -> Result<(), Me
 
 /// As [`check`], within the fixed limits of native providers.
 pub(crate) fn check_native(key: &str, text: &str) -> Result<(), MetadataError> {
-    with_native_limits(|limits| check(key, text, limits))
+    with_native_limits(text, |limits| check(key, text, limits))
 }
 
 /// As [`check_new`], within the fixed limits of native providers.
 pub(super) fn check_new_native(key: &str, text: &str) -> Result<(), MetadataError> {
-    with_native_limits(|limits| check_new(key, text, limits))
+    with_native_limits(text, |limits| check_new(key, text, limits))
 }
 
 fn with_native_limits(
+    text: &str,
     check: impl FnOnce(&Limits) -> Result<(), MetadataError>,
 ) -> Result<(), MetadataError> {
+    // OpenTofu stores this for an external program that keeps no metadata.
+    if text == "null" {
+        return Ok(());
+    }
     let mut limits = Limits::default();
     limits.set(Limit::Metadata, MAXIMUM_NATIVE_SIZE as u64);
     // A native provider has no `limits` block that the error could point to.

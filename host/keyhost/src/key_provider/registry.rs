@@ -7,6 +7,8 @@ use std::sync::Arc;
 use keyhost_native::{KeyProvider, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 
+use super::external;
+
 /// Native key provider types by name. The default holds the built-in ones.
 ///
 /// A registered type replaces a bundled component of the same name, and is itself replaced by a
@@ -23,6 +25,7 @@ impl Default for Registry {
                 native.configure(settings)
             });
         }
+        registry.register(external::NAME, external::attributes(), external::configure);
         registry
     }
 }

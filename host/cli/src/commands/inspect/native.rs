@@ -1,12 +1,11 @@
 //! Key providers that are built into keyhost.
 
-use keyhost_native::Native;
+use keyhost_policy::descriptor::Descriptor;
 use serde_json::{Value, json};
 
 use super::attribute::{self, requirement};
 
-pub(super) fn text(native: &Native) -> String {
-    let descriptor = native.describe();
+pub(super) fn text(descriptor: &Descriptor) -> String {
     let (id, version) = (&descriptor.id, &descriptor.version);
     let mut text = format!(
         "key provider {id}, version {version}\nbuilt into keyhost, runs outside the sandbox\nattributes\n"
@@ -24,12 +23,11 @@ pub(super) fn text(native: &Native) -> String {
     text
 }
 
-pub(super) fn json(native: &Native) -> Value {
-    let descriptor = native.describe();
+pub(super) fn json(descriptor: &Descriptor) -> Value {
     json!({
         "kind": "key_provider",
         "id": descriptor.id,
         "version": descriptor.version,
-        "attributes": attribute::json(&descriptor),
+        "attributes": attribute::json(descriptor),
     })
 }

@@ -1,7 +1,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::{Secret, TIME_LIMIT, run, run_within};
+use super::{Secret, TIMEOUT, run, run_within};
 
 const HEADER: &str = r#"echo '{"magic":"OpenTofu-External-Encryption-Method","version":1}'"#;
 
@@ -77,11 +77,11 @@ fn what_does_not_speak_the_protocol_is_refused() {
         (format!("echo '{good}'"), "first line is not a header"),
         (
             r#"echo '{"magic":"OpenTofu-External-Key-Provider","version":1}'"#.to_owned(),
-            "another magic",
+            "invalid magic",
         ),
         (
             r#"echo '{"magic":"OpenTofu-External-Encryption-Method","version":2}'"#.to_owned(),
-            "another version",
+            "unsupported version",
         ),
         (
             r#"echo '{"magic":"OpenTofu-External-Encryption-Method","version":"1"}'"#.to_owned(),
@@ -135,7 +135,7 @@ fn endless_output_is_stopped() {
     let begun = Instant::now();
     let message = error(&format!("{HEADER}; exec yes"));
     assert!(message.contains("its answer exceeds"), "{message}");
-    assert!(begun.elapsed() < TIME_LIMIT / 2);
+    assert!(begun.elapsed() < TIMEOUT / 2);
 }
 
 #[test]

@@ -1,0 +1,126 @@
+//! What OpenTofu's external key provider and method protocols share: a program reads a request
+//! on standard input, and writes a header line and a JSON body to standard output.
+
+use std::io::BufRead;
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::Duration;
+
+use keyhost_config::program::{self, Failure};
+use keyhost_secrets::shown_text;
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+/// How long a program may take, as in OpenTofu.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The only version of both protocols.
+const VERSION: u64 = 1;
+
+/// The longest header line, in bytes.
+const MAXIMUM_HEADER_LENGTH: usize = 4 << 10;
+
+/// A protocol whose response body is a `T`.
+pub(crate) struct Protocol<T> {
+    pub(crate) name: &'static str,
+    pub(crate) magic: &'static str,
+    /// Its errors are constant, because the body holds secrets.
+    pub(crate) parse_body: fn(&[u8]) -> Result<T, &'static str>,
+}
+
+/// Why a program gave no response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProgramError {
+    #[error("the program {0} cannot be run: {1}")]
+    Start(String, std::io::Error),
+    #[error("cannot communicate with the program {0}: {1}")]
+    Pipe(String, std::io::Error),
+    #[error("the program {0} failed with {1}; run this in a terminal to see why")]
+    Failed(String, ExitStatus),
+    #[error("the program {0} was stopped after {1} seconds")]
+    Timeout(String, u64),
+    #[error("the program {0} was stopped: its answer exceeds {1} bytes")]
+    TooLong(String, usize),
+    #[error("the program {0} does not speak OpenTofu's external {1} protocol: {2}")]
+    Invalid(String, &'static str, &'static str),
+}
+
+/// The first line of a response. Later versions may have more fields.
+#[derive(Deserialize)]
+struct Header {
+    magic: String,
+    version: u64,
+}
+
+impl<T> Protocol<T> {
+    /// Runs a program and parses its response of at most `maximum` bytes. Its standard error may
+    /// contain secrets, so it is shown only on a terminal.
+    pub(crate) fn call(
+        &self,
+        command: &mut Command,
+        request: impl BufRead,
+        timeout: Duration,
+        maximum: usize,
+    ) -> Result<T, ProgramError> {
+        let name = shown_text::path(command.get_program().as_ref());
+        let invalid = |reason| ProgramError::Invalid(name.clone(), self.name, reason);
+        let mut output = Zeroizing::new(Vec::new());
+        let receive = |bytes: &[u8]| {
+            if output.len() + bytes.len() > maximum {
+                return Err(ProgramError::TooLong(name.clone(), maximum));
+            }
+            append(&mut output, bytes);
+            // A wrong header stops the program at once.
+            self.body(&output).map(drop).map_err(invalid)
+        };
+        let command = command.stdin(Stdio::piped());
+        match program::run(
+            command,
+            timeout,
+            request,
+            receive,
+            program::show_on_terminal,
+        ) {
+            Ok(status) if status.success() => self.parse(&output).map_err(invalid),
+            Ok(status) => Err(ProgramError::Failed(name, status)),
+            Err(Failure::Start(cause)) => Err(ProgramError::Start(name, cause)),
+            Err(Failure::Pipe(cause)) => Err(ProgramError::Pipe(name, cause)),
+            Err(Failure::TimeLimit) => Err(ProgramError::Timeout(name, timeout.as_secs())),
+            Err(Failure::Refused(error)) => Err(error),
+        }
+    }
+
+    /// Parses a program's complete output.
+    pub(crate) fn parse(&self, output: &[u8]) -> Result<T, &'static str> {
+        (self.parse_body)(self.body(output)?.ok_or("it wrote no header line")?)
+    }
+
+    /// Checks the header and returns what follows it, or `None` if the header is incomplete.
+    fn body<'a>(&self, output: &'a [u8]) -> Result<Option<&'a [u8]>, &'static str> {
+        let start = &output[..output.len().min(MAXIMUM_HEADER_LENGTH)];
+        let end = match memchr::memchr(b'\n', start) {
+            Some(end) => end,
+            None if start.len() < MAXIMUM_HEADER_LENGTH => return Ok(None),
+            None => return Err("its first line is too long"),
+        };
+        let header: Header = serde_json::from_slice(&start[..end])
+            .map_err(|_| "its first line is not a header with a magic and a version")?;
+        if header.magic != self.magic {
+            return Err("invalid magic string in header");
+        }
+        if header.version != VERSION {
+            return Err("unsupported version in header, expected 1");
+        }
+        Ok(Some(&output[end + 1..]))
+    }
+}
+
+/// Appends, and wipes what is left behind when the buffer moves.
+fn append(buffer: &mut Zeroizing<Vec<u8>>, bytes: &[u8]) {
+    let length = buffer.len() + bytes.len();
+    if length > buffer.capacity() {
+        let mut larger = Zeroizing::new(Vec::with_capacity(length.max(2 * buffer.capacity())));
+        larger.extend_from_slice(buffer);
+        *buffer = larger;
+    }
+    buffer.extend_from_slice(bytes);
+}
