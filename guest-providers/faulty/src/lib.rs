@@ -4,6 +4,7 @@
 pub mod ephemeral;
 pub mod helper;
 pub mod kms;
+pub mod network;
 
 use keyhost_guest::derivation::pbkdf2;
 use keyhost_guest::handles::random_bytes;

@@ -63,6 +63,8 @@ mod allocator;
 mod attribute;
 pub mod credentials_helper;
 pub mod ephemeral_resource;
+#[cfg(feature = "http")]
+pub mod http;
 pub mod key_provider;
 pub mod kms;
 mod plugin;

@@ -171,7 +171,7 @@ impl Judge {
         let cases = self.cases.as_ref().map(|(_, cases)| cases);
         let (grants, shown) = (self.grants.clone(), self.shown.clone());
         let subject = subject::load(&self.engine, &self.cache, path, grants, shown);
-        let subject = subject.map_err(|refused| refused.to_string())?;
+        let subject = subject.map_err(|refused| grants::explain(&refused))?;
         if subject.uses_network() && self.mock.is_none() {
             stderr::warning(&format!(
                 "{} makes HTTP requests, which fail without `--mock http://127.0.0.1:PORT`",

@@ -220,14 +220,35 @@ impl Interface {
                 return Err(InterfaceError::OtherWasi(import.clone()));
             }
         }
-        for import in others {
-            if let Some(hint) = missing_grant(import, grants, kind) {
-                let import = import.clone();
-                return Err(InterfaceError::NotGranted { import, hint });
-            }
+        let denied = |import: &&&String| missing_grant(import, grants, kind).is_some();
+        let Some(import) = others.iter().find(denied) else {
+            return Ok(());
+        };
+        // Name every missing grant, so that the operator can decide on them together.
+        let mut hints = Vec::from_iter(missing_grant(import, grants, kind));
+        for other in others.iter().filter(|other| is_grantable(other, kind)) {
+            let hint = missing_grant(other, grants, kind).filter(|hint| !hints.contains(hint));
+            hints.extend(hint);
         }
-        Ok(())
+        if self.may_choose_keys(kind) && !grants.choose_keys {
+            hints
+                .push("to encrypt with keys of its own, it also needs `choose_keys = true`".into());
+        }
+        Err(InterfaceError::NotGranted {
+            import: (*import).clone(),
+            hint: hints.join("; "),
+        })
     }
+
+    /// Whether the component can supply keys of its own. They encrypt only with the grant
+    /// `choose_keys`.
+    pub fn may_choose_keys(&self, kind: PluginKind) -> bool {
+        kind == PluginKind::KeyProvider && self.imports_secrets()
+    }
+}
+
+fn is_grantable(import: &str, kind: PluginKind) -> bool {
+    missing_grant(import, &Grants::to_look_at(), kind).is_none()
 }
 
 fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {

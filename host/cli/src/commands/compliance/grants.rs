@@ -1,10 +1,15 @@
 //! Converts between command-line flags and the grants of a component under test.
 
+use std::path::Path;
+
 use keyhost_compliance::runner::Options;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::host_name::HostName;
+use keyhost_sandbox::component::Refused;
+use keyhost_sandbox::component::imports::{Interface, InterfaceError};
 
 use crate::cli::Compliance;
+use crate::files;
 
 /// Every component gets temporary storage, and can reach only the mock.
 pub(super) fn from_flags(command: &Compliance) -> anyhow::Result<Grants> {
@@ -18,6 +23,31 @@ pub(super) fn from_flags(command: &Compliance) -> anyhow::Result<Grants> {
             None if has("network") => Grants::to_look_at().network,
             None => Vec::new(),
         },
+    })
+}
+
+/// Explains a refusal. Missing grants are named as flags, because there is no configuration.
+pub(super) fn explain(refused: &Refused) -> String {
+    if let Refused::Interface(path, InterfaceError::NotGranted { .. }) = refused
+        && let Some(flags) = required_flags(path)
+    {
+        return format!("{} needs {flags}", files::shown(path));
+    }
+    refused.to_string()
+}
+
+/// Returns `None` if no flags would let the component load.
+fn required_flags(path: &Path) -> Option<String> {
+    let interface = Interface::of(&files::read(path).ok()?).ok()?;
+    let kind = interface.kind(None).ok()?;
+    interface.check_imports(&Grants::to_look_at(), kind).ok()?;
+    let secrets = interface.imports_secrets().then_some("--grant secrets");
+    let network = "--grant network --mock http://127.0.0.1:PORT";
+    let network = interface.imports_network().then_some(network);
+    let flags = Vec::from_iter(secrets.into_iter().chain(network)).join(" ");
+    Some(match interface.may_choose_keys(kind) {
+        true => format!("`{flags}`, and `--grant choose_keys` to encrypt with keys of its own"),
+        false => format!("`{flags}`"),
     })
 }
 

@@ -99,6 +99,28 @@ fn key_providers_are_not_told_the_time() {
 }
 
 #[test]
+fn the_monotonic_clock_advances_only_with_readings_and_waits() {
+    // It starts at 1 s. Each reading or wait adds 1 µs, and the clock saturates.
+    let readings = [
+        1_000_000_000,
+        1_000_001_000,
+        61_000_003_000,
+        100_000_001_000,
+        u64::MAX,
+    ];
+    assert_tells("wasi_monotonic_clock", &format!("{readings:?}"));
+}
+
+#[test]
+fn an_unused_network_grant_does_not_reveal_the_time() {
+    let text = told(faulty(
+        "wasi_clock",
+        "grants { network = [\"kms.invalid\"] }",
+    ));
+    assert!(text.contains("it is 0.000000000"), "{text}");
+}
+
+#[test]
 fn what_is_printed_goes_to_the_log_redacted() {
     let outcome = faulty("wasi_print", "grants { secrets = true }");
     let [debug, info] = outcome.log.as_slice() else {
