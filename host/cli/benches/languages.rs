@@ -16,9 +16,10 @@ use clap::Parser;
 use serde_json::Value;
 
 /// The pbkdf2 provider's components, by the language of each.
-const COMPONENTS: [(&str, &str); 4] = [
+const COMPONENTS: [(&str, &str); 5] = [
     ("Rust", "pbkdf2"),
     ("C", "pbkdf2-c"),
+    ("Go", "pbkdf2-go"),
     ("JavaScript", "pbkdf2-javascript"),
     ("Python", "pbkdf2-python"),
 ];

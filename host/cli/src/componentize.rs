@@ -6,7 +6,6 @@ mod world;
 
 use anyhow::{Context, bail};
 use clap::ValueEnum;
-use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::component::imports::Interface;
 use keyhost_secrets::shown_text;
 use wasi_preview1_component_adapter_provider::{
@@ -14,15 +13,16 @@ use wasi_preview1_component_adapter_provider::{
 };
 use wit_component::ComponentEncoder;
 
+use crate::contract::Kind;
 use module::Module;
 
 /// What becomes of imports of WASI's first preview (`wasi_snapshot_preview1`),
 /// which most libraries of C want.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Wasi {
-    /// The component imports WASI 0.2, which keyhost shuts
+    /// Import WASI 0.2, without access to files, sockets or the environment
     Shut,
-    /// The component imports nothing, and each call fails
+    /// Import nothing: clocks are virtual, output is discarded and other calls fail
     Stub,
 }
 
@@ -31,7 +31,7 @@ pub(crate) enum Wasi {
 /// not. Without a kind, it is told by what the module exports.
 pub(crate) fn componentize(
     bytes: &[u8],
-    kind: Option<PluginKind>,
+    kind: Option<Kind>,
     wasi: Wasi,
 ) -> anyhow::Result<Vec<u8>> {
     let module = Module::read(bytes)?;
@@ -63,16 +63,20 @@ fn encode(described: &[u8], module: &Module, wasi: Wasi) -> anyhow::Result<Vec<u
 }
 
 /// A module that brings its own description can describe anything.
-fn check_kind(component: &[u8], wanted: Option<PluginKind>) -> anyhow::Result<()> {
+fn check_kind(component: &[u8], wanted: Option<Kind>) -> anyhow::Result<()> {
     let interface = Interface::of(component).context("it does not fit its world")?;
-    match (interface.kind(None), wanted) {
-        (Ok(found), Some(wanted)) => world::check_same(wanted, found),
-        (Ok(_), None) => Ok(()),
-        (Err(_), Some(wanted)) => {
+    let found = interface
+        .kind(None)
+        .ok()
+        .and(Kind::detect(&interface.exports));
+    match (found, wanted) {
+        (Some(found), Some(wanted)) => world::check_same(wanted, found),
+        (Some(_), None) => Ok(()),
+        (None, Some(wanted)) => {
             let article = wanted.article();
             bail!("it is not {article} {wanted}, nor any other kind of plugin")
         }
-        (Err(_), None) => Err(world::no_kind()),
+        (None, None) => Err(world::no_kind()),
     }
 }
 

@@ -1,13 +1,15 @@
 //! The contract's own text, for those that build against it.
 
+mod kind;
 #[cfg(test)]
 mod sdk;
 
 use include_dir::{Dir, include_dir};
-use keyhost_policy::kind::PluginKind;
 use wit_parser::{CloneMaps, PackageId, Resolve, SourceMap, WorldId};
 
 use crate::embedded;
+
+pub(crate) use kind::Kind;
 
 static FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/wit");
 
@@ -21,11 +23,13 @@ pub(crate) fn files() -> Vec<(String, &'static str)> {
 
 /// The contract, parsed, and a kind's world in it, with the imports that an operator
 /// can allow. It is our own text, so an error is one of ours.
-pub(crate) fn world(kind: PluginKind) -> anyhow::Result<(Resolve, WorldId)> {
+pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (mut resolve, package) = parse()?;
     let select = |name| resolve.select_world(&[package], Some(name));
     let (world, granted) = (select(&kind.world())?, select(GRANTED)?);
-    resolve.merge_worlds(granted, world, &mut CloneMaps::default())?;
+    if kind.has_handles() {
+        resolve.merge_worlds(granted, world, &mut CloneMaps::default())?;
+    }
     Ok((resolve, world))
 }
 
@@ -50,11 +54,11 @@ fn parse() -> anyhow::Result<(Resolve, PackageId)> {
 mod tests {
     use wit_parser::{Function, Handle, Resolve, Type, TypeDefKind, WorldItem};
 
-    use keyhost_policy::kind::PluginKind;
+    use super::Kind;
 
     #[test]
     fn has_a_world_for_every_kind() {
-        for kind in PluginKind::ALL {
+        for kind in Kind::all() {
             super::world(kind).expect("a world");
         }
     }

@@ -1,18 +1,16 @@
 //! New projects for authors of components: what `keyhost new` writes.
 
+pub(crate) mod bindings;
 mod name;
+mod templates;
 
 use std::fmt;
 
 use clap::ValueEnum;
-use include_dir::{Dir, include_dir};
-use keyhost_policy::kind::PluginKind;
 
-use crate::{contract, embedded};
+use crate::contract::{self, Kind};
 
 pub(crate) use name::ProjectName;
-
-static TEMPLATES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/templates");
 
 /// A language with a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -22,6 +20,7 @@ pub(crate) enum Language {
     Python,
     #[value(name = "javascript")]
     JavaScript,
+    Go,
 }
 
 impl fmt::Display for Language {
@@ -31,19 +30,15 @@ impl fmt::Display for Language {
 }
 
 /// Every file of a new project, by its path there.
-pub(crate) fn files(
-    name: &ProjectName,
-    language: Language,
-    kind: PluginKind,
-) -> Vec<(String, String)> {
+pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(String, String)> {
     let folder = language.to_string().to_lowercase();
-    // The templates are named after the contract's worlds.
-    let kind = kind.name();
+    let (world, kind) = (kind.world(), kind.name());
     let named = |text: &str| {
         text.replace("{{name}}", name.as_str())
             .replace("{{identifier}}", &name.identifier())
             .replace("{{kind}}", kind)
-            // A folder with this name would be a package of its own.
+            .replace("{{world}}", &world)
+            // Cargo would not package a directory that contains a Cargo.toml.
             .replace("{{cargo}}", "Cargo")
     };
     let layers = [
@@ -52,8 +47,7 @@ pub(crate) fn files(
         &format!("{folder}/common"),
         &format!("{folder}/{kind}"),
     ];
-    let layers = layers.iter().filter_map(|layer| TEMPLATES.get_dir(layer));
-    let templates = layers.flat_map(embedded::files);
+    let templates = layers.into_iter().flat_map(templates::layer);
     let mut files: Vec<_> = templates
         .map(|(path, text)| (named(&path), named(text)))
         .collect();
@@ -68,13 +62,13 @@ mod tests {
 
     use clap::ValueEnum;
 
-    use super::{Language, PluginKind};
+    use super::{Kind, Language};
 
     #[test]
     fn every_project_is_whole_and_named() {
         let name = "my-thing".parse().expect("name");
         for &language in Language::value_variants() {
-            for kind in PluginKind::ALL {
+            for kind in Kind::all() {
                 let files = super::files(&name, language, kind);
                 let paths: BTreeSet<_> = files.iter().map(|(path, _)| path.as_str()).collect();
                 assert_eq!(paths.len(), files.len(), "{language}: a path twice");
@@ -91,7 +85,7 @@ mod tests {
                 }
                 for (path, text) in &files {
                     assert!(!path.contains("{{"), "{path}");
-                    for mark in ["{{name}}", "{{identifier}}", "{{kind}}"] {
+                    for mark in ["{{name}}", "{{identifier}}", "{{kind}}", "{{world}}"] {
                         assert!(!text.contains(mark), "{path}: {mark}");
                     }
                     assert!(!text.is_empty(), "{path} is empty");

@@ -1,18 +1,23 @@
 # make         build {{name}}.wasm
-# make test    judge it with keyhost's compliance suite
-# make clean   remove what was built, and the toolchain
+# make test    run keyhost's compliance suite
+# make clean   remove the build output and the toolchain
 
 KEYHOST ?= keyhost
 PYTHON ?= python3
 VENV ?= .venv
 ZIG ?= $(VENV)/bin/python -m ziglang
 
+# For `make test`, if the component needs them: grants (secrets choose_keys network),
+# and the URL of a loopback server for its HTTP requests.
+GRANTS ?=
+MOCK ?=
+
 COMPONENT = {{name}}.wasm
 BINDINGS = build/bindings
 YYJSON = build/yyjson-4.0.6/yyjson
 SOURCES = $(wildcard src/*.c) $(BINDINGS)/plugin.c $(YYJSON)/yyjson.c
 
-# A small stack keeps the least memory small.
+# A small stack reduces the initial memory.
 CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu11 -Os -g0 -Wall -Wextra -Werror \
 	-Wl,-z,stack-size=65536 \
 	-DYYJSON_DISABLE_NON_STANDARD=1 -DYYJSON_DISABLE_UTILS=1 \
@@ -24,7 +29,7 @@ CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu11 -Os -g0 -Wall -Wex
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
 
 $(COMPONENT): build/core.wasm
 	$(KEYHOST) componentize --kind {{kind}} --output $@ $<
@@ -32,7 +37,7 @@ $(COMPONENT): build/core.wasm
 build/core.wasm: $(SOURCES) $(wildcard src/*.h) Makefile
 	$(ZIG) cc $(CFLAGS) -o $@ $(SOURCES)
 
-# Anew with each keyhost, which brings the contract.
+# The WIT files come with keyhost, so regenerate the bindings when keyhost changes.
 $(BINDINGS)/plugin.c: $(shell command -v $(KEYHOST))
 	$(KEYHOST) bindings --kind {{kind}} $(BINDINGS)
 

@@ -1,10 +1,15 @@
 # make         build {{name}}.wasm
-# make test    judge it with keyhost's compliance suite
-# make debug   build it with a WASI that is shut, so that what it prints is logged
-# make clean   remove what was built, and the toolchain
+# make test    run keyhost's compliance suite
+# make debug   build with WASI imports, so that standard output and errors are logged
+# make clean   remove the build output and the toolchain
 
 KEYHOST ?= keyhost
 STUB_WASI ?= --stub-wasi
+
+# For `make test`, if the component needs them: grants (secrets choose_keys network),
+# and the URL of a loopback server for its HTTP requests.
+GRANTS ?=
+MOCK ?=
 
 COMPONENT = {{name}}.wasm
 
@@ -14,14 +19,14 @@ COMPONENT = {{name}}.wasm
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)
 	$(MAKE) $(COMPONENT) STUB_WASI=
 
 $(COMPONENT): $(wildcard src/*.js) $(wildcard wit/*.wit wit/deps/*/*.wit) node_modules/.installed Makefile
-	node_modules/.bin/componentize-qjs --wit wit --world {{kind}}-plugin \
+	node_modules/.bin/componentize-qjs --wit wit --world {{world}} \
 		--js src/app.js --module-root src --sync --opt-size $(STUB_WASI) --output $@
 
 node_modules/.installed: package-lock.json

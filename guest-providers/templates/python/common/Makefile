@@ -1,12 +1,17 @@
 # make         build {{name}}.wasm
-# make test    judge it with keyhost's compliance suite
-# make debug   build it with a WASI that is shut, so that what it prints is logged
-# make clean   remove what was built, and the toolchain
+# make test    run keyhost's compliance suite
+# make debug   build with WASI imports, so that standard output and errors are logged
+# make clean   remove the build output and the toolchain
 
 KEYHOST ?= keyhost
 STUB_WASI ?= --stub-wasi
 PYTHON ?= python3
 VENV ?= .venv
+
+# For `make test`, if the component needs them: grants (secrets choose_keys network),
+# and the URL of a loopback server for its HTTP requests.
+GRANTS ?=
+MOCK ?=
 
 COMPONENT = {{name}}.wasm
 
@@ -16,14 +21,14 @@ COMPONENT = {{name}}.wasm
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)
 	$(MAKE) $(COMPONENT) STUB_WASI=
 
 $(COMPONENT): $(wildcard src/*.py) $(wildcard wit/*.wit wit/deps/*/*.wit) $(VENV)/.installed Makefile
-	$(VENV)/bin/componentize-py --quiet --wit-path wit --world {{kind}}-plugin \
+	$(VENV)/bin/componentize-py --quiet --wit-path wit --world {{world}} \
 		componentize $(STUB_WASI) --python-path src --output $@ app
 
 $(VENV)/.installed: requirements.txt

@@ -1,10 +1,15 @@
 # make         build {{name}}.wasm
-# make test    judge it with keyhost's compliance suite
-# make clean   remove what was built
+# make test    run keyhost's compliance suite
+# make clean   remove the build output
 
 KEYHOST ?= keyhost
 CARGO_TARGET_DIR ?= target
 export CARGO_TARGET_DIR
+
+# For `make test`, if the component needs them: grants (secrets choose_keys network),
+# and the URL of a loopback server for its HTTP requests.
+GRANTS ?=
+MOCK ?=
 
 COMPONENT = {{name}}.wasm
 
@@ -14,7 +19,7 @@ COMPONENT = {{name}}.wasm
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
 
 $(COMPONENT): Cargo.toml build.sh $(wildcard src/*.rs vendor/keyhost-guest/src/*.rs wit/*.wit wit/deps/*/*.wit)
 	sh build.sh

@@ -18,7 +18,7 @@ use_debian() {
     llvm=$(/usr/bin/rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
     command -v "wasm-ld-$llvm" >/dev/null || return 1
     cargo=/usr/bin/cargo
-    # A module has nothing that could trace a panic.
+    # Leave out backtrace support, which does not work on this target.
     build_std="-Z build-std=std,panic_abort -Z build-std-features="
     export RUSTC=/usr/bin/rustc RUSTC_BOOTSTRAP=1
     export CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_LINKER="wasm-ld-$llvm"
@@ -33,8 +33,8 @@ elif ! use_debian; then
     exit 1
 fi
 
-# A small stack keeps the least memory small. Paths of the building machine stay
-# out of the component.
+# A small stack reduces the initial memory. Remapping keeps local paths out of the
+# component.
 export CARGO_TARGET_WASM32_UNKNOWN_UNKNOWN_RUSTFLAGS="-C link-arg=-zstack-size=65536 --remap-path-prefix=${CARGO_HOME:-$HOME/.cargo}=cargo"
 # shellcheck disable=SC2086
 $cargo build --release --target $target $build_std

@@ -3,11 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use clap::builder::{PossibleValuesParser, TypedValueParser};
-use keyhost_policy::kind::PluginKind;
 
 use crate::componentize::Wasi;
-use crate::project::{Language, ProjectName};
+use crate::contract::Kind;
+use crate::project::{Language, ProjectName, bindings};
 
 #[derive(Args)]
 pub(crate) struct New {
@@ -17,8 +16,8 @@ pub(crate) struct New {
     #[arg(long, value_name = "LANGUAGE")]
     pub(crate) language: Language,
     /// The kind of plugin
-    #[arg(long, value_name = "KIND", default_value = "key-provider", value_parser = kinds())]
-    pub(crate) kind: PluginKind,
+    #[arg(long, value_name = "KIND", default_value = "key-provider")]
+    pub(crate) kind: Kind,
     /// Where to write the project [default: NAME]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) directory: Option<PathBuf>,
@@ -30,8 +29,8 @@ pub(crate) struct Componentize {
     #[arg(value_name = "CORE_WASM")]
     pub(crate) module: PathBuf,
     /// The kind of plugin [default: detected from its exports]
-    #[arg(long, value_name = "KIND", value_parser = kinds())]
-    pub(crate) kind: Option<PluginKind>,
+    #[arg(long, value_name = "KIND")]
+    pub(crate) kind: Option<Kind>,
     /// How to handle imports of wasi_snapshot_preview1
     #[arg(long, value_name = "HOW", default_value = "shut")]
     pub(crate) wasi: Wasi,
@@ -43,19 +42,12 @@ pub(crate) struct Componentize {
 #[derive(Args)]
 pub(crate) struct Bindings {
     /// The kind of plugin
-    #[arg(long, value_name = "KIND", default_value = "key-provider", value_parser = kinds())]
-    pub(crate) kind: PluginKind,
-    /// Where to write plugin.h and plugin.c
+    #[arg(long, value_name = "KIND", default_value = "key-provider")]
+    pub(crate) kind: Kind,
+    /// The programming language
+    #[arg(long, value_name = "LANGUAGE", default_value = "c")]
+    pub(crate) language: bindings::Language,
+    /// Where to write plugin.h and plugin.c, or the Go module
     #[arg(value_name = "DIRECTORY")]
     pub(crate) directory: PathBuf,
-}
-
-/// A kind of plugin, by the name of its world.
-fn kinds() -> impl TypedValueParser<Value = PluginKind> {
-    PossibleValuesParser::new(PluginKind::ALL.map(PluginKind::name)).try_map(|chosen| {
-        let mut kinds = PluginKind::ALL.into_iter();
-        kinds
-            .find(|kind| kind.name() == chosen)
-            .ok_or("it is not a kind of plugin")
-    })
 }

@@ -1,91 +1,20 @@
-//! Bindings of the contract for guests written in C.
-
 use std::fs;
 
 use anyhow::Context;
-use keyhost_policy::kind::PluginKind;
-use wit_bindgen_c::Opts;
-use wit_bindgen_core::Files;
-use wit_bindgen_core::wit_parser::{Resolve, WorldId, WorldKey};
 
 use crate::cli::Bindings;
-use crate::contract;
 use crate::files;
+use crate::project::bindings;
 
-/// Names the files, and begins the names in C that belong to no interface.
-const WORLD: &str = "plugin";
-
-/// What stands before the generated source.
-const PRELUDE: &str = "\
-/* An instance lives for one call, and its memory goes with it. So the bindings free
- * nothing, and what a component returns can be constant. */
-#include <stdlib.h>
-#define free(pointer) ((void)(pointer))
-
-/* Stands for an object file with the component's type, which `keyhost componentize`
- * adds. */
-void __component_type_object_force_link_plugin(void) {}
-
-";
-
-/// Writes the C bindings of a kind of component.
+/// Writes the bindings for a language and a kind of component.
 pub(crate) fn run(command: &Bindings) -> anyhow::Result<()> {
-    let directory = &command.directory;
-    fs::create_dir_all(directory)
-        .with_context(|| format!("{} cannot be written", files::shown(directory)))?;
-    let bindings = generate(command.kind).context("the contract has no bindings for C")?;
-    for (name, bytes) in bindings.iter() {
-        files::publish(&directory.join(name), bytes)?;
+    let bindings = bindings::generate(command.language, command.kind);
+    for (name, bytes) in bindings.context("failed to generate the bindings")?.iter() {
+        let path = command.directory.join(name);
+        let directory = files::parent(&path);
+        fs::create_dir_all(directory)
+            .with_context(|| format!("failed to create {}", files::shown(directory)))?;
+        files::publish(&path, bytes)?;
     }
     Ok(())
-}
-
-/// Generates `plugin.h` and `plugin.c` for a kind of component.
-///
-/// Names in C are those of the contract without its package: `derivation_pbkdf2`,
-/// and `exports_key_provider_provide` for what the component defines.
-fn generate(kind: PluginKind) -> anyhow::Result<Files> {
-    let (mut resolve, world) = contract::world(kind)?;
-    let options = Opts {
-        no_object_file: true,
-        rename: short_names(&resolve, world),
-        rename_world: Some(WORLD.to_owned()),
-        ..Opts::default()
-    };
-    let mut files = Files::default();
-    files.push(&format!("{WORLD}.c"), PRELUDE.as_bytes());
-    options.build().generate(&mut resolve, world, &mut files)?;
-    Ok(files)
-}
-
-/// The interfaces of a world, and what they are called in C.
-fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
-    let world = &resolve.worlds[world];
-    let interfaces = world.imports.keys().chain(world.exports.keys());
-    interfaces
-        .filter_map(|key| {
-            let WorldKey::Interface(id) = key else {
-                return None;
-            };
-            let name = resolve.interfaces[*id].name.as_ref()?;
-            Some((resolve.name_world_key(key), name.replace('-', "_")))
-        })
-        .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use keyhost_policy::kind::PluginKind;
-
-    #[test]
-    fn every_kind_has_a_header_and_a_source_with_short_names() {
-        for kind in PluginKind::ALL {
-            let files = super::generate(kind).expect("bindings");
-            let (names, texts): (Vec<_>, Vec<_>) = files.iter().unzip();
-            assert_eq!(names, ["plugin.c", "plugin.h"], "{kind}");
-            let header = String::from_utf8_lossy(texts[1]);
-            assert!(header.contains("exports_"), "{kind}");
-            assert!(!header.contains("keyhost_plugin_"), "{kind}");
-        }
-    }
 }

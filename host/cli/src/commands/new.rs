@@ -9,7 +9,7 @@ use crate::cli::New;
 use crate::files;
 use crate::project;
 
-/// Writes a project for a new component. It appears as a whole, or not at all.
+/// Atomically writes a project for a new component.
 pub(crate) fn run(command: &New) -> anyhow::Result<()> {
     let New {
         name,
@@ -46,10 +46,10 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
         }
         _ => anyhow::Error::new(error).context(unwritten()),
     })?;
-    // Nothing is there any more under the first name.
+    // The temporary directory has been renamed.
     let _ = whole.keep();
     files::print(format!(
-        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; BUILDING.md says what that needs\n    make test    # judges it with the compliance suite\n",
+        "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see BUILDING.md for the requirements\n    make test    # runs the compliance suite\n",
         article = kind.article(),
     ))
 }

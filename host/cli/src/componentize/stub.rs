@@ -1,4 +1,7 @@
-//! WASI's first preview, answered inside the component: nothing is there.
+//! Implements WASI preview 1 inside the component: clocks are virtual, output is discarded, and
+//! other calls fail.
+
+mod clock;
 
 use std::collections::BTreeMap;
 
@@ -6,12 +9,13 @@ use anyhow::ensure;
 use keyhost_secrets::shown_text;
 use wasm_encoder::reencode::{Reencode, RoundtripReencoder};
 use wasm_encoder::{
-    CodeSection, EntityType, ExportKind, ExportSection, Function, FunctionSection, ImportSection,
-    InstructionSink, MemArg, MemoryType, Module as Encoded, TypeSection,
+    BlockType, CodeSection, EntityType, ExportKind, ExportSection, Function, FunctionSection,
+    ImportSection, InstructionSink, MemoryType, Module as Encoded, TypeSection,
 };
 use wasmparser::{FuncType, ValType};
 
 use super::module::Module;
+use clock::at;
 
 /// Error numbers of WASI's first preview: success, "bad file descriptor" and
 /// "not supported".
@@ -46,6 +50,7 @@ pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
         .section(&types)
         .section(&imports)
         .section(&functions)
+        .section(&clock::globals())
         .section(&exports)
         .section(&code);
     Ok(encoded.finish())
@@ -76,14 +81,26 @@ fn body(name: &str, function: &FuncType) -> Function {
         "args_get" | "environ_get" | "sched_yield" if error_number => {
             code.i32_const(SUCCESS);
         }
-        // What ends the search for open directories.
+        "clock_time_get" if error_number && function.params() == clock::READ_PARAMETERS => {
+            clock::read(&mut code);
+            code.i32_const(SUCCESS);
+        }
+        "poll_oneoff" if error_number && function.params() == [ValType::I32; 4] => {
+            clock::sleep_or_return(&mut code, NOSYS);
+            code.i32_const(SUCCESS);
+        }
+        "fd_write" if error_number && function.params() == [ValType::I32; 4] => {
+            discard_output(&mut code);
+            code.i32_const(SUCCESS);
+        }
+        // This error ends libc's search for preopened directories.
         _ if name.starts_with("fd_") && error_number => {
             code.i32_const(BADF);
         }
         _ if error_number => {
             code.i32_const(NOSYS);
         }
-        // proc_exit, and what nobody knows.
+        // proc_exit, and unknown functions.
         _ => {
             code.unreachable();
         }
@@ -92,10 +109,37 @@ fn body(name: &str, function: &FuncType) -> Function {
     body
 }
 
+/// `fd_write`: succeeds for standard output and standard error. Go's runtime overflows its
+/// stack if it cannot print a panic.
+fn discard_output(code: &mut InstructionSink<'_>) {
+    let (fd, buffers, count, written) = (0, 1, 2, 3);
+    code.local_get(fd)
+        .i32_const(1)
+        .i32_sub()
+        .i32_const(1)
+        .i32_gt_u();
+    code.if_(BlockType::Empty).i32_const(BADF).return_().end();
+    store_zero(code, written);
+    // Add up the lengths. Each buffer is a pointer and a length.
+    code.loop_(BlockType::Empty)
+        .local_get(count)
+        .if_(BlockType::Empty);
+    code.local_get(written).local_get(written).i32_load(at(0));
+    code.local_get(buffers)
+        .i32_load(at(4))
+        .i32_add()
+        .i32_store(at(0));
+    code.local_get(buffers)
+        .i32_const(8)
+        .i32_add()
+        .local_set(buffers);
+    code.local_get(count)
+        .i32_const(1)
+        .i32_sub()
+        .local_set(count);
+    code.br(1).end().end();
+}
+
 fn store_zero(code: &mut InstructionSink<'_>, pointer: u32) {
-    code.local_get(pointer).i32_const(0).i32_store(MemArg {
-        offset: 0,
-        align: 2,
-        memory_index: 0,
-    });
+    code.local_get(pointer).i32_const(0).i32_store(at(0));
 }

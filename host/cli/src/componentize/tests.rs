@@ -1,14 +1,13 @@
-use keyhost_policy::kind::PluginKind;
 use wasmparser::{Parser, Payload};
 
-use super::{Wasi, componentize};
+use super::{Kind, Wasi, componentize};
 
 fn made(bytes: &[u8]) -> anyhow::Result<Vec<u8>> {
     componentize(bytes, None, Wasi::Shut)
 }
 
 /// Why a module does not become a component.
-fn refused(bytes: &[u8], kind: Option<PluginKind>) -> String {
+fn refused(bytes: &[u8], kind: Option<Kind>) -> String {
     let error = componentize(bytes, kind, Wasi::Shut).expect_err("refused");
     format!("{error:#}")
 }
@@ -58,7 +57,7 @@ fn tells_the_kind_by_the_exports() {
     let component = made(&key_provider("")).expect("component");
     assert!(!imports(&component).iter().any(|name| name.contains("wasi")));
     assert_eq!(
-        refused(&key_provider(""), Some(PluginKind::EphemeralResource)),
+        refused(&key_provider(""), Some(Kind::EphemeralResource)),
         "it is a key provider, not an ephemeral resource"
     );
 }
@@ -114,7 +113,7 @@ fn says_what_is_missing() {
     let text = refused(b"\0asm\x01\0\0\0", None);
     let example = "keyhost:plugin/configuration@0.2.0#describe";
     assert!(text.contains(example), "{text}");
-    for kind in [None, Some(PluginKind::KeyProvider)] {
+    for kind in [None, Some(Kind::KeyProvider)] {
         let text = refused(&module(r#"(module (func (export "_start")))"#), kind);
         assert!(text.starts_with("it is a program"), "{text}");
     }

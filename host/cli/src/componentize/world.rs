@@ -1,14 +1,13 @@
 //! Telling a module's world, where it does not say so itself.
 
 use anyhow::{Context, bail, ensure};
-use keyhost_policy::kind::PluginKind;
 use wit_component::{StringEncoding, embed_component_metadata};
 use wit_parser::{
     LiftLowerAbi, ManglingAndAbi, Resolve, WasmExport, WasmExportKind, WorldId, WorldItem,
 };
 
 use super::module::Module;
-use crate::contract;
+use crate::contract::{self, Kind};
 
 /// What every module exports that is given lists and texts.
 const NEEDED: [&str; 2] = ["cabi_realloc", "memory"];
@@ -20,7 +19,7 @@ const MANGLING: ManglingAndAbi = ManglingAndAbi::Legacy(LiftLowerAbi::Sync);
 pub(super) fn describe(
     bytes: &[u8],
     module: &Module,
-    wanted: Option<PluginKind>,
+    wanted: Option<Kind>,
 ) -> anyhow::Result<Vec<u8>> {
     let kind = kind(module, wanted)?;
     let (resolve, world) = contract::world(kind)?;
@@ -37,14 +36,8 @@ pub(super) fn describe(
 }
 
 /// What a module is: as it was said, or told by its exports.
-fn kind(module: &Module, wanted: Option<PluginKind>) -> anyhow::Result<PluginKind> {
-    let exports = |kind: &PluginKind| {
-        let begin = kind.export();
-        // Newer bindings set a mark before the name.
-        let mut names = module.exports.iter();
-        names.any(|name| name.trim_start_matches("cm32p2|").starts_with(&begin))
-    };
-    if let Some(found) = PluginKind::ALL.into_iter().find(exports) {
+fn kind(module: &Module, wanted: Option<Kind>) -> anyhow::Result<Kind> {
+    if let Some(found) = Kind::detect(&module.exports) {
         check_same(wanted.unwrap_or(found), found)?;
         return Ok(found);
     }
@@ -56,7 +49,7 @@ fn kind(module: &Module, wanted: Option<PluginKind>) -> anyhow::Result<PluginKin
 }
 
 /// Refuses another kind than the one that was asked for.
-pub(super) fn check_same(wanted: PluginKind, found: PluginKind) -> anyhow::Result<()> {
+pub(super) fn check_same(wanted: Kind, found: Kind) -> anyhow::Result<()> {
     if wanted != found {
         bail!(
             "it is {} {found}, not {} {wanted}",
@@ -69,8 +62,7 @@ pub(super) fn check_same(wanted: PluginKind, found: PluginKind) -> anyhow::Resul
 
 /// That nothing tells what a module is.
 pub(super) fn no_kind() -> anyhow::Error {
-    let names =
-        contract::world(PluginKind::KeyProvider).map(|(resolve, world)| names(&resolve, world));
+    let names = contract::world(Kind::KeyProvider).map(|(resolve, world)| names(&resolve, world));
     let example = names.ok().and_then(|names| names.into_iter().next());
     let example = example.unwrap_or_default();
     anyhow::anyhow!(

@@ -1,5 +1,5 @@
-//! Components of every language: one provider written four times, and the
-//! projects that `keyhost new` begins.
+//! Components of every language: one provider written five times, and the
+//! projects that `keyhost new` creates.
 
 mod limits;
 mod pbkdf2;

@@ -1,4 +1,4 @@
-/* The `{{name}}` credentials helper: read-only, with the tokens that stand in
+/* The `{{name}}` credentials helper is read-only, and serves the tokens in
  * keyhost's configuration. */
 #include "plugin.h"
 
@@ -11,13 +11,13 @@ void exports_configuration_describe(exports_configuration_descriptor_t *descript
     };
 }
 
-/* There is nothing to check that the host does not. */
+/* The host's validation of the attributes is sufficient. */
 bool exports_configuration_check(plugin_string_t *attributes, plugin_string_t *error) {
     (void)attributes, (void)error;
     return true;
 }
 
-/* The host knows which token is whose: nobody here sees them. */
+/* keyhost looks up the token by host name; the component never sees it. */
 bool exports_credentials_helper_get(plugin_string_t *attributes,
                                     exports_credentials_helper_list_tuple2_string_own_key_t *keys,
                                     plugin_string_t *host,
@@ -31,7 +31,7 @@ bool exports_credentials_helper_get(plugin_string_t *attributes,
 bool exports_credentials_helper_may_store(plugin_string_t *attributes, plugin_string_t *host,
                                           plugin_string_t *error) {
     (void)attributes, (void)host;
-    plugin_string_set(error, "the tokens stand in keyhost's configuration: change them there");
+    plugin_string_set(error, "this helper is read-only; change the token in keyhost's configuration");
     return false;
 }
 

@@ -1,5 +1,5 @@
-/* The `{{name}}` ephemeral resource: a random password, made when it is needed
- * and kept nowhere. */
+/* The `{{name}}` ephemeral resource: a random password that is generated on demand
+ * and never stored. */
 #include "plugin.h"
 #include "yyjson.h"
 
@@ -14,7 +14,7 @@ void exports_configuration_describe(exports_configuration_descriptor_t *descript
         .name = TEXT("length"),
         .kind = EXPORTS_CONFIGURATION_ATTRIBUTE_TYPE_NUMBER,
         .default_ = {true, TEXT("24")},
-        .description = TEXT("How many random bytes the password spells."),
+        .description = TEXT("The number of random bytes in the password."),
     };
     *descriptor = (exports_configuration_descriptor_t){
         .id = TEXT("{{name}}"),
@@ -23,7 +23,7 @@ void exports_configuration_describe(exports_configuration_descriptor_t *descript
     };
 }
 
-/* Zero where it is no whole number, such as 16.5. */
+/* Returns zero if the length is not an integer. */
 static uint64_t read_length(const plugin_string_t *attributes) {
     yyjson_doc *document = yyjson_read((const char *)attributes->ptr, attributes->len, 0);
     return yyjson_get_uint(yyjson_obj_get(yyjson_doc_get_root(document), "length"));
@@ -32,7 +32,7 @@ static uint64_t read_length(const plugin_string_t *attributes) {
 bool exports_configuration_check(plugin_string_t *attributes, plugin_string_t *error) {
     uint64_t length = read_length(attributes);
     if (length < MINIMUM_LENGTH || length > MAXIMUM_LENGTH) {
-        plugin_string_set(error, "length is not a whole number from 16 to 1024");
+        plugin_string_set(error, "length must be an integer from 16 to 1024");
         return false;
     }
     return true;
@@ -52,12 +52,12 @@ bool exports_ephemeral_resource_open(plugin_string_t *attributes,
                                      uint64_t now, exports_ephemeral_resource_opened_t *opened,
                                      plugin_string_t *error) {
     (void)keys, (void)now, (void)error;
-    /* A handle: nobody here sees the password. */
+    /* The password is an opaque handle. */
     static exports_ephemeral_resource_part_t part = {.tag = EXPORTS_EPHEMERAL_RESOURCE_PART_SECRET};
     part.val.secret = outputs_random((uint32_t)read_length(attributes), OUTPUTS_ENCODING_BASE64_URL);
     static exports_ephemeral_resource_tuple2_string_list_part_t password = {TEXT("password"),
                                                                             {&part, 1}};
-    /* Nothing to note in the lease and nothing to renew: the password has no end. */
+    /* The password does not expire, so the lease is empty. */
     *opened = (exports_ephemeral_resource_opened_t){
         .values = TEXT("{}"),
         .secrets = {&password, 1},
@@ -73,7 +73,7 @@ bool exports_ephemeral_resource_renew(plugin_string_t *private_, uint64_t now,
     return false;
 }
 
-/* Nothing is kept, and so nothing is left to end. */
+/* There is nothing to clean up. */
 bool exports_ephemeral_resource_close(plugin_string_t *private_, plugin_string_t *error) {
     (void)private_, (void)error;
     return true;

@@ -1,5 +1,5 @@
 /* The `{{name}}` key provider: a key derived from a passphrase with PBKDF2-SHA512
- * and a random salt, which the metadata keeps. */
+ * and a random salt, which is stored in the metadata. */
 #include <stdio.h>
 #include <string.h>
 
@@ -28,19 +28,19 @@ void exports_configuration_describe(exports_configuration_descriptor_t *descript
     };
 }
 
-/* There is nothing to check that the host does not. */
+/* The host's validation of the attributes is sufficient. */
 bool exports_configuration_check(plugin_string_t *attributes, plugin_string_t *error) {
     (void)attributes, (void)error;
     return true;
 }
 
-/* Reads the salt of old data, which an attacker may have written. */
+/* Reads the salt from stored metadata, which is untrusted. */
 static bool read_salt(const plugin_string_t *metadata, uint8_t *salt) {
     static const char DIGITS[] = "0123456789abcdef";
     yyjson_doc *document = yyjson_read((const char *)metadata->ptr, metadata->len, 0);
     yyjson_val *value = yyjson_obj_get(yyjson_doc_get_root(document), "salt");
     const char *text = yyjson_get_str(value);
-    if (yyjson_get_len(value) != 2 * SALT_LENGTH || strspn(text, DIGITS) != 2 * SALT_LENGTH) {
+    if (!text || yyjson_get_len(value) != 2 * SALT_LENGTH || strspn(text, DIGITS) != 2 * SALT_LENGTH) {
         return false;
     }
     for (size_t i = 0; i < 2 * SALT_LENGTH; i++) {
@@ -61,10 +61,10 @@ bool exports_key_provider_provide(plugin_string_t *attributes,
         handles_random_bytes(SALT_LENGTH, &salt);
     } else if (!read_salt(metadata, stored)) {
         error->tag = EXPORTS_KEY_PROVIDER_ERROR_INVALID_METADATA;
-        plugin_string_set(&error->val.invalid_metadata, "salt is not 64 hexadecimal digits");
+        plugin_string_set(&error->val.invalid_metadata, "salt must be 64 lower-case hex digits");
         return false;
     }
-    /* Of the one attribute. It is a handle: nobody here sees the passphrase or the key. */
+    /* The passphrase is the only secret attribute. It and the key are opaque handles. */
     handles_borrow_key_t passphrase = handles_borrow_key(keys->ptr[0].f1);
     provided->key =
         derivation_pbkdf2(passphrase, &salt, ITERATIONS, KEY_LENGTH, HANDLES_HASH_FUNCTION_SHA512);

@@ -1,19 +1,19 @@
 /**
- * The `{{name}}` credentials helper: read-only, with the tokens that stand in
+ * The `{{name}}` credentials helper is read-only, and serves the tokens in
  * keyhost's configuration.
  */
 
-/** What users write. */
+/** Declares and validates the block's attributes. */
 export const configuration = {
   describe: () => ({ id: "{{name}}", version: "0.1.0", attributes: [] }),
 
-  /** There is nothing to check that the host does not. */
+  /** The host's validation of the attributes is sufficient. */
   check() {},
 };
 
-/** What decides which tokens clients get. Nobody here sees them. */
+/** Selects the token for a client without seeing it. */
 export const credentialsHelper = {
-  /** The host knows which token is whose. */
+  /** keyhost looks up the token by host name. */
   get: () => ({ tag: "configured" }),
 
   mayStore: refuse,
@@ -21,5 +21,5 @@ export const credentialsHelper = {
 };
 
 function refuse() {
-  throw "the tokens stand in keyhost's configuration: change them there";
+  throw "this helper is read-only; change the token in keyhost's configuration";
 }

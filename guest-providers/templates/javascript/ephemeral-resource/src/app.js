@@ -1,6 +1,6 @@
 /**
- * The `{{name}}` ephemeral resource: a random password, made when it is needed and
- * kept nowhere.
+ * The `{{name}}` ephemeral resource: a random password that is generated on demand
+ * and never stored.
  */
 
 import { random } from "keyhost:plugin/outputs@0.2.0";
@@ -9,7 +9,7 @@ import { random } from "keyhost:plugin/outputs@0.2.0";
 const MINIMUM_LENGTH = 16;
 const MAXIMUM_LENGTH = 1024;
 
-/** What users write. */
+/** Declares and validates the block's attributes. */
 export const configuration = {
   describe: () => ({
     id: "{{name}}",
@@ -20,7 +20,7 @@ export const configuration = {
         kind: "number",
         required: false,
         default: "24",
-        description: "How many random bytes the password spells.",
+        description: "The number of random bytes in the password.",
       },
     ],
   }),
@@ -28,12 +28,12 @@ export const configuration = {
   check(attributes) {
     const { length } = JSON.parse(attributes);
     if (!Number.isInteger(length) || length < MINIMUM_LENGTH || length > MAXIMUM_LENGTH) {
-      throw `length is not a whole number from ${MINIMUM_LENGTH} to ${MAXIMUM_LENGTH}`;
+      throw `length must be an integer from ${MINIMUM_LENGTH} to ${MAXIMUM_LENGTH}`;
     }
   },
 };
 
-/** What says how the password is made. Nobody here sees it. */
+/** Asks the host for a password, and gets an opaque handle. */
 export const ephemeralResource = {
   outputs: () => [
     {
@@ -48,7 +48,7 @@ export const ephemeralResource = {
     return {
       values: "{}",
       secrets: [["password", [{ tag: "secret", val: password }]]],
-      // Nothing to note and nothing to renew: the password has no end.
+      // The password does not expire, so the lease is empty.
       lease: { private: "", renewAt: null, endsAt: null },
     };
   },
@@ -57,6 +57,6 @@ export const ephemeralResource = {
     throw "there is no lease to renew";
   },
 
-  /** Nothing is kept, and so nothing is left to end. */
+  /** There is nothing to clean up. */
   close() {},
 };

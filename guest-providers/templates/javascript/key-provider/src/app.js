@@ -1,6 +1,6 @@
 /**
  * The `{{name}}` key provider: a key derived from a passphrase with PBKDF2-SHA512
- * and a random salt, which the metadata keeps.
+ * and a random salt, which is stored in the metadata.
  */
 
 import { pbkdf2 } from "keyhost:plugin/derivation@0.2.0";
@@ -12,7 +12,7 @@ const ITERATIONS = 600000;
 const KEY_LENGTH = 32;
 const SALT_LENGTH = 32;
 
-/** What users write. */
+/** Declares and validates the block's attributes. */
 export const configuration = {
   describe: () => ({
     id: "{{name}}",
@@ -28,11 +28,11 @@ export const configuration = {
     ],
   }),
 
-  /** There is nothing to check that the host does not. */
+  /** The host's validation of the attributes is sufficient. */
   check() {},
 };
 
-/** What makes the keys. They and the passphrase are handles: nobody here sees them. */
+/** Derives the keys. They and the passphrase are opaque handles. */
 export const keyProvider = {
   provide(attributes, keys, metadata) {
     const { passphrase } = Object.fromEntries(keys);
@@ -44,11 +44,11 @@ export const keyProvider = {
   },
 };
 
-/** The salt of old data. An attacker may have written it. */
+/** Reads the salt from stored metadata, which is untrusted. */
 function saltOf(metadata) {
   const { salt } = JSON.parse(metadata);
   if (typeof salt !== "string" || !/^[0-9a-f]{64}$/.test(salt)) {
-    throw { tag: "invalid-metadata", val: "salt is not 64 hexadecimal digits" };
+    throw { tag: "invalid-metadata", val: "salt must be 64 lower-case hex digits" };
   }
   return Uint8Array.fromHex(salt);
 }

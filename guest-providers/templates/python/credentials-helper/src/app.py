@@ -1,4 +1,4 @@
-"""The `{{name}}` credentials helper: read-only, with the tokens that stand in
+"""The `{{name}}` credentials helper is read-only, and serves the tokens in
 keyhost's configuration.
 """
 
@@ -9,23 +9,23 @@ from wit_world.exports.credentials_helper import Answer, Answer_Configured
 
 
 class Configuration(exports.Configuration):
-    """What users write."""
+    """Declares and validates the block's attributes."""
 
     def describe(self) -> Descriptor:
         return Descriptor(id="{{name}}", version="0.1.0", attributes=[])
 
     def check(self, attributes: str) -> None:
-        """There is nothing to check that the host does not."""
+        """The host's validation of the attributes is sufficient."""
 
 
 class CredentialsHelper(exports.CredentialsHelper):
-    """What decides which tokens clients get. Nobody here sees them."""
+    """Selects the token for a client without seeing it."""
 
     def get(self, attributes, keys, host) -> Answer:
-        # The host knows which token is whose.
+        # keyhost looks up the token by host name.
         return Answer_Configured()
 
     def may_store(self, attributes, host) -> None:
-        raise Err("the tokens stand in keyhost's configuration: change them there")
+        raise Err("this helper is read-only; change the token in keyhost's configuration")
 
     may_forget = may_store

@@ -1,5 +1,5 @@
-"""The `{{name}}` ephemeral resource: a random password, made when it is needed
-and kept nowhere.
+"""The `{{name}}` ephemeral resource: a random password that is generated on demand
+and never stored.
 """
 
 import json
@@ -16,7 +16,7 @@ MAXIMUM_LENGTH = 1024
 
 
 class Configuration(exports.Configuration):
-    """What users write."""
+    """Declares and validates the block's attributes."""
 
     def describe(self) -> Descriptor:
         length = Attribute(
@@ -24,19 +24,19 @@ class Configuration(exports.Configuration):
             kind=AttributeType.NUMBER,
             required=False,
             default="24",
-            description="How many random bytes the password spells.",
+            description="The number of random bytes in the password.",
         )
         return Descriptor(id="{{name}}", version="0.1.0", attributes=[length])
 
     def check(self, attributes: str) -> None:
         length = json.loads(attributes)["length"]
-        # 16.5 is a float.
+        # JSON numbers can be fractional.
         if type(length) is not int or not MINIMUM_LENGTH <= length <= MAXIMUM_LENGTH:
-            raise Err(f"length is not a whole number from {MINIMUM_LENGTH} to {MAXIMUM_LENGTH}")
+            raise Err(f"length must be an integer from {MINIMUM_LENGTH} to {MAXIMUM_LENGTH}")
 
 
 class EphemeralResource(exports.EphemeralResource):
-    """What says how the password is made. Nobody here sees it."""
+    """Asks the host for a password, and gets an opaque handle."""
 
     def outputs(self) -> list[Output]:
         return [
@@ -49,7 +49,7 @@ class EphemeralResource(exports.EphemeralResource):
 
     def open(self, attributes, keys, now) -> Opened:
         password = random(json.loads(attributes)["length"], Encoding.BASE64_URL)
-        # Nothing to note and nothing to renew: the password has no end.
+        # The password does not expire, so the lease is empty.
         lease = Lease(private="", renew_at=None, ends_at=None)
         return Opened(values="{}", secrets=[("password", [Part_Secret(password)])], lease=lease)
 
@@ -57,4 +57,4 @@ class EphemeralResource(exports.EphemeralResource):
         raise Err("there is no lease to renew")
 
     def close(self, private) -> None:
-        """Nothing is kept, and so nothing is left to end."""
+        """There is nothing to clean up."""

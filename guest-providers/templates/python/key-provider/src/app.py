@@ -1,5 +1,5 @@
 """The `{{name}}` key provider: a key derived from a passphrase with PBKDF2-SHA512
-and a random salt, which the metadata keeps.
+and a random salt, which is stored in the metadata.
 """
 
 import json
@@ -20,7 +20,7 @@ SALT_LENGTH = 32
 
 
 class Configuration(exports.Configuration):
-    """What users write."""
+    """Declares and validates the block's attributes."""
 
     def describe(self) -> Descriptor:
         passphrase = Attribute(
@@ -33,11 +33,11 @@ class Configuration(exports.Configuration):
         return Descriptor(id="{{name}}", version="0.1.0", attributes=[passphrase])
 
     def check(self, attributes: str) -> None:
-        """There is nothing to check that the host does not."""
+        """The host's validation of the attributes is sufficient."""
 
 
 class KeyProvider(exports.KeyProvider):
-    """What makes the keys. They and the passphrase are handles: nobody here sees them."""
+    """Derives the keys. They and the passphrase are opaque handles."""
 
     def provide(self, attributes, keys, metadata) -> Provided:
         salt = random_bytes(SALT_LENGTH) if metadata is None else salt_of(metadata)
@@ -47,8 +47,8 @@ class KeyProvider(exports.KeyProvider):
 
 
 def salt_of(metadata: str) -> bytes:
-    """The salt of old data. An attacker may have written it."""
+    """Reads the salt from stored metadata, which is untrusted."""
     salt = json.loads(metadata).get("salt")
     if not isinstance(salt, str) or not re.fullmatch("[0-9a-f]{64}", salt):
-        raise Err(Error_InvalidMetadata("salt is not 64 hexadecimal digits"))
+        raise Err(Error_InvalidMetadata("salt must be 64 lower-case hex digits"))
     return bytes.fromhex(salt)

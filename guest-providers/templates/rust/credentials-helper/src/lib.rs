@@ -1,9 +1,9 @@
-//! The `{{name}}` credentials helper: read-only, with the tokens that stand in
+//! The `{{name}}` credentials helper is read-only, and serves the tokens in
 //! keyhost's configuration.
 
 use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, NoAttributes, Plugin};
 
-/// Decides which tokens clients get. It never sees them.
+/// Selects the token for a client without seeing it.
 struct Helper;
 
 impl Plugin for Helper {
@@ -19,13 +19,13 @@ impl Plugin for Helper {
 }
 
 impl CredentialsHelper for Helper {
-    /// The host knows which token is whose.
+    /// keyhost looks up the token by host name.
     fn get(_: NoAttributes, _: Keys, _host: &str) -> Result<Answer, String> {
         Ok(Answer::Configured)
     }
 
     fn may_change(_: NoAttributes, _host: &str) -> Result<(), String> {
-        Err("the tokens stand in keyhost's configuration: change them there".to_owned())
+        Err("this helper is read-only; change the token in keyhost's configuration".to_owned())
     }
 }
 

@@ -1,5 +1,5 @@
-//! The `{{name}}` ephemeral resource: a random password, made when it is needed
-//! and kept nowhere.
+//! The `{{name}}` ephemeral resource: a random password that is generated on demand
+//! and never stored.
 
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output};
 use keyhost_guest::outputs::{Encoding, random};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 const MINIMUM_LENGTH: u32 = 16;
 const MAXIMUM_LENGTH: u32 = 1024;
 
-/// Says how the password is made. It never sees it.
+/// Asks the host for a password, and gets an opaque handle.
 struct Password;
 
 #[derive(Deserialize)]
@@ -18,7 +18,7 @@ struct Attributes {
     length: u32,
 }
 
-/// The values that are not secret: none.
+/// The public outputs. This resource has none.
 #[derive(Serialize)]
 struct Values {}
 
@@ -29,7 +29,7 @@ impl Plugin for Password {
         let length = Attribute::new(
             "length",
             AttributeType::Number,
-            "How many random bytes the password spells.",
+            "The number of random bytes in the password.",
         );
         Descriptor {
             id: "{{name}}".to_owned(),
@@ -41,7 +41,7 @@ impl Plugin for Password {
     fn check(attributes: &Attributes) -> Result<(), String> {
         if !(MINIMUM_LENGTH..=MAXIMUM_LENGTH).contains(&attributes.length) {
             return Err(format!(
-                "length is not from {MINIMUM_LENGTH} to {MAXIMUM_LENGTH}"
+                "length must be from {MINIMUM_LENGTH} to {MAXIMUM_LENGTH}"
             ));
         }
         Ok(())

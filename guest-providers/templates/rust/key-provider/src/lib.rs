@@ -1,5 +1,5 @@
 //! The `{{name}}` key provider: a key derived from a passphrase with PBKDF2-SHA512
-//! and a random salt, which the metadata keeps.
+//! and a random salt, which is stored in the metadata.
 
 use keyhost_guest::derivation::pbkdf2;
 use keyhost_guest::handles::random_bytes;
@@ -14,10 +14,10 @@ const ITERATIONS: u32 = 600_000;
 const KEY_LENGTH: u32 = 32;
 const SALT_LENGTH: u32 = 32;
 
-/// Decides how the keys are made. They are handles: nobody here sees them.
+/// Derives the keys. They and the passphrase are opaque handles.
 struct Provider;
 
-/// Stored beside what is encrypted, where an attacker may change it.
+/// Stored with the encrypted data, where an attacker can modify it.
 #[derive(Serialize, Deserialize)]
 struct Metadata {
     /// In hexadecimal.
@@ -64,12 +64,14 @@ impl KeyProvider for Provider {
     }
 }
 
-/// Decodes the salt of old data.
+/// Decodes a stored salt.
 fn decode(text: &str) -> Result<Vec<u8>, Error> {
     let salt = hex::decode(text).unwrap_or_default();
-    // The decoder takes capitals, too: there is one spelling.
+    // The decoder also accepts upper case, which is not canonical.
     if salt.len() != SALT_LENGTH as usize || hex::encode(&salt) != text {
-        return Err(Error::invalid_metadata("salt is not 64 hexadecimal digits"));
+        return Err(Error::invalid_metadata(
+            "salt must be 64 lower-case hex digits",
+        ));
     }
     Ok(salt)
 }

@@ -10,10 +10,10 @@ const ATTRIBUTES: &str = "passphrase = \"correct horse battery staple\"\niterati
 /// the limit, its value and the setting.
 #[track_caller]
 fn assert_meets(language: &str, limit: &str, value: &str, told: &str) {
-    let components = built();
-    let Some((_, path)) = components.iter().find(|(name, _)| *name == language) else {
-        return;
-    };
+    let (_, path) = built()
+        .iter()
+        .find(|(name, _)| *name == language)
+        .expect(language);
     let more = format!("limits {{\n{limit} = {value}\n}}");
     let error = provide(path, &more, ATTRIBUTES, &Purpose::Encrypt).expect_err("met no limit");
     let text = error.to_string();

@@ -5,9 +5,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::support::{GUESTS, KEYHOST, run, skipped};
+use keyhost_test_support::tool;
 
-const KINDS: [&str; 3] = ["key-provider", "credentials-helper", "ephemeral-resource"];
+use super::support::{CACHE, GUESTS, KEYHOST, run};
+
+const KINDS: [&str; 4] = [
+    "kms",
+    "key-provider",
+    "credentials-helper",
+    "ephemeral-resource",
+];
 
 /// A directory of a test's own, empty.
 fn directory(name: &str) -> PathBuf {
@@ -17,39 +24,18 @@ fn directory(name: &str) -> PathBuf {
     directory
 }
 
-/// Whether a language's guest was built: then its toolchain is there.
-fn toolchain(language: &str, guest: &str) -> bool {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../target/guests")
-        .join(guest);
-    let there = path.exists();
-    assert!(
-        there || std::env::var_os("CI").is_none(),
-        "no toolchain for {language}"
-    );
-    if !there {
-        skipped(&format!("projects in {language}: {guest} was not built"));
-    }
-    there
-}
-
-/// Writes and builds projects of some kinds, one after the other in the same place, and judges
-/// the first `judged` of them. `tools` is a directory that the first one sets up and the others
-/// take over, and the file in it by which `make` knows that it is there.
+/// Creates, builds and tests a project of each kind, one after the other in the same place.
+/// `tools` names a directory that the first project sets up and the others reuse, and the
+/// stamp file in it.
 fn each_kind(
     kinds: &[&str],
     language: &str,
-    guest: &str,
-    judged: usize,
     tools: Option<(&str, &str)>,
     configure: impl Fn(&Path, &mut Command),
 ) {
-    if !toolchain(language, guest) {
-        return;
-    }
-    let parent = directory(&format!("projects-{language}"));
+    let parent = directory(&format!("projects-{language}-{}", kinds[0]));
     let (project, before) = (parent.join("my-plugin"), parent.join("before"));
-    for (position, kind) in kinds.iter().enumerate() {
+    for kind in kinds {
         let mut new = Command::new(KEYHOST);
         new.args(["new", "my-plugin", "--language", language, "--kind", kind])
             .current_dir(&parent);
@@ -71,12 +57,8 @@ fn each_kind(
             make.arg("--old-file").arg(Path::new(tools).join(stamp));
         }
         configure(&project, &mut make);
-        run(&mut make);
-        assert!(project.join("my-plugin.wasm").exists());
-        if position < judged {
-            let report = String::from_utf8(run(make.arg("test")).stdout).expect("UTF-8");
-            assert!(report.contains("1 of 1 components passed"), "{report}");
-        }
+        let report = String::from_utf8(run(make.args(["all", "test"])).stdout).expect("UTF-8");
+        assert!(report.contains("1 of 1 components passed\n"), "{report}");
         let _ = fs::remove_dir_all(&before);
         fs::rename(&project, &before).expect("project");
     }
@@ -92,78 +74,54 @@ fn share_environment(make: &mut Command, guest: &str) {
 /// With the same versions and options as the guests, only the project is compiled.
 #[test]
 fn in_rust() {
-    each_kind(
-        &KINDS,
-        "rust",
-        "pbkdf2.wasm",
-        KINDS.len(),
-        None,
-        |project, make| {
-            let lock = fs::read(format!("{GUESTS}/Cargo.lock")).expect("Cargo.lock");
-            fs::write(project.join("Cargo.lock"), lock).expect("Cargo.lock");
-            make.arg(format!("CARGO_TARGET_DIR={GUESTS}/target"))
-                .env("CARGO_PROFILE_RELEASE_STRIP", "symbols");
-        },
-    );
+    each_kind(&KINDS, "rust", None, |project, make| {
+        let lock = fs::read(format!("{GUESTS}/Cargo.lock")).expect("Cargo.lock");
+        fs::write(project.join("Cargo.lock"), lock).expect("Cargo.lock");
+        make.arg(format!("CARGO_TARGET_DIR={GUESTS}/target"))
+            .env("CARGO_PROFILE_RELEASE_STRIP", "symbols");
+    });
 }
 
 #[test]
 fn in_c() {
     let yyjson = Some(("build/yyjson-4.0.6", "yyjson/yyjson.c"));
-    each_kind(
-        &KINDS,
-        "c",
-        "pbkdf2-c.wasm",
-        KINDS.len(),
-        yyjson,
-        |_, make| {
-            share_environment(make, "pbkdf2-c");
-        },
-    );
+    each_kind(&KINDS, "c", yyjson, |_, make| {
+        share_environment(make, "pbkdf2-c");
+    });
 }
-
-fn in_python_with(kinds: &[&str], judged: usize) {
-    each_kind(
-        kinds,
-        "python",
-        "pbkdf2-python.wasm",
-        judged,
-        None,
-        |_, make| {
-            share_environment(make, "pbkdf2-python");
-        },
-    );
-}
-
-fn in_javascript_with(judged: usize) {
-    let modules = Some(("node_modules", ".installed"));
-    each_kind(
-        &KINDS,
-        "javascript",
-        "pbkdf2-javascript.wasm",
-        judged,
-        modules,
-        |_, _| {},
-    );
-}
-
-// To judge one takes long: its interpreter is compiled.
 
 #[test]
-fn in_python() {
-    in_python_with(&KINDS[..1], 0);
+fn in_go() {
+    each_kind(&KINDS, "go", None, |_, make| {
+        // Go builds are reproducible, so the shared cache saves compiling them again.
+        make.env("KEYHOST_CACHE_DIR", CACHE)
+            .env("GO", tool("go"))
+            .envs([("GOTOOLCHAIN", "local"), ("GOPROXY", "off")]);
+    });
 }
 
 #[test]
 fn in_javascript() {
-    in_javascript_with(1);
+    let modules = Some(("node_modules", ".installed"));
+    each_kind(&KINDS, "javascript", modules, |_, _| {});
+}
+
+fn in_python_with(kinds: &[&str]) {
+    each_kind(kinds, "python", None, |_, make| {
+        share_environment(make, "pbkdf2-python")
+    });
+}
+
+/// One kind only, because every project's interpreter must be compiled separately.
+#[test]
+fn in_python() {
+    in_python_with(&KINDS[..1]);
 }
 
 #[test]
 #[ignore = "takes minutes: `make endurance`"]
-fn with_interpreters_judged() {
-    in_python_with(&KINDS, KINDS.len());
-    in_javascript_with(KINDS.len());
+fn other_kinds_in_python() {
+    in_python_with(&KINDS[1..]);
 }
 
 #[test]

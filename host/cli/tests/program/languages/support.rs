@@ -1,6 +1,5 @@
 //! What the tests share: the guests of the languages, and configurations.
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::{Arc, OnceLock};
@@ -22,31 +21,23 @@ pub(crate) const KEYHOST: &str = env!("CARGO_BIN_EXE_keyhost");
 /// The guests' sources.
 pub(crate) const GUESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../guest-providers");
 
-/// The pbkdf2 provider's components in other languages than Rust.
-const COMPONENTS: [(&str, &str); 3] = [
+/// The pbkdf2 provider's components.
+const COMPONENTS: [(&str, &str); 5] = [
+    ("Rust", "pbkdf2"),
+    ("Go", "pbkdf2-go"),
     ("C", "pbkdf2-c"),
     ("Python", "pbkdf2-python"),
     ("JavaScript", "pbkdf2-javascript"),
 ];
 
 /// Where the tests keep what they compiled.
-const CACHE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/cache");
+pub(crate) const CACHE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/cache");
 
-/// The pbkdf2 provider's components, by the language of each. In CI all of them
-/// must be built; elsewhere a toolchain can be missing, which is said aloud.
+/// The language and path of each pbkdf2 component.
 pub(crate) fn built() -> &'static [(&'static str, PathBuf)] {
     static BUILT: OnceLock<Vec<(&str, PathBuf)>> = OnceLock::new();
     BUILT.get_or_init(|| {
-        let mut built = vec![("Rust", guest("pbkdf2"))];
-        for (language, name) in COMPONENTS {
-            let path = built[0].1.with_file_name(format!("{name}.wasm"));
-            if path.exists() {
-                built.push((language, path));
-            } else {
-                assert!(std::env::var_os("CI").is_none(), "{name} was not built");
-                skipped(&format!("{name}.wasm was not built: see `make guests`"));
-            }
-        }
+        let built = Vec::from(COMPONENTS.map(|(language, name)| (language, guest(name))));
         // Interpreters take long to compile: once, and not in every test at once.
         for (_, path) in &built {
             run(keyhost().arg("inspect").arg(path));
@@ -60,11 +51,6 @@ pub(crate) fn keyhost() -> Command {
     let mut keyhost = Command::new(KEYHOST);
     keyhost.env("KEYHOST_CACHE_DIR", CACHE);
     keyhost
-}
-
-/// Says that a test did not run, past the capture of tests' output.
-pub(crate) fn skipped(what: &str) {
-    let _ = writeln!(std::io::stderr(), "\nSKIPPED: {what}");
 }
 
 /// Asks a component for the keys of `key_provider.it.a`; `more` goes into its

@@ -1,0 +1,3 @@
+module keyhost
+
+go 1.26

@@ -1,0 +1,85 @@
+// Package keyhost is the Go SDK for keyhost plugins. `keyhost bindings` writes it; do not
+// edit that copy.
+//
+// A plugin registers its configuration type from an init function. The host creates a new
+// instance for every call and never runs main.
+package keyhost
+
+import (
+	"encoding/json"
+	"fmt"
+
+	exports "keyhost/export_keyhost_plugin_configuration"
+	wit "keyhost/keyhost_plugin_configuration"
+	"keyhost/wit/types"
+	_ "keyhost/wit_exports" // Links the component's entry points.
+)
+
+// Descriptor declares a plugin and the attributes of its block.
+type Descriptor struct {
+	// ID is the block's type, as in key_provider "ID" "name".
+	ID         string
+	Version    string
+	Attributes []Attribute
+}
+
+// Attribute declares one attribute of the block.
+type Attribute struct {
+	Name     string
+	Type     AttributeType
+	Required bool
+	// Default is the value of an omitted attribute, or nil.
+	Default     any
+	Description string
+}
+
+// AttributeType is the type of an attribute's value.
+type AttributeType = wit.AttributeType
+
+// Plain attribute types, whose values the plugin sees.
+const (
+	TypeString       = wit.AttributeTypeString
+	TypeNumber       = wit.AttributeTypeNumber
+	TypeBool         = wit.AttributeTypeBool
+	TypeListOfString = wit.AttributeTypeListOfString
+	TypeMapOfString  = wit.AttributeTypeMapOfString
+)
+
+// Secret attribute types. The plugin gets a handle, and its Config sees only true.
+const (
+	TypePassphrase  = wit.AttributeTypePassphrase
+	TypeKey         = wit.AttributeTypeKey
+	TypeKeyProvider = wit.AttributeTypeKeyProvider
+)
+
+// Config is a struct into which encoding/json decodes the block's attributes.
+type Config interface {
+	// Check validates the values. The host has already checked them against the Descriptor.
+	Check() error
+}
+
+func register[C Config](descriptor Descriptor) {
+	exports.Describe = descriptor.lower
+	exports.Check = func(attributes string) types.Result[types.Unit, string] {
+		return call(attributes, func(config C) (types.Unit, error) {
+			return types.Unit{}, config.Check()
+		})
+	}
+}
+
+func (d Descriptor) lower() wit.Descriptor {
+	defer logPanic()
+	lowered := wit.Descriptor{Id: d.ID, Version: d.Version}
+	for _, a := range d.Attributes {
+		attribute := wit.Attribute{Name: a.Name, Kind: a.Type, Required: a.Required, Description: a.Description}
+		if a.Default != nil {
+			text, err := json.Marshal(a.Default)
+			if err != nil {
+				panic(fmt.Errorf("invalid default for %s: %w", a.Name, err))
+			}
+			attribute.Default = types.Some(string(text))
+		}
+		lowered.Attributes = append(lowered.Attributes, attribute)
+	}
+	return lowered
+}

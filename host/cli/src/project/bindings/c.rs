@@ -1,0 +1,73 @@
+//! Bindings of the contract for guests written in C.
+
+use wit_bindgen_c::Opts;
+use wit_bindgen_core::Files;
+use wit_bindgen_core::wit_parser::{Resolve, WorldId, WorldKey};
+
+use crate::contract::{self, Kind};
+
+/// The file name, and the prefix of C names that belong to no interface.
+const WORLD: &str = "plugin";
+
+/// Prepended to the generated source.
+const PRELUDE: &str = "\
+/* An instance lives for one call, and its memory goes with it. So the bindings free
+ * nothing, and what a component returns can be constant. */
+#include <stdlib.h>
+#define free(pointer) ((void)(pointer))
+
+/* Stands for an object file with the component's type, which `keyhost componentize`
+ * adds. */
+void __component_type_object_force_link_plugin(void) {}
+
+";
+
+/// Generates `plugin.h` and `plugin.c` for a kind of component.
+///
+/// Names in C are those of the contract without its package: `derivation_pbkdf2`,
+/// and `exports_key_provider_provide` for what the component defines.
+pub(super) fn generate(kind: Kind) -> anyhow::Result<Files> {
+    let (mut resolve, world) = contract::world(kind)?;
+    let options = Opts {
+        no_object_file: true,
+        rename: short_names(&resolve, world),
+        rename_world: Some(WORLD.to_owned()),
+        ..Opts::default()
+    };
+    let mut files = Files::default();
+    files.push(&format!("{WORLD}.c"), PRELUDE.as_bytes());
+    options.build().generate(&mut resolve, world, &mut files)?;
+    Ok(files)
+}
+
+/// The interfaces of a world, and what they are called in C.
+fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
+    let world = &resolve.worlds[world];
+    let interfaces = world.imports.keys().chain(world.exports.keys());
+    interfaces
+        .filter_map(|key| {
+            let WorldKey::Interface(id) = key else {
+                return None;
+            };
+            let name = resolve.interfaces[*id].name.as_ref()?;
+            Some((resolve.name_world_key(key), name.replace('-', "_")))
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Kind;
+
+    #[test]
+    fn every_kind_has_a_header_and_a_source_with_short_names() {
+        for kind in Kind::all() {
+            let files = super::generate(kind).expect("bindings");
+            let (names, texts): (Vec<_>, Vec<_>) = files.iter().unzip();
+            assert_eq!(names, ["plugin.c", "plugin.h"], "{kind}");
+            let header = String::from_utf8_lossy(texts[1]);
+            assert!(header.contains("exports_"), "{kind}");
+            assert!(!header.contains("keyhost_plugin_"), "{kind}");
+        }
+    }
+}
