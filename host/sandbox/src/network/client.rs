@@ -2,16 +2,14 @@
 //! change in DNS leads elsewhere; redirects are left to the component.
 
 use std::net::IpAddr;
-use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use http::uri::{Scheme, Uri};
 use http::{Request, Response};
 use http_body_util::BodyExt;
+use keyhost_http::{Client, ErrorKind, Proxies};
 use keyhost_policy::host_name::HostName;
 use keyhost_secrets::shown_text;
-use ureq::Agent;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use wasmtime_wasi_http::{Error, WasiBody};
 
 /// The most bytes of a request's body, and of an answer's.
@@ -33,12 +31,8 @@ pub(super) enum RequestError {
     TooMany,
     #[error("its request to {host} is not complete in time, or larger than {MAXIMUM_BODY} bytes")]
     Incomplete { host: String },
-    #[error("its request to {host} failed: {error}")]
-    Failed {
-        host: String,
-        #[source]
-        error: ureq::Error,
-    },
+    #[error(transparent)]
+    Failed(keyhost_http::Error),
 }
 
 impl From<RequestError> for Error {
@@ -47,9 +41,10 @@ impl From<RequestError> for Error {
             RequestError::NotGranted(_) | RequestError::NoProof(_) => Self::HttpRequestDenied,
             RequestError::TooMany => Self::ConnectionLimitReached,
             RequestError::Incomplete { .. } => Self::HttpRequestBodySize(None),
-            RequestError::Failed { error, .. } => match error {
-                ureq::Error::Timeout(_) => Self::ConnectionTimeout,
-                ureq::Error::Rustls(_) => Self::TlsCertificateError,
+            RequestError::Failed(error) => match error.kind() {
+                ErrorKind::Timeout => Self::ConnectionTimeout,
+                ErrorKind::Certificate => Self::TlsCertificateError,
+                ErrorKind::Tls => Self::TlsProtocolError,
                 _ => Self::DestinationUnavailable,
             },
         }
@@ -68,9 +63,10 @@ pub(super) async fn send(
         _ => return Err(RequestError::Incomplete { host }),
     };
     let request = Request::from_parts(head, body.to_vec());
-    let answer = tokio::task::spawn_blocking(move || exchange(request, end));
-    let answer = answer.await.unwrap_or(Err(ureq::Error::ConnectionFailed));
-    answer.map_err(|error| RequestError::Failed { host, error })
+    match tokio::task::spawn_blocking(move || exchange(request, end)).await {
+        Ok(response) => response.map_err(RequestError::Failed),
+        Err(_) => Err(RequestError::Incomplete { host }),
+    }
 }
 
 /// The host of an address, where it is one of those that may be asked. They are in
@@ -98,38 +94,14 @@ pub(super) fn allow(hosts: &[String], address: &Uri) -> Result<String, RequestEr
     }
 }
 
-/// No proxy, no redirects, nothing kept for the next request.
-static AGENT: LazyLock<Agent> = LazyLock::new(|| {
-    let roots = rustls_native_certs::load_native_certs().certs;
-    let roots = roots
-        .iter()
-        .map(|root| Certificate::from_der(root).to_owned());
-    let tls = TlsConfig::builder()
-        .root_certs(RootCerts::Specific(Arc::new(roots.collect())))
-        .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .build();
-    Agent::config_builder()
-        .tls_config(tls)
-        .proxy(None)
-        .max_redirects(0)
-        .max_redirects_will_error(false)
-        .max_idle_connections(0)
-        .http_status_as_error(false)
-        .allow_non_standard_methods(true)
-        .user_agent(concat!("keyhost/", env!("CARGO_PKG_VERSION")))
-        .build()
-        .into()
-});
-
-fn exchange(request: Request<Vec<u8>>, end: Instant) -> Result<Response<Vec<u8>>, ureq::Error> {
-    let request = AGENT
-        .configure_request(request)
-        .timeout_global(Some(end.saturating_duration_since(Instant::now())))
-        .build();
-    let (head, mut body) = AGENT.run(request)?.into_parts();
-    let limit = MAXIMUM_BODY as u64;
-    let body = body.with_config().limit(limit).read_to_vec()?;
-    Ok(Response::from_parts(head, body))
+/// Uses no proxy, and a new client so that components never share a connection.
+fn exchange(request: Request<Vec<u8>>, end: Instant) -> keyhost_http::Result<Response<Vec<u8>>> {
+    let client = Client::builder()
+        .proxies(Proxies::default())
+        .max_response_size(MAXIMUM_BODY)
+        .timeout(end.saturating_duration_since(Instant::now()))
+        .build()?;
+    Ok(client.send_once(&request.try_into()?)?.into())
 }
 
 #[cfg(test)]
