@@ -2,24 +2,22 @@
 
 mod account;
 mod attributes;
-mod roles;
+mod role;
 mod service;
+mod shared_files;
+mod sts;
 mod transport;
 
 use std::collections::BTreeMap;
-use std::env;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::files;
-use crate::http::{Client, Trust};
 use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings};
+use crate::remote::{self, data_key};
 use account::Account;
 use attributes::Attributes;
 use service::{Refusal, Service};
@@ -60,57 +58,49 @@ struct AwsKms {
     encryption_context: BTreeMap<String, String>,
     service: Service,
     account: Account,
+    warnings: Vec<String>,
 }
 
 impl AwsKms {
     fn new(settings: &Settings) -> Result<Self> {
-        let attributes: Attributes = settings.read()?;
+        let attributes: Attributes = remote::attributes(settings)?;
         attributes.check()?;
-        let bundle = attributes.custom_ca_bundle.clone();
-        let bundle = bundle.or_else(|| env::var("AWS_CA_BUNDLE").ok());
-        let bundle = bundle.filter(|path| !path.is_empty());
-        let proxies = [&attributes.https_proxy, &attributes.http_proxy];
-        let client = Client::new(&Trust {
-            authorities: bundle
-                .map(|path| files::read(&settings.path(&path)))
-                .transpose()?,
-            is_blind: attributes.insecure,
-            proxy: proxies.into_iter().flatten().next().cloned(),
-            no_proxy: attributes.no_proxy.clone(),
-            ..Trust::default()
-        })?;
-        let key_id = attributes.kms_key_id.clone();
-        let key_spec = attributes.key_spec.clone();
-        let encryption_context = attributes.encryption_context.clone();
-        let account = Account::new(settings, attributes, &client)?;
+        let mut warnings = attributes.warnings();
+        let files = shared_files::select(settings, &attributes, &mut warnings);
+        let account = Account::new(settings, &attributes, files)?;
         Ok(Self {
-            service: Service::new(&account.config, &account.region, &client),
+            service: Service::new(&account.config, &account.region, &account.client)?,
             account,
-            key_id,
-            key_spec,
-            encryption_context,
+            key_id: attributes.kms_key_id,
+            key_spec: attributes.key_spec,
+            encryption_context: attributes.encryption_context,
+            warnings,
         })
     }
 
-    fn ask<T: DeserializeOwned>(&self, action: &str, mut request: Value) -> Result<T> {
+    fn call<T: DeserializeOwned>(&self, action: &str, mut request: Value) -> Result<T> {
         request["KeyId"] = self.key_id.as_str().into();
         let credentials = self.account.credentials()?;
         let body = request.to_string();
-        let answer = self
+        let response = self
             .service
             .send(action, body.as_bytes(), credentials.clone())?;
-        if !answer.status.is_success() {
-            let refusal = Refusal::of(&answer);
+        if !response.status.is_success() {
+            let refusal = Refusal::of(&response);
             let (key, service) = (&self.key_id, &self.service);
             let who = self.account.name(&credentials);
-            return Err(Error::Failed(match refusal.is_denied() {
-                true => format!("{who} may not call kms:{action} for {key}: {refusal}"),
-                false => format!("{service} refused kms:{action} for {key} to {who}: {refusal}"),
-            }));
+            return Err(match refusal.is_denied() {
+                true => Error::AccessDenied(format!(
+                    "{who} may not call kms:{action} for {key}: {refusal}"
+                )),
+                false => Error::Failed(format!(
+                    "{service} refused kms:{action} for {key} to {who}: {refusal}"
+                )),
+            });
         }
-        // What serde says could have a part of a secret.
-        let answer = serde_json::from_slice(answer.body.expose());
-        answer.map_err(|_| Error::Failed(format!("{} sent an unexpected response", self.service)))
+        response
+            .json()
+            .ok_or_else(|| Error::Failed(format!("{} sent an unexpected response", self.service)))
     }
 }
 
@@ -120,15 +110,16 @@ impl KeyProvider for AwsKms {
         if !self.encryption_context.is_empty() {
             request["EncryptionContext"] = json!(self.encryption_context);
         }
-        let made: DataKey = self.ask("GenerateDataKey", request)?;
-        provider::check_ciphertext(&made.ciphertext_blob)?;
+        let generated: DataKey = self.call("GenerateDataKey", request)?;
+        provider::check_ciphertext(&generated.ciphertext_blob)?;
         let metadata = Metadata {
-            ciphertext_blob: made.ciphertext_blob,
+            ciphertext_blob: generated.ciphertext_blob,
             encryption_context: self.encryption_context.clone(),
         };
         let metadata = serde_json::to_string(&metadata);
+        let length = if self.key_spec == "AES_128" { 16 } else { 32 };
         Ok(NewKey {
-            key: key(&made.plaintext)?,
+            key: data_key(&generated.plaintext, Some(length))?,
             metadata: metadata.map_err(|error| Error::Failed(error.to_string()))?,
         })
     }
@@ -140,16 +131,15 @@ impl KeyProvider for AwsKms {
         if !metadata.encryption_context.is_empty() {
             request["EncryptionContext"] = json!(metadata.encryption_context);
         }
-        let decrypted: Decrypted = self.ask("Decrypt", request)?;
-        key(&decrypted.plaintext)
+        let decrypted: Decrypted = self.call("Decrypt", request)?;
+        data_key(&decrypted.plaintext, None)
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.warnings.clone()
     }
 
     fn explain(&self) -> String {
         format!("a data key of AWS KMS, wrapped by {}", self.key_id)
     }
-}
-
-fn key(text: &str) -> Result<Secret> {
-    let key = STANDARD.decode(text).map(Secret::new);
-    key.map_err(|_| Error::Failed("AWS KMS answered with a key that is not base64".to_owned()))
 }

@@ -3,9 +3,9 @@
 use std::mem;
 use std::path::Path;
 
+use keyhost_secrets::file;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
-use keyhost_secrets::watched;
 
 use crate::provider::{Error, Result};
 
@@ -17,17 +17,11 @@ const MAXIMUM_SIZE: usize = 1 << 20;
 /// # Errors
 /// [`Error::Failed`] with its path.
 pub(crate) fn read(path: &Path) -> Result<Secret> {
-    let mut bytes = watched::read(path, MAXIMUM_SIZE).map_err(|error| {
+    let mut bytes = file::read(path, MAXIMUM_SIZE).map_err(|error| {
         Error::Failed(format!(
             "{} cannot be read: {error}",
             shown_text::path(path)
         ))
     })?;
     Ok(Secret::new(mem::take(&mut *bytes)))
-}
-
-/// Reads a file that has a text on one line, such as a token.
-pub(crate) fn read_text(path: &Path) -> Result<Secret> {
-    let text = read(path)?;
-    Ok(Secret::from(text.expose().trim_ascii()))
 }

@@ -1,12 +1,13 @@
 //! Key providers that need what components do not get: credentials, files or the network.
 //! Each is a feature, and a module of its own.
 
-// Without any of them, nobody uses what they share.
+// Each feature uses only some of the shared helpers.
 #![cfg_attr(
-    not(any(feature = "age", feature = "aws_kms", feature = "openbao")),
+    not(all(feature = "age", feature = "aws_kms", feature = "openbao")),
     allow(dead_code)
 )]
 
+pub mod cloud;
 mod files;
 mod provider;
 mod recipient;
@@ -15,10 +16,12 @@ mod recipient;
 pub mod age;
 #[cfg(feature = "aws_kms")]
 mod aws_kms;
-#[cfg(feature = "http")]
-mod http;
+#[cfg(any(feature = "aws_kms", feature = "openbao"))]
+mod duration;
 #[cfg(feature = "openbao")]
 mod openbao;
+#[cfg(feature = "http")]
+mod remote;
 
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 pub use recipient::Recipient;

@@ -5,16 +5,24 @@ mod environment;
 mod login;
 mod server;
 
+use std::collections::HashSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use keyhost_http::{Response, StatusCode};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::secret::Secret;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings, optional};
+use crate::remote::{self, data_key};
 use server::Server;
+
+const DEFAULT_KEY_LENGTH: usize = 32;
+const DEFAULT_MOUNT: &str = "/transit";
 
 pub(crate) const NATIVE: Native = Native {
     name: "openbao",
@@ -43,19 +51,19 @@ fn attributes() -> Vec<Attribute> {
         with_default(
             "key_length",
             Number,
-            32.into(),
+            DEFAULT_KEY_LENGTH.into(),
             "The length of new keys: 16, 32 or 64 bytes.",
         ),
         with_default(
             "transit_engine_path",
             String,
-            "/transit".into(),
+            DEFAULT_MOUNT.into(),
             "Where the transit engine is mounted.",
         ),
         optional(
             "associated_data",
             String,
-            "Data that belongs to the keys, in base64.",
+            "Base64 data to bind to new keys. Needs OpenBao 2.5 or later.",
         ),
         optional("role_id", String, "To log in by AppRole."),
         optional("secret_id", Passphrase, "The secret of that AppRole."),
@@ -73,12 +81,19 @@ fn attributes() -> Vec<Attribute> {
     ]
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Attributes {
     key_name: String,
-    key_length: u32,
-    transit_engine_path: String,
-    associated_data: Option<String>,
+    key_length: Option<usize>,
+    transit_engine_path: Option<String>,
+    associated_data: String,
+}
+
+#[derive(Deserialize)]
+struct Body<T> {
+    data: T,
+    warnings: Option<Vec<String>>,
 }
 
 /// As OpenTofu writes it.
@@ -104,64 +119,83 @@ struct Decrypted {
 
 struct OpenBao {
     server: Server,
-    /// In bits.
-    key_length: u32,
+    key_length: usize,
     mount: String,
     key_name: String,
     associated_data: String,
+    /// The ciphertexts that this provider generated with associated data.
+    bound: Mutex<HashSet<String>>,
 }
 
 impl OpenBao {
     fn new(settings: &Settings) -> Result<Self> {
-        let attributes: Attributes = settings.read()?;
-        let wrong = |message: &str| Err(Error::Configuration(message.to_owned()));
+        let attributes: Attributes = remote::attributes(settings)?;
+        let invalid = |message: &str| Err(Error::Configuration(message.to_owned()));
         if attributes.key_name.is_empty() {
-            return wrong("key_name is empty");
+            return invalid("key_name is empty");
         }
-        if ![16, 32, 64].contains(&attributes.key_length) {
-            return wrong("key_length is 16, 32 or 64");
+        let key_length = attributes.key_length.unwrap_or(DEFAULT_KEY_LENGTH);
+        if ![16, 32, 64].contains(&key_length) {
+            return invalid("key_length must be 16, 32 or 64");
         }
-        let associated_data = attributes.associated_data.unwrap_or_default();
-        if STANDARD.decode(&associated_data).is_err() {
-            return wrong("associated_data is not base64");
+        if STANDARD.decode(&attributes.associated_data).is_err() {
+            return invalid("associated_data is not base64");
         }
+        let mount = attributes
+            .transit_engine_path
+            .as_deref()
+            .unwrap_or(DEFAULT_MOUNT);
         Ok(Self {
             server: Server::new(settings)?,
-            key_length: attributes.key_length * 8,
-            mount: attributes.transit_engine_path.trim_matches('/').to_owned(),
+            key_length,
+            mount: mount.trim_matches('/').to_owned(),
             key_name: attributes.key_name,
-            associated_data,
+            associated_data: attributes.associated_data,
+            bound: Mutex::default(),
         })
     }
 
-    fn ask<T: serde::de::DeserializeOwned>(
-        &self,
-        action: &str,
-        mut request: serde_json::Value,
-        associated_data: &str,
-    ) -> Result<T> {
+    fn post(&self, path: &str, mut body: Value, associated_data: &str) -> Result<Response> {
         if !associated_data.is_empty() {
-            request["associated_data"] = associated_data.into();
+            body["associated_data"] = associated_data.into();
         }
-        self.server.ask(
-            &format!("{}/{action}/{}", self.mount, self.key_name),
-            &request,
-        )
+        self.server.post(path, &body)
+    }
+
+    fn bound(&self) -> MutexGuard<'_, HashSet<String>> {
+        self.bound.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl KeyProvider for OpenBao {
     fn new_key(&self) -> Result<NewKey> {
-        let request = json!({ "bits": self.key_length });
-        let made: DataKey = self.ask("datakey/plaintext", request, &self.associated_data)?;
-        provider::check_ciphertext(&made.ciphertext)?;
-        let metadata = Metadata {
-            ciphertext: STANDARD.encode(made.ciphertext),
+        let path = format!("{}/datakey/plaintext/{}", self.mount, self.key_name);
+        let response = self.post(
+            &path,
+            json!({ "bits": self.key_length * 8 }),
+            &self.associated_data,
+        )?;
+        let Body::<DataKey> { data, warnings } = self.server.parse(&path, &response)?;
+        if warnings
+            .iter()
+            .flatten()
+            .any(|warning| warning.contains("associated_data"))
+        {
+            return Err(Error::Failed(format!(
+                "{} does not support associated_data for data keys\nhelp: remove associated_data, or use OpenBao 2.5 or later",
+                self.server
+            )));
+        }
+        provider::check_ciphertext(&data.ciphertext)?;
+        let metadata = serde_json::to_string(&Metadata {
+            ciphertext: STANDARD.encode(&data.ciphertext),
             associated_data: self.associated_data.clone(),
-        };
-        let metadata = serde_json::to_string(&metadata);
+        });
+        if !self.associated_data.is_empty() {
+            self.bound().insert(data.ciphertext);
+        }
         Ok(NewKey {
-            key: key(&made.plaintext)?,
+            key: data_key(&data.plaintext, Some(self.key_length))?,
             metadata: metadata.map_err(|error| Error::Failed(error.to_string()))?,
         })
     }
@@ -173,9 +207,26 @@ impl KeyProvider for OpenBao {
             .decode(metadata.ciphertext)
             .map_err(|error| damaged(&error))?;
         let ciphertext = String::from_utf8(ciphertext).map_err(|error| damaged(&error))?;
-        let request = json!({ "ciphertext": ciphertext });
-        let decrypted: Decrypted = self.ask("decrypt", request, &metadata.associated_data)?;
-        key(&decrypted.plaintext)
+        let path = format!("{}/decrypt/{}", self.mount, self.key_name);
+        let decrypt = |associated_data| {
+            self.post(&path, json!({ "ciphertext": ciphertext }), associated_data)
+        };
+        let mut response = decrypt(&metadata.associated_data)?;
+        // Existing metadata may name associated data that the server never bound to the key.
+        // Omitting it weakens nothing: an attacker could remove it from the metadata too.
+        // New keys get no second try, so that their round-trip check detects such a server.
+        if response.status == StatusCode::BAD_REQUEST
+            && !metadata.associated_data.is_empty()
+            && !self.bound().contains(&ciphertext)
+        {
+            response = decrypt("")?;
+        }
+        let body: Body<Decrypted> = self.server.parse(&path, &response)?;
+        data_key(&body.data.plaintext, None)
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.server.warnings.clone()
     }
 
     fn explain(&self) -> String {
@@ -184,9 +235,4 @@ impl KeyProvider for OpenBao {
             self.server, self.mount, self.key_name
         )
     }
-}
-
-fn key(text: &str) -> Result<Secret> {
-    let key = STANDARD.decode(text).map(Secret::new);
-    key.map_err(|_| Error::Failed("the server answered with a key that is not base64".to_owned()))
 }

@@ -136,7 +136,7 @@ impl Settings {
     }
 
     /// A secret attribute. An empty one, such as that of a variable that is not set, is none.
-    pub(crate) fn secret(&self, name: &str) -> Option<Secret> {
+    pub fn secret(&self, name: &str) -> Option<Secret> {
         let secret = self.secrets.iter().find(|(other, _)| other == name);
         secret
             .map(|(_, secret)| secret.clone())
@@ -144,7 +144,7 @@ impl Settings {
     }
 
     /// A path that the operator wrote: `~/` is the home directory.
-    pub(crate) fn path(&self, written: &str) -> PathBuf {
+    pub fn path(&self, written: &str) -> PathBuf {
         match (written.strip_prefix("~/"), home()) {
             (Some(rest), Some(home)) => home.join(rest),
             _ => self.directory.join(written),

@@ -5,18 +5,23 @@ use std::time::{Duration, SystemTime};
 
 use aws_config::profile::ProfileFileCredentialsProvider;
 use aws_config::provider_config::ProviderConfig;
+use aws_config::retry::RetryConfig;
 use aws_config::{BehaviorVersion, Region, SdkConfig};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::SharedCredentialsProvider;
-use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
-use keyhost_secrets::secret::Secret;
+use aws_runtime::env_config::file::EnvConfigFiles;
+use aws_types::os_shim_internal::{Env, Fs};
+use keyhost_http::{Client, Proxies, Tls};
 use keyhost_secrets::shown_text;
 use tokio::runtime::{Builder, Runtime};
 
 use super::attributes::Attributes;
-use super::{roles, transport};
-use crate::http::Client;
+use super::role::Role;
+use super::shared_files::expand;
+use super::sts::Roles;
+use super::{service, transport};
 use crate::provider::{Error, Result, Settings};
+use crate::remote::{exposed, read_credential, variable};
 
 /// The longest time before credentials are asked for again.
 const KEPT: Duration = Duration::from_secs(600);
@@ -29,23 +34,25 @@ pub(super) struct Account {
     runtime: Runtime,
     pub(super) config: SdkConfig,
     pub(super) region: String,
-    roles: roles::Roles,
+    pub(super) client: Client,
+    roles: Roles,
     known: Mutex<Option<(SystemTime, Credentials)>>,
 }
 
 impl Account {
     pub(super) fn new(
         settings: &Settings,
-        attributes: Attributes,
-        client: &Client,
+        attributes: &Attributes,
+        files: EnvConfigFiles,
     ) -> Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| Error::Failed(error.to_string()))?;
-        let files = files(settings, &attributes);
+        let client = runtime.block_on(client(settings, attributes, &files))?;
         let mut loader = aws_config::defaults(BehaviorVersion::latest())
-            .http_client(transport::shared(client))
+            .http_client(transport::shared(&client))
+            .retry_config(RetryConfig::standard().with_max_attempts(attributes.max_attempts()))
             .profile_files(files.clone());
-        if let Some(region) = attributes.region {
+        if let Some(region) = attributes.region.clone() {
             loader = loader.region(Region::new(region));
         }
         if let Some(profile) = &attributes.profile {
@@ -64,12 +71,12 @@ impl Account {
         })?;
         let name = region.to_string();
         // What the block says comes before the environment, as in OpenTofu.
-        let provider = match (own(settings), attributes.profile) {
+        let provider = match (static_credentials(settings)?, &attributes.profile) {
             (Some(own), _) => Some(SharedCredentialsProvider::new(own)),
             (None, Some(profile)) => {
                 let base = ProviderConfig::without_region()
                     .with_region(Some(region))
-                    .with_http_client(transport::shared(client));
+                    .with_http_client(transport::shared(&client));
                 let provider = ProfileFileCredentialsProvider::builder()
                     .configure(&base)
                     .profile_name(profile)
@@ -84,10 +91,11 @@ impl Account {
             runtime,
             config: config.build(),
             region: name,
-            roles: roles::Roles {
-                region: attributes.sts_region,
-                web_identity: attributes.assume_role_with_web_identity,
-                role: attributes.assume_role,
+            client,
+            roles: Roles {
+                region: attributes.sts_region.clone(),
+                web_identity: Role::web_identity(settings)?,
+                role: Role::assumed(settings)?,
             },
             known: Mutex::default(),
         })
@@ -120,35 +128,59 @@ impl Account {
     }
 }
 
-/// The access key of the block.
-fn own(settings: &Settings) -> Option<Credentials> {
-    let text = |secret: Secret| String::from_utf8_lossy(secret.expose()).into_owned();
-    let (id, secret) = settings
-        .secret("access_key")
-        .zip(settings.secret("secret_key"))?;
-    let token = settings.secret("token").map(text);
-    Some(Credentials::new(
-        text(id),
-        text(secret),
-        token,
-        None,
-        "block",
-    ))
+fn static_credentials(settings: &Settings) -> Result<Option<Credentials>> {
+    match ["access_key", "secret_key", "token"]
+        .map(|name| settings.secret(name).as_ref().map(exposed))
+    {
+        [None, None, None] => Ok(None),
+        [Some(id), Some(secret), token] => {
+            Ok(Some(Credentials::new(id, secret, token, None, "block")))
+        }
+        // Falling back to the environment would silently use another identity.
+        _ => Err(Error::Configuration(
+            "static credentials need both access_key and secret_key".to_owned(),
+        )),
+    }
 }
 
-fn files(settings: &Settings, attributes: &Attributes) -> EnvConfigFiles {
-    let (config, credentials) = (
-        &attributes.shared_config_files,
-        &attributes.shared_credentials_files,
-    );
-    let mut files = EnvConfigFiles::builder()
-        .include_default_config_file(config.is_empty())
-        .include_default_credentials_file(credentials.is_empty());
-    for path in config {
-        files = files.with_file(EnvConfigFileKind::Config, settings.path(path));
+async fn client(
+    settings: &Settings,
+    attributes: &Attributes,
+    files: &EnvConfigFiles,
+) -> Result<Client> {
+    let profile = attributes.profile.clone().map(Into::into);
+    // The credential provider reports a malformed file, if it needs that file.
+    let profiles = aws_config::profile::load(&Fs::real(), &Env::real(), files, profile).await;
+    let bundle = attributes
+        .custom_ca_bundle
+        .clone()
+        .or_else(|| variable("AWS_CA_BUNDLE"))
+        .or_else(|| profiles.ok()?.get("ca_bundle").map(str::to_owned))
+        .filter(|path| !path.is_empty());
+    let mut tls = Tls::default();
+    tls.ca_certificates = bundle
+        .map(|path| read_credential(&expand(settings, &path)))
+        .transpose()?;
+    tls.insecure_skip_verify = attributes.insecure;
+    Ok(Client::builder()
+        .tls(tls)
+        .proxies(proxies(settings, attributes))
+        .max_attempts(attributes.max_attempts())
+        .retry_if(service::is_throttled)
+        .build()?)
+}
+
+/// Overrides the environment field by field. Here, an empty string turns a proxy off.
+fn proxies(settings: &Settings, attributes: &Attributes) -> Proxies {
+    let attribute = |name: &str| Some(settings.attributes.get(name)?.as_str()?.to_owned());
+    let mut proxies = Proxies::from_env();
+    if let Some(proxy) = attribute("http_proxy") {
+        if proxies.https.is_empty() {
+            proxies.https.clone_from(&proxy);
+        }
+        proxies.http = proxy;
     }
-    for path in credentials {
-        files = files.with_file(EnvConfigFileKind::Credentials, settings.path(path));
-    }
-    files.build()
+    proxies.https = attribute("https_proxy").unwrap_or(proxies.https);
+    proxies.no_proxy = attributes.no_proxy.clone().unwrap_or(proxies.no_proxy);
+    proxies
 }

@@ -8,55 +8,86 @@ use serde::Deserialize;
 
 use crate::provider::{Error, Result, optional};
 
-/// Those that count.
-#[derive(Deserialize)]
+/// OpenTofu's default for `max_retries`, which counts attempts despite its name.
+const DEFAULT_ATTEMPTS: u32 = 5;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
 pub(super) struct Attributes {
     pub(super) kms_key_id: String,
     pub(super) key_spec: String,
-    #[serde(default)]
     pub(super) encryption_context: BTreeMap<String, String>,
     pub(super) profile: Option<String>,
     pub(super) region: Option<String>,
     pub(super) sts_region: Option<String>,
     pub(super) custom_ca_bundle: Option<String>,
-    pub(super) http_proxy: Option<String>,
-    pub(super) https_proxy: Option<String>,
     pub(super) no_proxy: Option<String>,
     ec2_metadata_service_endpoint: Option<String>,
     ec2_metadata_service_endpoint_mode: Option<String>,
-    #[serde(default)]
     pub(super) shared_credentials_files: Vec<String>,
-    #[serde(default)]
     pub(super) shared_config_files: Vec<String>,
-    #[serde(default)]
     pub(super) insecure: bool,
-    #[serde(default)]
     pub(super) use_dualstack_endpoint: bool,
-    #[serde(default)]
     pub(super) use_fips_endpoint: bool,
-    pub(super) assume_role: Option<Role>,
-    pub(super) assume_role_with_web_identity: Option<Role>,
-}
-
-/// A role to assume.
-#[derive(Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Role {
-    pub(super) role_arn: Option<String>,
-    /// As in `1h30m`.
-    pub(super) duration: Option<String>,
-    pub(super) external_id: Option<String>,
-    pub(super) policy: Option<String>,
-    pub(super) policy_arns: Option<Vec<String>>,
-    pub(super) session_name: Option<String>,
-    #[serde(default)]
-    pub(super) tags: BTreeMap<String, String>,
-    pub(super) transitive_tag_keys: Option<Vec<String>>,
-    pub(super) web_identity_token: Option<String>,
-    pub(super) web_identity_token_file: Option<String>,
+    max_retries: Option<i64>,
+    retry_mode: Option<String>,
+    skip_credentials_validation: Option<bool>,
+    skip_requesting_account_id: Option<bool>,
+    skip_metadata_api_check: Option<bool>,
+    allowed_account_ids: Vec<String>,
+    forbidden_account_ids: Vec<String>,
 }
 
 impl Attributes {
+    pub(super) fn max_attempts(&self) -> u32 {
+        self.max_retries.map_or(DEFAULT_ATTEMPTS, |count| {
+            count.max(1).try_into().unwrap_or(u32::MAX)
+        })
+    }
+
+    /// Describes each attribute that asks for something keyhost does not do.
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let use_arn = "use a key ARN as kms_key_id to pin the account";
+        [
+            (
+                "retry_mode",
+                self.retry_mode
+                    .as_ref()
+                    .is_some_and(|mode| mode != "standard"),
+                "keyhost always uses the standard mode",
+            ),
+            (
+                "skip_credentials_validation",
+                self.skip_credentials_validation == Some(false),
+                "the first KMS request validates the credentials",
+            ),
+            (
+                "skip_requesting_account_id",
+                self.skip_requesting_account_id == Some(false),
+                "keyhost does not need the account ID",
+            ),
+            (
+                "skip_metadata_api_check",
+                self.skip_metadata_api_check.is_some(),
+                "set AWS_EC2_METADATA_DISABLED instead",
+            ),
+            (
+                "allowed_account_ids",
+                !self.allowed_account_ids.is_empty(),
+                use_arn,
+            ),
+            (
+                "forbidden_account_ids",
+                !self.forbidden_account_ids.is_empty(),
+                use_arn,
+            ),
+        ]
+        .into_iter()
+        .filter(|(_, is_set, _)| *is_set)
+        .map(|(name, _, advice)| format!("{name} is ignored: {advice}"))
+        .collect()
+    }
+
     /// # Errors
     /// [`Error::Configuration`] with the attribute.
     pub(super) fn check(&self) -> Result<()> {
@@ -65,52 +96,20 @@ impl Attributes {
             return wrong("kms_key_id is empty");
         }
         if !["AES_256", "AES_128"].contains(&self.key_spec.as_str()) {
-            return wrong("key_spec is AES_256 or AES_128");
+            return wrong("key_spec must be AES_256 or AES_128");
         }
         let instance = [
             ("endpoint", &self.ec2_metadata_service_endpoint),
             ("endpoint_mode", &self.ec2_metadata_service_endpoint_mode),
         ];
         for (name, value) in instance {
-            if value.as_ref().is_some_and(|value| !value.is_empty()) {
+            if value.is_some() {
                 let attribute = format!("ec2_metadata_service_{name}");
                 let variable = attribute.to_uppercase();
                 return wrong(&format!("set AWS_{variable} in place of {attribute}"));
             }
         }
         Ok(())
-    }
-}
-
-impl Role {
-    /// Its duration, such as `1h30m`, in seconds.
-    pub(super) fn seconds(&self) -> Result<Option<i32>> {
-        let Some(duration) = &self.duration else {
-            return Ok(None);
-        };
-        let wrong = || Error::Configuration(format!("\"{duration}\" is no duration such as 1h30m"));
-        let (mut seconds, mut number) = (0_i32, None);
-        for character in duration.chars() {
-            let unit = match character {
-                'h' => 3_600,
-                'm' => 60,
-                's' => 1,
-                _ => {
-                    let digit = character.to_digit(10).ok_or_else(wrong)?;
-                    let longer = number.unwrap_or(0_i32).checked_mul(10);
-                    number = longer.and_then(|longer| longer.checked_add(digit.cast_signed()));
-                    number.ok_or_else(wrong)?;
-                    continue;
-                }
-            };
-            let part = number.take().and_then(|number| number.checked_mul(unit));
-            let sum = part.and_then(|part| seconds.checked_add(part));
-            seconds = sum.ok_or_else(wrong)?;
-        }
-        match (seconds, number) {
-            (1.., None) => Ok(Some(seconds)),
-            _ => Err(wrong()),
-        }
     }
 }
 
@@ -205,7 +204,7 @@ pub(super) fn all() -> Vec<Attribute> {
             String,
             "Set AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE instead.",
         ),
-        ("max_retries", Number, without_effect),
+        ("max_retries", Number, "Attempts per request; by default 5."),
         ("retry_mode", String, without_effect),
         ("skip_credentials_validation", Bool, without_effect),
         ("skip_requesting_account_id", Bool, without_effect),
@@ -216,27 +215,4 @@ pub(super) fn all() -> Vec<Attribute> {
         attributes.push(optional(name, kind, description));
     }
     attributes
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Role;
-
-    #[test]
-    fn reads_durations_of_go() {
-        let seconds = |text: &str| {
-            let duration = Some(text.to_owned());
-            let role = Role {
-                duration,
-                ..Role::default()
-            };
-            role.seconds()
-        };
-        for (text, expected) in [("15m", 900), ("1h", 3_600), ("1h30m5s", 5_405)] {
-            assert_eq!(seconds(text), Ok(Some(expected)));
-        }
-        for text in ["", "5", "1d", "h1", "h", "99999999h", "99999999999s"] {
-            assert!(seconds(text).is_err(), "{text}");
-        }
-    }
 }

@@ -9,12 +9,23 @@ use aws_credential_types::Credentials;
 use aws_sigv4::http_request::{SignableBody, SignableRequest, SigningSettings, sign};
 use aws_sigv4::sign::v4::SigningParams;
 use aws_types::service_config::ServiceConfigKey;
+use keyhost_http::{Client, Response};
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
-use ureq::http::Request;
 
-use crate::http::{Answer, Client};
+use super::transport;
 use crate::provider::{Error, Result};
+
+/// The region prefix, domain and dual-stack domain of each partition but the commercial one,
+/// from the partition table in the AWS SDK.
+const PARTITIONS: [(&str, &str, &str); 6] = [
+    ("cn-", "amazonaws.com.cn", "api.amazonwebservices.com.cn"),
+    ("eusc-", "amazonaws.eu", "api.amazonwebservices.eu"),
+    ("us-iso-", "c2s.ic.gov", "api.aws.ic.gov"),
+    ("us-isob-", "sc2s.sgov.gov", "api.aws.scloud"),
+    ("eu-isoe-", "cloud.adc-e.uk", "api.cloud-aws.adc-e.uk"),
+    ("us-isof-", "csp.hci.ic.gov", "api.aws.hci.ic.gov"),
+];
 
 /// KMS in a region.
 pub(super) struct Service {
@@ -25,7 +36,18 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub(super) fn new(config: &SdkConfig, region: &str, client: &Client) -> Self {
+    pub(super) fn new(config: &SdkConfig, region: &str, client: &Client) -> Result<Self> {
+        // The region becomes part of a host name.
+        if region.is_empty()
+            || !region
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+        {
+            return Err(Error::Configuration(format!(
+                "invalid AWS region \"{}\"",
+                shown_text::fit(region)
+            )));
+        }
         let own = ServiceConfigKey::builder()
             .service_id("KMS")
             .env("AWS_ENDPOINT_URL")
@@ -35,15 +57,15 @@ impl Service {
         let own = own.and_then(|(config, key)| config.load_config(key));
         let own = own.or_else(|| config.endpoint_url().map(ToOwned::to_owned));
         let endpoint = own.unwrap_or_else(|| endpoint_of(config, region));
-        Self {
+        Ok(Self {
             client: client.clone(),
             region: region.to_owned(),
             endpoint: format!("{}/", endpoint.trim_end_matches('/')),
-        }
+        })
     }
 
     /// Has the service do something, such as `Decrypt`.
-    pub(super) fn send(&self, action: &str, body: &[u8], who: Credentials) -> Result<Answer> {
+    pub(super) fn send(&self, action: &str, body: &[u8], who: Credentials) -> Result<Response> {
         let wrong = |error: &dyn fmt::Display| {
             Error::Failed(format!("the credentials for {self} are unusable: {error}"))
         };
@@ -69,13 +91,15 @@ impl Service {
         );
         let signature = signable.and_then(|signable| sign(signable, &signing.into()));
         let (signature, _) = signature.map_err(|error| wrong(&error))?.into_parts();
-        let mut request = Request::post(&self.endpoint);
+        let mut request = http::Request::post(&self.endpoint);
         for (name, value) in headers {
             request = request.header(name, value);
         }
-        let mut request = request.body(body).map_err(|error| wrong(&error))?;
-        signature.apply_to_request_http1x(&mut request);
-        self.client.send(&request)
+        for (name, value) in signature.headers() {
+            request = request.header(name, value);
+        }
+        let request = request.body(body.to_vec()).map_err(|error| wrong(&error))?;
+        Ok(self.client.send(&transport::adopt(request)?)?)
     }
 }
 
@@ -85,23 +109,28 @@ impl fmt::Display for Service {
     }
 }
 
-/// Where KMS is. That of China has another domain.
 fn endpoint_of(config: &SdkConfig, region: &str) -> String {
     let fips = match config.use_fips() {
         Some(true) => "-fips",
         _ => "",
     };
-    let is_dual = config.use_dual_stack() == Some(true);
-    let domain = match (is_dual, region.starts_with("cn-")) {
-        (false, false) => "amazonaws.com",
-        (false, true) => "amazonaws.com.cn",
-        (true, false) => "api.aws",
-        (true, true) => "api.amazonwebservices.com.cn",
+    let partition = PARTITIONS
+        .into_iter()
+        .find(|(prefix, ..)| region.starts_with(prefix));
+    let (_, ipv4, dual_stack) = partition.unwrap_or(("", "amazonaws.com", "api.aws"));
+    let domain = match config.use_dual_stack() {
+        Some(true) => dual_stack,
+        _ => ipv4,
     };
     format!("https://kms{fips}.{region}.{domain}")
 }
 
-/// What the service says of its refusal.
+/// KMS throttles with status 400, not 429.
+pub(super) fn is_throttled(response: &Response) -> bool {
+    response.status.is_client_error() && Refusal::of(response).kind.contains("Throttling")
+}
+
+/// An error response.
 #[derive(Deserialize)]
 pub(super) struct Refusal {
     #[serde(rename = "__type")]
@@ -111,11 +140,11 @@ pub(super) struct Refusal {
 }
 
 impl Refusal {
-    pub(super) fn of(answer: &Answer) -> Self {
-        let read = serde_json::from_slice(answer.body.expose());
+    pub(super) fn of(response: &Response) -> Self {
+        let read = serde_json::from_slice(response.body.expose());
         read.unwrap_or_else(|_| Self {
-            kind: answer.status.to_string(),
-            message: String::from_utf8_lossy(answer.body.expose()).into_owned(),
+            kind: response.status.to_string(),
+            message: String::from_utf8_lossy(response.body.expose()).into_owned(),
         })
     }
 
@@ -132,5 +161,27 @@ impl fmt::Display for Refusal {
             false => format!("{} ({kind})", self.message),
         };
         formatter.write_str(&shown_text::fit(&text))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{SdkConfig, endpoint_of};
+
+    #[test]
+    fn each_partition_has_its_domain() {
+        let config = SdkConfig::builder().build();
+        for (region, domain) in [
+            ("us-gov-west-1", "amazonaws.com"),
+            ("cn-north-1", "amazonaws.com.cn"),
+            ("eusc-de-east-1", "amazonaws.eu"),
+            ("us-iso-east-1", "c2s.ic.gov"),
+            ("us-isob-east-1", "sc2s.sgov.gov"),
+        ] {
+            assert_eq!(
+                endpoint_of(&config, region),
+                format!("https://kms.{region}.{domain}")
+            );
+        }
     }
 }

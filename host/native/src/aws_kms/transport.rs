@@ -1,4 +1,6 @@
-//! The vendor's crate sends its requests through the client of all key services.
+//! Sends the AWS SDK's requests through keyhost's HTTP client.
+
+use std::time::Duration;
 
 use aws_smithy_runtime_api::client::http::{
     HttpConnector, HttpConnectorFuture, HttpConnectorSettings, SharedHttpClient,
@@ -7,9 +9,42 @@ use aws_smithy_runtime_api::client::http::{
 use aws_smithy_runtime_api::client::orchestrator::{HttpRequest, HttpResponse};
 use aws_smithy_runtime_api::client::result::ConnectorError;
 use aws_smithy_types::body::SdkBody;
-use ureq::http::Request;
+use keyhost_http::{Client, Request};
+use keyhost_secrets::secret::Secret;
+use serde_json::Value;
+use url::form_urlencoded;
 
-use crate::http::Client;
+/// For one attempt; the SDK retries.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The SDK hands over plain bytes, so its credentials are identified by their names in the APIs
+/// of STS, SSO, Sign-In and the metadata services.
+const SECRET_HEADERS: [&str; 4] = [
+    "authorization",
+    "x-amz-security-token",
+    "x-amz-sso_bearer_token",
+    "x-aws-ec2-metadata-token",
+];
+const SECRET_FIELDS: [&str; 3] = ["WebIdentityToken", "clientSecret", "refreshToken"];
+
+/// Converts a request of the SDK, and declares its secrets.
+pub(super) fn adopt(request: http::Request<Vec<u8>>) -> keyhost_http::Result<Request> {
+    let headers = SECRET_HEADERS
+        .iter()
+        .filter_map(|name| request.headers().get(*name)?.to_str().ok());
+    // The scope before a signature is public, and errors about the region quote it.
+    let headers = headers.filter_map(|value| value.rsplit("Signature=").next());
+    let json: Value = serde_json::from_slice(request.body()).unwrap_or_default();
+    let fields = SECRET_FIELDS.iter().filter_map(|name| json[name].as_str());
+    let mut secrets: Vec<Secret> = headers
+        .chain(fields)
+        .map(|text| text.as_bytes().into())
+        .collect();
+    let form =
+        form_urlencoded::parse(request.body()).filter(|(name, _)| SECRET_FIELDS.contains(&&**name));
+    secrets.extend(form.map(|(_, value)| Secret::from(value.into_owned())));
+    Ok(secrets.iter().fold(request.try_into()?, Request::redact))
+}
 
 pub(super) fn shared(client: &Client) -> SharedHttpClient {
     let client = client.clone();
@@ -39,16 +74,18 @@ impl Transport {
         let request = request
             .try_into_http1x()
             .map_err(|error| ConnectorError::user(error.into()))?;
-        let (head, body) = request.into_parts();
-        let request = Request::from_parts(head, body.bytes().unwrap_or_default());
+        let request = adopt(request.map(|body| body.bytes().unwrap_or_default().to_vec()))
+            .map_err(|error| ConnectorError::user(error.into()))?;
         let (connect, read) = (
             self.settings.connect_timeout(),
             self.settings.read_timeout(),
         );
-        let time_limit = connect.zip(read).map(|(connect, read)| connect + read);
-        let answer = self.client.send_once(request, time_limit);
-        let answer = answer.map_err(|error| ConnectorError::io(error.into()))?;
-        HttpResponse::try_from(answer.map(SdkBody::from))
+        let timeout = connect
+            .zip(read)
+            .map_or(TIMEOUT, |(connect, read)| connect + read);
+        let response = self.client.send_once(&request.timeout(timeout));
+        let response = response.map_err(|error| ConnectorError::io(error.into()))?;
+        HttpResponse::try_from(http::Response::from(response).map(SdkBody::from))
             .map_err(|error| ConnectorError::other(error.into(), None))
     }
 }

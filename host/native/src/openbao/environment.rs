@@ -1,43 +1,142 @@
-//! What the tools of OpenBao and Vault read from the environment.
+//! The environment variables of the OpenBao and Vault clients.
 
-use std::env;
 use std::path::Path;
+use std::time::Duration;
+use std::{env, fs};
 
+use keyhost_http::{Client, ClientBuilder, Proxies, StatusCode, Tls};
 use keyhost_secrets::secret::Secret;
 
-use crate::files;
-use crate::http::Trust;
 use crate::provider::{Error, Result};
+use crate::{duration, files};
 
-/// `BAO_NAME`, or else `VAULT_NAME`. One that is set to nothing is set.
-pub(super) fn variable(name: &str) -> Option<String> {
-    let value = env::var(format!("BAO_{name}")).or_else(|_| env::var(format!("VAULT_{name}")));
-    value.ok().filter(|value| !value.is_empty())
+/// `BAO_NAME` if it is set, even to an empty string, and otherwise `VAULT_NAME`.
+pub(super) fn full_name(name: &str) -> String {
+    let (bao, vault) = (format!("BAO_{name}"), format!("VAULT_{name}"));
+    match (env::var_os(&bao), env::var_os(&vault)) {
+        (None, Some(_)) => vault,
+        _ => bao,
+    }
 }
 
-/// Whom the server's certificate has to come from, and the client's own.
-pub(super) fn trust() -> Result<Trust> {
-    let file = |name: &str| {
-        variable(name)
-            .map(|path| files::read(Path::new(&path)))
-            .transpose()
-    };
-    let client = match (file("CLIENT_CERT")?, file("CLIENT_KEY")?) {
-        (Some(certificate), Some(key)) => Some((certificate, key)),
-        (None, None) => None,
-        _ => {
-            let message = "BAO_CLIENT_CERT and BAO_CLIENT_KEY belong together";
-            return Err(Error::Configuration(message.to_owned()));
-        }
-    };
-    let is_blind = variable("SKIP_VERIFY").is_some_and(|value| value == "1" || value == "true");
-    Ok(Trust {
-        authorities: match variable("CACERT_BYTES") {
-            Some(pem) => Some(Secret::from(pem)),
-            None => file("CACERT")?,
+pub(super) fn variable(name: &str) -> Option<String> {
+    crate::remote::variable(&full_name(name))
+}
+
+/// Configures a client, and adds a warning for each variable that it ignores.
+pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
+    let mut tls = certificates()?;
+    tls.server_name = variable("TLS_SERVER_NAME");
+    tls.insecure_skip_verify = flag("SKIP_VERIFY", warnings);
+    let mut proxies = Proxies::from_env();
+    proxies.forced = variable("PROXY_ADDR")
+        .or_else(|| variable("HTTP_PROXY"))
+        .unwrap_or_default();
+    let mut client = Client::builder()
+        .tls(tls)
+        .proxies(proxies)
+        // A standby node redirects to the active one.
+        .max_redirects(u32::from(!flag("DISABLE_REDIRECTS", warnings)))
+        // A node that has not caught up yet responds with 412.
+        .retry_if(|response| response.status == StatusCode::PRECONDITION_FAILED);
+    let timeout = parsed(
+        "CLIENT_TIMEOUT",
+        "a duration such as 30s",
+        warnings,
+        |text| {
+            text.parse()
+                .ok()
+                .map(Duration::from_secs)
+                .or_else(|| duration::parse(text))
         },
-        client,
-        is_blind,
-        ..Trust::default()
-    })
+    );
+    if let Some(timeout) = timeout.filter(|timeout| !timeout.is_zero()) {
+        client = client.timeout(timeout);
+    }
+    if let Some(retries) = parsed("MAX_RETRIES", "an integer", warnings, |text| {
+        text.parse::<u32>().ok()
+    }) {
+        client = client.max_attempts(retries.saturating_add(1));
+    }
+    for (name, is_set) in [
+        ("RATE_LIMIT", variable("RATE_LIMIT").is_some()),
+        ("SRV_LOOKUP", flag("SRV_LOOKUP", warnings)),
+    ] {
+        if is_set {
+            warnings.push(format!(
+                "{} is ignored: keyhost does not support it",
+                full_name(name)
+            ));
+        }
+    }
+    Ok(client)
+}
+
+fn parsed<T>(
+    name: &str,
+    expected: &str,
+    warnings: &mut Vec<String>,
+    parse: fn(&str) -> Option<T>,
+) -> Option<T> {
+    let value = parse(&variable(name)?);
+    if value.is_none() {
+        warnings.push(format!(
+            "{} is ignored: expected {expected}",
+            full_name(name)
+        ));
+    }
+    value
+}
+
+/// Accepts the spellings of Go's `strconv.ParseBool`.
+fn flag(name: &str, warnings: &mut Vec<String>) -> bool {
+    let value = parsed(name, "true or false", warnings, |text| match text {
+        "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+        _ => None,
+    });
+    value.unwrap_or_default()
+}
+
+fn certificates() -> Result<Tls> {
+    let mut tls = Tls::default();
+    tls.ca_certificates = match (pem("CACERT")?, variable("CAPATH")) {
+        (None, Some(directory)) => Some(Secret::new(read_directory(Path::new(&directory))?)),
+        (pem, _) => pem,
+    };
+    let (certificate, key) = (pem("CLIENT_CERT")?, pem("CLIENT_KEY")?);
+    if certificate.is_some() != key.is_some() {
+        let (certificate, key) = (full_name("CLIENT_CERT"), full_name("CLIENT_KEY"));
+        return Err(Error::Configuration(format!(
+            "{certificate} and {key} must be set together"
+        )));
+    }
+    tls.client_identity = certificate.zip(key);
+    Ok(tls)
+}
+
+/// The value of `NAME_BYTES`, or the contents of the file `NAME`.
+fn pem(name: &str) -> Result<Option<Secret>> {
+    match variable(&format!("{name}_BYTES")) {
+        Some(pem) => Ok(Some(pem.into())),
+        None => variable(name)
+            .map(|path| files::read(Path::new(&path)))
+            .transpose(),
+    }
+}
+
+/// Concatenates the files under `directory`, without following links to directories.
+fn read_directory(directory: &Path) -> Result<Vec<u8>> {
+    let failed = |error| Error::Failed(format!("failed to read {}: {error}", full_name("CAPATH")));
+    let mut bundle = Vec::new();
+    for entry in fs::read_dir(directory).map_err(failed)? {
+        let path = entry.map_err(failed)?.path();
+        if path.is_file() {
+            bundle.extend(files::read(&path)?.expose());
+            bundle.push(b'\n');
+        } else if path.is_dir() && !path.is_symlink() {
+            bundle.extend(read_directory(&path)?);
+        }
+    }
+    Ok(bundle)
 }

@@ -1,15 +1,17 @@
-//! How keyhost comes by a token: it has one, or logs in.
+//! Where the token comes from.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use keyhost_http::{Field, Request};
 use keyhost_secrets::secret::Secret;
-use serde::{Deserialize, Serialize};
+use keyhost_secrets::shown_text;
+use serde::Deserialize;
 
-use super::environment::variable;
-use crate::files;
+use super::environment::{full_name, variable};
 use crate::provider::{Error, Result, Settings, home};
+use crate::remote::{self, read_credential};
 
-/// The token of a Kubernetes pod.
+/// The service account token of a Kubernetes pod.
 const POD_TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 #[derive(Deserialize)]
@@ -19,126 +21,134 @@ struct Attributes {
     auth_path: Option<String>,
 }
 
-/// How keyhost comes by a token.
 pub(super) enum Login {
-    /// It has one, from somewhere.
-    Token(Secret, &'static str),
-    /// It asks for one.
+    /// A token, and a description of its origin.
+    Token(Secret, String),
+    /// Read for each request, because an agent may rotate it.
+    TokenFile(PathBuf),
     Role(Role),
+    /// No token is sent. An agent or proxy may add its own.
+    Anonymous,
 }
 
-/// What a login needs.
 pub(super) struct Role {
-    /// Where the login is mounted.
     pub(super) mount: String,
     name: String,
-    /// A `secret_id` or a JWT.
-    secret: Secret,
-    is_app: bool,
+    method: Method,
 }
 
-/// <https://openbao.org/api-docs/auth/approle/#login-with-approle> and those of jwt and
-/// kubernetes.
-#[derive(Serialize)]
-#[serde(untagged)]
-pub(super) enum Credentials<'a> {
-    App {
-        role_id: &'a str,
-        secret_id: &'a str,
-    },
-    Jwt {
-        role: &'a str,
-        jwt: &'a str,
-    },
+enum Method {
+    AppRole(Option<Secret>),
+    Jwt(Secret),
+    Kubernetes,
 }
 
 impl Login {
-    pub(super) fn new(settings: &Settings) -> Result<Self> {
+    pub(super) fn new(settings: &Settings, warnings: &mut Vec<String>) -> Result<Self> {
         let Attributes {
             role_id,
             role,
             auth_path,
-        } = settings.read()?;
-        let mount = |default: &str| {
-            let path = auth_path.as_deref().unwrap_or(default);
-            path.trim_matches('/')
-                .trim_start_matches("auth/")
-                .to_owned()
-        };
-        let role = match (role_id, role) {
-            (Some(_), Some(_)) => {
-                let message = "role_id is for AppRole and role for other logins: give one of them";
+        } = remote::attributes(settings)?;
+        let has = |name| settings.secret(name).is_some();
+        let has_role = role_id.is_some() || role.is_some();
+        for (is_ignored, warning) in [
+            (
+                has("secret_id") && role_id.is_none(),
+                "secret_id is ignored without role_id",
+            ),
+            (has("jwt") && role.is_none(), "jwt is ignored without role"),
+            (
+                auth_path.is_some() && !has_role,
+                "auth_path is ignored without role or role_id",
+            ),
+            (
+                has("token") && has_role,
+                "token is ignored when role or role_id is set",
+            ),
+        ] {
+            warnings.extend(is_ignored.then(|| warning.to_owned()));
+        }
+        let (name, mount, method) = match (role_id, role, settings.secret("jwt")) {
+            (Some(_), Some(_), _) => {
+                let message = "set either role_id (AppRole) or role (JWT, Kubernetes), not both";
                 return Err(Error::Configuration(message.to_owned()));
             }
-            (Some(name), None) => Role {
-                mount: mount("approle"),
+            (Some(name), None, _) => (
                 name,
-                secret: settings
-                    .secret("secret_id")
-                    .unwrap_or_else(|| Secret::new(Vec::new())),
-                is_app: true,
-            },
-            (None, Some(name)) => match settings.secret("jwt") {
-                Some(secret) => Role {
-                    mount: mount("jwt"),
-                    name,
-                    secret,
-                    is_app: false,
-                },
-                None => Role {
-                    mount: mount("kubernetes"),
-                    name,
-                    secret: files::read_text(Path::new(POD_TOKEN))?,
-                    is_app: false,
-                },
-            },
-            (None, None) => return token(settings),
+                "approle",
+                Method::AppRole(settings.secret("secret_id")),
+            ),
+            (None, Some(name), Some(jwt)) => (name, "jwt", Method::Jwt(jwt)),
+            (None, Some(name), None) => (name, "kubernetes", Method::Kubernetes),
+            (None, None, _) => return Ok(Self::find_token(settings, warnings)),
         };
-        Ok(Self::Role(role))
+        let mount = auth_path.as_deref().unwrap_or(mount).trim_matches('/');
+        let mount = mount.trim_start_matches("auth/").to_owned();
+        Ok(Self::Role(Role {
+            mount,
+            name,
+            method,
+        }))
     }
 
-    /// Whose token it is, for errors.
+    fn find_token(settings: &Settings, warnings: &mut Vec<String>) -> Self {
+        if let Some(token) = settings.secret("token") {
+            return Self::Token(token, "its block".to_owned());
+        }
+        if let Some(token) = variable("TOKEN") {
+            return Self::Token(token.into(), full_name("TOKEN"));
+        }
+        if let Some(path) = token_helper_config() {
+            warnings.push(format!(
+                "token_helper in {} is ignored: set BAO_TOKEN to the output of `bao print token`",
+                shown_text::path(&path)
+            ));
+        }
+        let file = variable("TOKEN_PATH")
+            .map(PathBuf::from)
+            .or_else(|| Some(home()?.join(".vault-token")));
+        file.filter(|file| file.exists())
+            .map_or(Self::Anonymous, Self::TokenFile)
+    }
+
+    /// Describes the identity for error messages.
     pub(super) fn identity(&self) -> String {
         match self {
-            Self::Token(_, place) => format!("the token of {place}"),
+            Self::Token(_, origin) => format!("the token of {origin}"),
+            Self::TokenFile(path) => format!("the token in {}", shown_text::path(path)),
             Self::Role(role) => format!("the role {} of auth/{}", role.name, role.mount),
-        }
-    }
-}
-
-/// As the server's own tools find it.
-fn token(settings: &Settings) -> Result<Login> {
-    if let Some(token) = settings.secret("token") {
-        return Ok(Login::Token(token, "its block"));
-    }
-    if let Some(token) = variable("TOKEN") {
-        return Ok(Login::Token(Secret::from(token), "BAO_TOKEN"));
-    }
-    let file = home().map(|home| home.join(".vault-token"));
-    match file.filter(|file| file.exists()) {
-        Some(file) => Ok(Login::Token(files::read_text(&file)?, "~/.vault-token")),
-        None => {
-            let message =
-                "there is no token: run `bao login`, set BAO_TOKEN, or give a role to log in as";
-            Err(Error::Failed(message.to_owned()))
+            Self::Anonymous => "a request without a token".to_owned(),
         }
     }
 }
 
 impl Role {
-    pub(super) fn credentials(&self) -> Result<Credentials<'_>> {
-        let secret = std::str::from_utf8(self.secret.expose());
-        let secret =
-            secret.map_err(|_| Error::Failed("the login's secret is not UTF-8".to_owned()))?;
-        Ok(match self.is_app {
-            true => Credentials::App {
-                role_id: &self.name,
-                secret_id: secret,
-            },
-            false => Credentials::Jwt {
-                role: &self.name,
-                jwt: secret,
-            },
-        })
+    /// Adds the body of a login request.
+    pub(super) fn authenticate(&self, request: Request) -> Result<Request> {
+        let (name_field, secret_field, secret) = match &self.method {
+            Method::AppRole(secret) => ("role_id", "secret_id", secret.clone()),
+            Method::Jwt(jwt) => ("role", "jwt", Some(jwt.clone())),
+            Method::Kubernetes => ("role", "jwt", Some(read_credential(Path::new(POD_TOKEN))?)),
+        };
+        let secret = secret.as_ref().map_or(Field::Text(""), Field::Secret);
+        Ok(request.json(&[
+            (name_field, Field::Text(&self.name)),
+            (secret_field, secret),
+        ])?)
     }
+}
+
+/// The CLI configuration file that sets `token_helper`, if there is one.
+fn token_helper_config() -> Option<PathBuf> {
+    let paths = match variable("CONFIG_PATH") {
+        Some(path) => vec![path.into()],
+        None => vec![home()?.join(".bao"), home()?.join(".vault")],
+    };
+    paths.into_iter().find(|path| {
+        read_credential(path).is_ok_and(|config| {
+            let mut lines = config.expose().split(|byte| *byte == b'\n');
+            lines.any(|line| line.trim_ascii().starts_with(b"token_helper"))
+        })
+    })
 }

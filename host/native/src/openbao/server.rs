@@ -1,30 +1,30 @@
-//! Requests to the server.
+//! Authenticated requests to the server.
 
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
+use keyhost_http::{Client, Request, Response, StatusCode, path_segment, without_userinfo};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use ureq::http::{HeaderValue, Request, StatusCode};
-use zeroize::Zeroizing;
+use serde_json::Value;
 
-use super::environment::{trust, variable};
-use super::login::Login;
-use crate::http::{Answer, Client, without_password};
+use super::environment::{self, full_name, variable};
+use super::login::{Login, Role};
 use crate::provider::{Error, Result, Settings};
+use crate::remote::{self, read_credential};
 
 const DEFAULT_ADDRESS: &str = "https://127.0.0.1:8200";
+const TOKEN_HEADER: &str = "X-Vault-Token";
+
+/// Revocation is best effort, and must not hold up the end of a command.
+const REVOKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Deserialize)]
 struct Attributes {
     address: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct Data<T> {
-    data: T,
 }
 
 #[derive(Deserialize)]
@@ -34,136 +34,191 @@ struct LoggedIn {
 
 #[derive(Deserialize)]
 struct Auth {
-    client_token: Zeroizing<String>,
+    client_token: String,
 }
 
 #[derive(Deserialize)]
-struct Refusal {
+struct Errors {
     errors: Vec<String>,
 }
 
-/// A server, and who keyhost is for it.
 pub(super) struct Server {
     client: Client,
     address: String,
+    base_url: String,
     namespace: Option<String>,
     login: Login,
-    /// Of the login.
-    token: Mutex<Option<Secret>>,
+    /// The tokens from keyhost's own logins. The last one is current.
+    issued: Mutex<Vec<Secret>>,
+    pub(super) warnings: Vec<String>,
 }
 
 impl Server {
     pub(super) fn new(settings: &Settings) -> Result<Self> {
-        let attributes: Attributes = settings.read()?;
-        let address = attributes.address.filter(|address| !address.is_empty());
+        let mut warnings = Vec::new();
+        let Attributes { address } = remote::attributes(settings)?;
+        let agent = variable("AGENT_ADDR");
+        if address.is_some() && agent.is_some() && address != agent {
+            warnings.push(format!(
+                "{} is ignored because address is set; OpenTofu would use the agent",
+                full_name("AGENT_ADDR")
+            ));
+        }
+        let address = address.or(agent).or_else(|| variable("ADDR"));
         let address = address
-            .or_else(|| variable("AGENT_ADDR"))
-            .or_else(|| variable("ADDR"));
-        let address = address.unwrap_or_else(|| DEFAULT_ADDRESS.to_owned());
+            .as_deref()
+            .unwrap_or(DEFAULT_ADDRESS)
+            .trim()
+            .trim_end_matches('/');
+        let client = environment::client(&mut warnings)?;
+        let (client, base_url) = match address.strip_prefix("unix://") {
+            Some(path) => (client.unix_socket(path), "http://localhost"),
+            None => (client, address),
+        };
         Ok(Self {
-            client: Client::new(&trust()?)?,
-            address: address.trim_end_matches('/').to_owned(),
+            client: client.build()?,
+            address: without_userinfo(address),
+            base_url: base_url.to_owned(),
             namespace: variable("NAMESPACE"),
-            login: Login::new(settings)?,
-            token: Mutex::default(),
+            login: Login::new(settings, &mut warnings)?,
+            issued: Mutex::default(),
+            warnings,
         })
     }
 
-    /// Asks the transit engine at a path.
-    pub(super) fn ask<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        request: &impl Serialize,
-    ) -> Result<T> {
-        let mut answer = self.send(path, request, Some(&self.token()?))?;
-        if answer.status == StatusCode::FORBIDDEN && self.forget_token() {
-            answer = self.send(path, request, Some(&self.token()?))?;
-        }
-        if answer.status.is_success() {
-            return Ok(self.read::<Data<T>>(&answer)?.data);
-        }
-        let identity = self.login.identity();
-        Err(Error::Failed(match answer.status {
-            StatusCode::FORBIDDEN => format!(
-                "{self} denied {identity} access to {path}: the token has expired, or its policy lacks \"update\" there"
-            ),
-            _ => format!(
-                "{self} refused {path} for {identity}: {}",
-                complaint(&answer)
-            ),
-        }))
-    }
-
-    /// Whether there was a token of a login, which may have expired.
-    fn forget_token(&self) -> bool {
-        let mut token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
-        token.take().is_some()
-    }
-
-    fn token(&self) -> Result<Secret> {
+    /// Posts `body`, which must hold no secret, and returns the response whatever its status.
+    pub(super) fn post(&self, path: &str, body: &Value) -> Result<Response> {
+        let request = self
+            .request(path)?
+            .header("Content-Type", "application/json")?
+            .body(body.to_string());
+        let send = |token: &Secret| {
+            Ok(self
+                .client
+                .send(&request.clone().secret_header(TOKEN_HEADER, token)?)?)
+        };
         let role = match &self.login {
-            Login::Token(token, _) => return Ok(token.clone()),
+            Login::Anonymous => return Ok(self.client.send(&request)?),
+            Login::Token(token, _) => return send(token),
+            Login::TokenFile(path) => return send(&read_credential(path)?),
             Login::Role(role) => role,
         };
-        let mut token = self.token.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(token) = &*token {
+        let token = self.role_token(role, None)?;
+        let response = send(&token)?;
+        // The token may have expired. If a new login fails, as it does with a single-use
+        // secret ID, the denial is the more useful error.
+        if response.status == StatusCode::FORBIDDEN
+            && let Ok(token) = self.role_token(role, Some(&token))
+        {
+            return send(&token);
+        }
+        Ok(response)
+    }
+
+    /// Parses a successful response from `path`, or explains the failure.
+    pub(super) fn parse<T: DeserializeOwned>(&self, path: &str, response: &Response) -> Result<T> {
+        if response.status.is_success() {
+            return response
+                .json()
+                .ok_or_else(|| Error::Failed(format!("{self} sent an unexpected response")));
+        }
+        let (identity, reason) = (self.login.identity(), reason(response));
+        Err(match (response.status.as_u16(), &self.login) {
+            (401 | 403, Login::Anonymous) => Error::AccessDenied(format!(
+                "{self} denied access to {path}, and there is no token: {reason}\nhelp: run `bao login`, set BAO_TOKEN, or set a role to log in with"
+            )),
+            (403, _) => Error::AccessDenied(format!(
+                "{self} denied {identity} access to {path}: {reason}\nhelp: check that the token is valid and that its policy allows \"update\" on that path"
+            )),
+            _ => Error::Failed(format!("{self} refused {path} for {identity}: {reason}")),
+        })
+    }
+
+    /// Returns the current token, after logging in if there is none or it was `denied`.
+    fn role_token(&self, role: &Role, denied: Option<&Secret>) -> Result<Secret> {
+        let mut issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(token) = issued.last().filter(|token| Some(*token) != denied) {
             return Ok(token.clone());
         }
         let path = format!("auth/{}/login", role.mount);
-        let answer = self.send(&path, &role.credentials()?, None)?;
-        if !answer.status.is_success() {
-            let identity = self.login.identity();
-            let complaint = complaint(&answer);
+        let response = self
+            .client
+            .send(&role.authenticate(self.request(&path)?)?)?;
+        if !response.status.is_success() {
+            let (identity, reason) = (self.login.identity(), reason(&response));
             return Err(Error::Failed(format!(
-                "{self} rejected the login of {identity}: {complaint}"
+                "{self} rejected the login of {identity}: {reason}"
             )));
         }
-        let new = self.read::<LoggedIn>(&answer)?.auth.client_token;
-        if HeaderValue::from_str(&new).is_err() {
+        let token = Secret::from(self.parse::<LoggedIn>(&path, &response)?.auth.client_token);
+        if !token.expose().iter().all(u8::is_ascii_graphic) {
             return Err(Error::Failed(format!("{self} sent an unusable token")));
         }
-        Ok(token.insert(Secret::from(new.as_bytes())).clone())
+        issued.push(token.clone());
+        Ok(token)
     }
 
-    fn send(&self, path: &str, body: &impl Serialize, token: Option<&Secret>) -> Result<Answer> {
-        let wrong = |error: &dyn fmt::Display| Error::Configuration(format!("{self}: {error}"));
-        let body = Zeroizing::new(serde_json::to_vec(body).map_err(|error| wrong(&error))?);
-        let mut request = Request::post(format!("{}/v1/{path}", self.address))
-            .header("Content-Type", "application/json")
-            .header("X-Vault-Request", "true");
-        if let Some(namespace) = &self.namespace {
-            request = request.header("X-Vault-Namespace", namespace);
-        }
-        if let Some(token) = token {
-            let token = HeaderValue::from_bytes(token.expose().trim_ascii());
-            let problem = "the token has characters that no HTTP header can have";
-            let mut token = token.map_err(|_| wrong(&problem))?;
-            token.set_sensitive(true);
-            request = request.header("X-Vault-Token", token);
-        }
-        let request = request.body(&body[..]).map_err(|error| wrong(&error))?;
-        self.client.send(&request)
+    fn request(&self, path: &str) -> Result<Request> {
+        let segments = path.split('/').filter(|segment| !segment.is_empty());
+        let segments = segments
+            .map(path_segment)
+            .collect::<keyhost_http::Result<Vec<_>>>()?;
+        let request = Request::post(&format!("{}/v1/{}", self.base_url, segments.join("/")))?
+            .header("X-Vault-Request", "true")?;
+        Ok(match &self.namespace {
+            Some(namespace) => request.header("X-Vault-Namespace", namespace)?,
+            None => request,
+        })
     }
 
-    fn read<T: DeserializeOwned>(&self, answer: &Answer) -> Result<T> {
-        // What serde says could have a part of a secret.
-        let answer = serde_json::from_slice(answer.body.expose());
-        answer.map_err(|_| Error::Failed(format!("{self} sent an unexpected response")))
+    fn revoke_issued_tokens(&self) -> Result<()> {
+        for token in self
+            .issued
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter()
+        {
+            let request = self
+                .request("auth/token/revoke-self")?
+                .timeout(REVOKE_TIMEOUT);
+            self.client
+                .send_once(&request.secret_header(TOKEN_HEADER, token)?)?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        // A token that cannot be revoked still expires.
+        let _ = self.revoke_issued_tokens();
     }
 }
 
 impl fmt::Display for Server {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&without_password(&self.address))
+        formatter.write_str(&self.address)?;
+        match &self.namespace {
+            Some(namespace) => write!(formatter, " (namespace {})", shown_text::fit(namespace)),
+            None => Ok(()),
+        }
     }
 }
 
-/// What the server says of its refusal.
-fn complaint(answer: &Answer) -> String {
-    let refusal = serde_json::from_slice(answer.body.expose());
-    let said = refusal.map(|refusal: Refusal| refusal.errors.join("; "));
-    match said {
-        Ok(said) if !said.is_empty() => shown_text::fit(&said),
-        _ => format!("status {}", answer.status.as_u16()),
+/// The server's explanation, on one line.
+fn reason(response: &Response) -> String {
+    let errors = response
+        .json::<Errors>()
+        .map(|body| body.errors)
+        .unwrap_or_default();
+    // The server formats some errors as "2 errors occurred:" and a bulleted list.
+    let lines = errors.iter().flat_map(|error| error.lines());
+    let lines = lines.map(|line| line.trim().trim_start_matches("* "));
+    let lines: Vec<_> = lines
+        .filter(|line| !line.is_empty() && !line.ends_with(" occurred:"))
+        .collect();
+    match lines.is_empty() {
+        true => response.summary(),
+        false => shown_text::fit(&lines.join("; ")),
     }
 }

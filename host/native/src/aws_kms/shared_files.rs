@@ -1,0 +1,70 @@
+//! The shared configuration and credentials files.
+
+use std::path::PathBuf;
+
+use aws_runtime::env_config::file::{EnvConfigFileKind, EnvConfigFiles};
+use keyhost_secrets::shown_text;
+
+use super::attributes::Attributes;
+use crate::provider::Settings;
+use crate::remote::variable;
+
+/// Selects the files, and adds a warning for each listed file that does not exist.
+pub(super) fn select(
+    settings: &Settings,
+    attributes: &Attributes,
+    warnings: &mut Vec<String>,
+) -> EnvConfigFiles {
+    let expand_all = |paths: &[String]| {
+        paths
+            .iter()
+            .map(|path| expand(settings, path))
+            .collect::<Vec<_>>()
+    };
+    let credentials = expand_all(&attributes.shared_credentials_files);
+    let mut config = expand_all(&attributes.shared_config_files);
+    if config.is_empty() {
+        // Paths in variables are relative to the working directory.
+        config.extend(
+            variable("AWS_SHARED_CONFIG_FILE").map(|path| expand(&Settings::default(), &path)),
+        );
+    }
+    let mut files = EnvConfigFiles::builder()
+        .include_default_config_file(config.is_empty())
+        .include_default_credentials_file(credentials.is_empty());
+    for (kind, paths) in [
+        (EnvConfigFileKind::Config, config),
+        (EnvConfigFileKind::Credentials, credentials),
+    ] {
+        for path in paths {
+            if path.exists() {
+                files = files.with_file(kind, path);
+            } else {
+                warnings.push(format!(
+                    "{} is ignored: the file does not exist",
+                    shown_text::path(&path)
+                ));
+                // The builder panics if it ends up without any file.
+                files = files.with_contents(kind, "");
+            }
+        }
+    }
+    files.build()
+}
+
+/// Expands `$NAME`, `${NAME}` and a leading `~/`, as OpenTofu does. Unset variables stay as written.
+pub(super) fn expand(settings: &Settings, path: &str) -> PathBuf {
+    let mut parts = path.split('$');
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let end =
+            part.find(|character: char| !character.is_ascii_alphanumeric() && character != '_');
+        let braced = part.strip_prefix('{').and_then(|part| part.split_once('}'));
+        let (name, rest) = braced.unwrap_or_else(|| part.split_at(end.unwrap_or(part.len())));
+        match variable(name) {
+            Some(value) => expanded.extend([&value, rest]),
+            None => expanded.extend(["$", part]),
+        }
+    }
+    settings.path(&expanded)
+}

@@ -1,0 +1,199 @@
+//! Tokens from `azure_identity`.
+
+use std::iter::successors;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use azure_core::cloud::CustomConfiguration;
+use azure_core::credentials::TokenCredential;
+use azure_identity::{
+    AzureCliCredential, AzureCliCredentialOptions, ClientAssertionCredential,
+    ClientAssertionCredentialOptions, ClientSecretCredential, ClientSecretCredentialOptions,
+    ManagedIdentityCredential, ManagedIdentityCredentialOptions, UserAssignedId,
+};
+use keyhost_http::{Client, Request, StatusCode, Url};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use serde::Deserialize;
+
+use super::adapters::{IdToken, Subprocess, Transport};
+use super::environment::Environment;
+use super::inputs::Inputs;
+use super::method::{Method, Proof};
+use crate::cloud::cache::TokenCache;
+use crate::cloud::token_source::TokenSource;
+use crate::cloud::worker::{REQUEST_TIMEOUT, Worker};
+use crate::provider::{Error, Result, Settings};
+use crate::remote::{exposed, variable};
+
+pub(super) struct Credentials {
+    method: Method,
+    environment: Environment,
+    client: Client,
+    cache: TokenCache,
+    warnings: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct IssuedIdToken {
+    value: String,
+}
+
+impl Credentials {
+    pub(super) fn new(settings: &Settings, kms_host: &str) -> Result<Self> {
+        let mut warnings = Vec::new();
+        let client = Client::builder()
+            .timeout(REQUEST_TIMEOUT)
+            // The instance metadata service sends these while it is being updated.
+            .retry_if(|response| {
+                matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE)
+            });
+        Ok(Self {
+            method: Method::select(Inputs(settings), &mut warnings)?,
+            environment: Environment::new(Inputs(settings), kms_host)?,
+            client: client.build()?,
+            cache: TokenCache::default(),
+            warnings,
+        })
+    }
+
+    fn fetch(&self) -> Result<(Secret, SystemTime)> {
+        let (credential, scope) = (self.credential()?, self.environment.scope.clone());
+        let token = Worker::default()
+            .run(async move { credential.get_token(&[&scope], None).await.map_err(explain) })?;
+        match token.token.secret() {
+            "" => Err(Error::Failed("the response contains no token".to_owned())),
+            text => Ok((text.as_bytes().into(), token.expires_on.into())),
+        }
+    }
+
+    fn credential(&self) -> Result<Arc<dyn TokenCredential>> {
+        match &self.method {
+            Method::Application {
+                tenant,
+                client_id,
+                proof,
+            } => self.application(tenant, client_id, proof),
+            Method::ManagedIdentity {
+                client_id,
+                endpoint,
+            } => {
+                let transport = Transport {
+                    client: self.client.clone(),
+                    secret: variable("IDENTITY_HEADER").map(Secret::from),
+                    endpoint: endpoint.clone(),
+                };
+                let options = ManagedIdentityCredentialOptions {
+                    user_assigned_id: client_id.clone().map(UserAssignedId::ClientId),
+                    client_options: transport.into_options(),
+                };
+                Ok(ManagedIdentityCredential::new(Some(options)).map_err(explain)?)
+            }
+            Method::Cli {
+                tenant,
+                subscription,
+            } => {
+                let options = AzureCliCredentialOptions {
+                    subscription: subscription.clone(),
+                    tenant_id: tenant.clone(),
+                    executor: Some(Arc::new(Subprocess)),
+                };
+                Ok(AzureCliCredential::new(Some(options)).map_err(explain)?)
+            }
+        }
+    }
+
+    fn application(
+        &self,
+        tenant: &str,
+        client_id: &str,
+        proof: &Proof,
+    ) -> Result<Arc<dyn TokenCredential>> {
+        let secret = match proof {
+            Proof::ClientSecret(source) | Proof::IdToken(source) => source.read()?,
+            Proof::IdTokenRequest(url, bearer) => self.request_id_token(url.clone(), bearer)?,
+        };
+        let mut cloud = CustomConfiguration::default();
+        cloud.authority_host = self.environment.authority(&self.client)?;
+        let transport = Transport {
+            client: self.client.clone(),
+            secret: Some(secret.clone()),
+            endpoint: None,
+        };
+        let mut client_options = transport.into_options();
+        client_options.cloud = Some(Arc::new(cloud.into()));
+        if let Proof::ClientSecret(_) = proof {
+            let options = Some(ClientSecretCredentialOptions { client_options });
+            let credential = ClientSecretCredential::new(
+                tenant,
+                client_id.into(),
+                exposed(&secret).into(),
+                options,
+            );
+            return Ok(credential.map_err(explain)?);
+        }
+        let options = Some(ClientAssertionCredentialOptions { client_options });
+        let credential = ClientAssertionCredential::new(
+            tenant.into(),
+            client_id.into(),
+            IdToken(secret),
+            options,
+        );
+        Ok(credential.map_err(explain)?)
+    }
+
+    fn request_id_token(&self, mut url: Url, bearer: &Secret) -> Result<Secret> {
+        if !url.query_pairs().any(|(name, _)| name == "audience") {
+            url.query_pairs_mut()
+                .append_pair("audience", self.environment.oidc_audience);
+        }
+        let response = self
+            .client
+            .send(&Request::get(url.as_str())?.bearer(bearer)?)?;
+        match response.json::<IssuedIdToken>() {
+            Some(token) if response.status.is_success() => Ok(token.value.into()),
+            _ => Err(Error::Failed(format!(
+                "oidc_request_url returned no ID token: {}",
+                response.summary()
+            ))),
+        }
+    }
+}
+
+impl TokenSource for Credentials {
+    fn token(&self) -> Result<Secret> {
+        self.cache.get(|| self.fetch()).map_err(|error| {
+            let (identity, help) = (self.identity(), self.method.help());
+            Error::Failed(format!(
+                "failed to get an Azure token for {identity}: {error}\nhelp: {help}"
+            ))
+        })
+    }
+
+    fn identity(&self) -> String {
+        self.method.identity()
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.warnings.clone()
+    }
+}
+
+/// Reports the root cause on one line.
+fn explain(error: azure_core::Error) -> Error {
+    let error: &(dyn std::error::Error + 'static) = &error;
+    let root = successors(Some(error), |cause| (*cause).source())
+        .last()
+        .unwrap_or(error);
+    // serde's errors quote their input, which may be a token.
+    if root.is::<serde_json::Error>() {
+        return Error::Failed("the response is not a valid token response".to_owned());
+    }
+    Error::Failed(shown_text::fit(
+        &root
+            .to_string()
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" "),
+    ))
+}

@@ -1,0 +1,58 @@
+//! Google Cloud credentials, with the attributes and variables of OpenTofu's `gcp_kms`.
+
+#[cfg(feature = "google")]
+mod credentials;
+#[cfg(feature = "google")]
+mod discovery;
+#[cfg(feature = "google")]
+mod failure;
+#[cfg(feature = "google")]
+mod impersonation;
+
+use keyhost_policy::descriptor::{Attribute, AttributeType};
+
+use super::token_source::TokenSource;
+use crate::provider::{Result, Settings, optional};
+
+/// The attributes that select credentials.
+pub fn attributes() -> Vec<Attribute> {
+    use AttributeType::{ListOfString, Passphrase, String};
+    vec![
+        optional(
+            "access_token",
+            Passphrase,
+            "An OAuth access token. Defaults to GOOGLE_OAUTH_ACCESS_TOKEN.",
+        ),
+        optional(
+            "credentials",
+            Passphrase,
+            "The path or contents of a JSON credentials file. Defaults to GOOGLE_CREDENTIALS.",
+        ),
+        optional(
+            "impersonate_service_account",
+            String,
+            "A service account to impersonate. Defaults to GOOGLE_IMPERSONATE_SERVICE_ACCOUNT.",
+        ),
+        optional(
+            "impersonate_service_account_delegates",
+            ListOfString,
+            "The delegation chain for impersonation.",
+        ),
+    ]
+}
+
+/// Selects credentials without contacting a service: `access_token`, then `credentials`, then
+/// Application Default Credentials. Google's tokens do not depend on the KMS host.
+///
+/// # Errors
+/// If the credentials cannot be read, or the `google` feature is off.
+#[cfg_attr(not(feature = "google"), expect(unused_variables))]
+pub fn configure(settings: &Settings, _kms_host: &str) -> Result<Box<dyn TokenSource>> {
+    #[cfg(feature = "google")]
+    return impersonation::wrap(settings, discovery::find(settings)?);
+    #[cfg(not(feature = "google"))]
+    Err(crate::provider::Error::Configuration(
+        "this build does not support Google credentials\nhelp: enable the Cargo feature `google`"
+            .to_owned(),
+    ))
+}

@@ -1,0 +1,149 @@
+//! Tokens from `google-cloud-auth`, which caches and refreshes them.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use google_cloud_auth::credentials::{
+    AccessTokenCredentials, external_account, external_account_authorized_user, impersonated, mds,
+    service_account, user_account,
+};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use serde_json::Value;
+
+use super::failure;
+use crate::cloud::token_source::TokenSource;
+use crate::cloud::worker::Worker;
+use crate::provider::{Error, Result};
+
+const BACKOFF: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
+const LOG_IN: &str = "run `gcloud auth application-default login`, or set GOOGLE_CREDENTIALS";
+
+type Build =
+    fn(
+        Value,
+    ) -> std::result::Result<AccessTokenCredentials, google_cloud_auth::build_errors::Error>;
+
+pub(super) struct Credentials {
+    build: Build,
+    file: Value,
+    identity: String,
+    help: &'static str,
+    state: Mutex<(Worker, Option<AccessTokenCredentials>)>,
+}
+
+impl Credentials {
+    pub(super) fn from_metadata_server() -> Self {
+        Self {
+            build: |_| mds::Builder::default().build_access_token_credentials(),
+            file: Value::Null,
+            identity: "the metadata server's service account".to_owned(),
+            help: LOG_IN,
+            state: Mutex::default(),
+        }
+    }
+
+    pub(super) fn from_json(json: &Secret, origin: &str) -> Result<Self> {
+        let invalid = |reason| {
+            Error::Configuration(format!("invalid Google credentials in {origin}: {reason}"))
+        };
+        // Syntax errors give a position and quote nothing.
+        let file: Value =
+            serde_json::from_slice(json.expose()).map_err(|error| invalid(error.to_string()))?;
+        let (build, kind, help): (Build, _, _) = match file["type"].as_str() {
+            Some("authorized_user") => (
+                |file| user_account::Builder::new(file).build_access_token_credentials(),
+                "user login",
+                LOG_IN,
+            ),
+            Some("external_account_authorized_user") => (
+                |file| {
+                    external_account_authorized_user::Builder::new(file)
+                        .build_access_token_credentials()
+                },
+                "workforce login",
+                LOG_IN,
+            ),
+            Some("impersonated_service_account") => (
+                |file| impersonated::Builder::new(file).build_access_token_credentials(),
+                "impersonated service account",
+                "check that the source login is current and has roles/iam.serviceAccountTokenCreator",
+            ),
+            Some("service_account") => (
+                |file| service_account::Builder::new(file).build_access_token_credentials(),
+                "service account",
+                "use the key file exactly as it was downloaded",
+            ),
+            Some("external_account") => (
+                |file| external_account::Builder::new(file).build_access_token_credentials(),
+                "federated identity",
+                "check that the identity pool accepts this workload's token",
+            ),
+            _ => return Err(invalid("missing or unsupported \"type\"".to_owned())),
+        };
+        let identity = match file["client_email"].as_str() {
+            Some(email) => format!("the {kind} {}", shown_text::fit(email)),
+            None => format!("the {kind} from {origin}"),
+        };
+        Ok(Self {
+            build,
+            file,
+            identity,
+            help,
+            state: Mutex::default(),
+        })
+    }
+}
+
+impl TokenSource for Credentials {
+    fn token(&self) -> Result<Secret> {
+        let (worker, current) = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let fetched = worker.run(fetch(self.build, self.file.clone(), current.take()));
+        let (credentials, token) = fetched.map_err(|error| {
+            let Self { identity, help, .. } = self;
+            Error::Failed(format!(
+                "failed to get a Google token for {identity}: {error}\nhelp: {help}"
+            ))
+        })?;
+        *current = Some(credentials);
+        Ok(token)
+    }
+
+    fn identity(&self) -> String {
+        self.identity.clone()
+    }
+}
+
+/// The crate caches failures too, so each retry needs new credentials.
+async fn fetch(
+    build: Build,
+    file: Value,
+    mut current: Option<AccessTokenCredentials>,
+) -> Result<(AccessTokenCredentials, Secret)> {
+    let mut backoff = BACKOFF.into_iter();
+    loop {
+        let credentials = match current.take() {
+            Some(credentials) => credentials,
+            None => {
+                prepare_tls()?;
+                build(file.clone()).map_err(|error| failure::explain(&error, &file))?
+            }
+        };
+        match (credentials.access_token().await, backoff.next()) {
+            (Ok(token), _) => return Ok((credentials, token.token.into())),
+            (Err(error), Some(delay)) if error.is_transient() => tokio::time::sleep(delay).await,
+            (Err(error), _) => return Err(failure::explain(&error, &file)),
+        }
+    }
+}
+
+/// The crate builds its own HTTP clients, and panics without a default provider or system CAs.
+fn prepare_tls() -> Result<()> {
+    // An error means that the process already has a provider.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    if rustls_native_certs::load_native_certs().certs.is_empty() {
+        let message = "no CA certificates found (install ca-certificates, or set SSL_CERT_FILE)";
+        return Err(Error::Failed(message.to_owned()));
+    }
+    Ok(())
+}

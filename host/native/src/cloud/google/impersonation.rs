@@ -1,0 +1,101 @@
+//! Service account impersonation through the IAM Credentials API's `generateAccessToken`.
+
+use std::time::{Duration, SystemTime};
+
+use keyhost_http::{Client, Request, path_segment};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use serde::Deserialize;
+use serde_json::json;
+
+use crate::cloud::cache::TokenCache;
+use crate::cloud::token_source::TokenSource;
+use crate::cloud::worker::REQUEST_TIMEOUT;
+use crate::provider::{Error, Result, Settings};
+use crate::remote::{self, variable};
+
+const ENDPOINT: &str = "https://iamcredentials.googleapis.com/v1/";
+const ACCOUNTS: &str = "projects/-/serviceAccounts";
+const LIFETIME: Duration = Duration::from_secs(3600);
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Attributes {
+    impersonate_service_account: Option<String>,
+    impersonate_service_account_delegates: Vec<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Generated {
+    access_token: String,
+}
+
+struct Impersonation {
+    source: Box<dyn TokenSource>,
+    account: String,
+    client: Client,
+    request: Request,
+    cache: TokenCache,
+}
+
+/// Returns `source` itself unless impersonation is configured.
+pub(super) fn wrap(
+    settings: &Settings,
+    source: Box<dyn TokenSource>,
+) -> Result<Box<dyn TokenSource>> {
+    let attributes: Attributes = remote::attributes(settings)?;
+    let account = attributes
+        .impersonate_service_account
+        .or_else(|| variable("GOOGLE_BACKEND_IMPERSONATE_SERVICE_ACCOUNT"))
+        .or_else(|| variable("GOOGLE_IMPERSONATE_SERVICE_ACCOUNT"));
+    let Some(account) = account else {
+        return Ok(source);
+    };
+    let endpoint = variable("GOOGLE_IAM_CREDENTIALS_CUSTOM_ENDPOINT");
+    let endpoint = endpoint
+        .as_deref()
+        .unwrap_or(ENDPOINT)
+        .trim_end_matches('/');
+    let url = format!(
+        "{endpoint}/{ACCOUNTS}/{}:generateAccessToken",
+        path_segment(&account)?
+    );
+    let delegates = attributes.impersonate_service_account_delegates.iter();
+    let body = json!({
+        "delegates": delegates.map(|name| format!("{ACCOUNTS}/{name}")).collect::<Vec<_>>(),
+        "lifetime": format!("{}s", LIFETIME.as_secs()),
+        "scope": ["https://www.googleapis.com/auth/cloudkms"],
+    });
+    Ok(Box::new(Impersonation {
+        source,
+        account: shown_text::fit(&account),
+        client: Client::builder().timeout(REQUEST_TIMEOUT).build()?,
+        request: Request::post(&url)?
+            .header("Content-Type", "application/json")?
+            .body(body.to_string()),
+        cache: TokenCache::default(),
+    }))
+}
+
+impl TokenSource for Impersonation {
+    fn token(&self) -> Result<Secret> {
+        self.cache.get(|| {
+            let expiry = SystemTime::now() + LIFETIME;
+            let response = self.client.send(&self.request.clone().bearer(&self.source.token()?)?)?;
+            match response.json::<Generated>() {
+                Some(token) if response.status.is_success() => Ok((token.access_token.into(), expiry)),
+                _ => Err(Error::Failed(format!(
+                    "failed to impersonate {} with {}: {}\nhelp: the caller needs roles/iam.serviceAccountTokenCreator on that account",
+                    self.account,
+                    self.source.identity(),
+                    response.summary()
+                ))),
+            }
+        })
+    }
+
+    fn identity(&self) -> String {
+        format!("the impersonated service account {}", self.account)
+    }
+}

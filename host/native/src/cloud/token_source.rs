@@ -1,0 +1,22 @@
+//! The interface to a cloud's credentials.
+
+use keyhost_secrets::secret::Secret;
+
+use crate::provider::Result;
+
+/// A source of bearer tokens.
+pub trait TokenSource: Send + Sync {
+    /// Returns a token, which is cached and refreshed before it expires.
+    ///
+    /// # Errors
+    /// If authentication fails or times out.
+    fn token(&self) -> Result<Secret>;
+
+    /// Describes the identity for error messages. It contains no secret.
+    fn identity(&self) -> String;
+
+    /// Describes each setting that is ignored.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,57 @@
+//! Runs the vendors' async crates for blocking callers, with a deadline.
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use tokio::runtime::{Builder, Runtime};
+
+use crate::provider::{Error, Result};
+
+/// Half of the minute that OpenTofu gives a key provider.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Shorter than [`TIMEOUT`], so that the error names the host.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A runtime with one thread, started on first use.
+#[derive(Default)]
+pub(super) struct Worker(Option<Runtime>);
+
+impl Worker {
+    pub(super) fn run<T: Send + 'static>(
+        &mut self,
+        task: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        let runtime = match self.0.take() {
+            Some(runtime) => Ok(runtime),
+            None => Builder::new_multi_thread()
+                .worker_threads(1)
+                .enable_all()
+                .build(),
+        };
+        let runtime = runtime.map_err(|error| Error::Failed(error.to_string()))?;
+        let (sender, receiver) = mpsc::channel();
+        let task = self
+            .0
+            .insert(runtime)
+            .spawn(async move { sender.send(task.await) });
+        receiver.recv_timeout(TIMEOUT).map_err(|error| {
+            task.abort();
+            // Give the task a moment to kill its child process before this one exits.
+            let _ = receiver.recv_timeout(Duration::from_secs(1));
+            Error::Failed(match error {
+                RecvTimeoutError::Timeout => format!("timed out after {TIMEOUT:?}"),
+                RecvTimeoutError::Disconnected => "the credential library crashed".to_owned(),
+            })
+        })?
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        // A plain drop would wait for a hung request, and panic in an async caller.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! What the clients of remote services share.
+
+use std::env;
+use std::iter::successors;
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_http::ErrorKind;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use crate::files;
+use crate::provider::{Error, Result, Settings};
+
+impl From<keyhost_http::Error> for Error {
+    fn from(error: keyhost_http::Error) -> Self {
+        match error.kind() {
+            ErrorKind::Configuration => Self::Configuration(error.to_string()),
+            _ => Self::Failed(error.to_string()),
+        }
+    }
+}
+
+/// Reads an environment variable. An empty one is unset.
+pub(crate) fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+/// Decodes the plain attributes. As in OpenTofu, `""`, `0`, `[]` and `null` are unset.
+pub(crate) fn attributes<T: DeserializeOwned>(settings: &Settings) -> Result<T> {
+    serde_json::from_value(without_unset(settings.attributes.clone()))
+        .map_err(|error| Error::Configuration(error.to_string()))
+}
+
+/// Removes an object's unset fields. Nested maps keep theirs: there, `""` is data.
+pub(crate) fn without_unset(mut object: Map<String, Value>) -> Value {
+    object.retain(|_, value| {
+        !(value.is_null()
+            || *value == ""
+            || *value == 0
+            || value.as_array().is_some_and(Vec::is_empty))
+    });
+    Value::Object(object)
+}
+
+/// Reads a credential file, without a byte order mark or surrounding whitespace.
+pub(crate) fn read_credential(path: &Path) -> Result<Secret> {
+    let file = files::read(path)?;
+    match file.expose() {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(Error::Failed(format!(
+            "{} is encoded as UTF-16\nhelp: save it as UTF-8",
+            shown_text::path(path)
+        ))),
+        [0xef, 0xbb, 0xbf, text @ ..] | text => Ok(text.trim_ascii().into()),
+    }
+}
+
+/// Copies a secret for a vendor's crate, which does not wipe it.
+pub(crate) fn exposed(secret: &Secret) -> String {
+    String::from_utf8_lossy(secret.expose()).into_owned()
+}
+
+/// The messages of an error and its causes, outermost first.
+pub(crate) fn causes(error: &(dyn std::error::Error + 'static)) -> Vec<String> {
+    successors(Some(error), |cause| (*cause).source())
+        .map(ToString::to_string)
+        .collect()
+}
+
+/// Decodes a data key. `requested` is the length of a new key; a stored one may have any.
+pub(crate) fn data_key(base64: &str, requested: Option<usize>) -> Result<Secret> {
+    let key = STANDARD.decode(base64).map(Secret::new);
+    let key =
+        key.map_err(|_| Error::Failed("the service returned a key that is not base64".into()))?;
+    match requested {
+        Some(length) if length != key.len() => Err(Error::Failed(format!(
+            "the service returned a key of {} bytes instead of {length}",
+            key.len()
+        ))),
+        _ => Ok(key),
+    }
+}
