@@ -1,0 +1,143 @@
+//! Downloads a published component.
+
+use std::path::Path;
+
+use keyhost_config::components::ComponentConfig;
+use keyhost_policy::limits::Limit;
+use keyhost_secrets::sha256::Digest;
+
+use crate::credentials::Credentials;
+use crate::error::{Error, ErrorKind, Result};
+use crate::layout::{Layout, MAX_CASES_SIZE};
+use crate::reference::{Reference, parse_digest};
+use crate::repository::{Repository, check_digest};
+use crate::signature::{self, Policy};
+
+/// A component in a registry, resolved to one manifest. All later requests use digests, so a
+/// tag that moves in the meantime has no effect.
+pub struct Artifact {
+    repository: Repository,
+    /// The reference as the caller gave it.
+    requested: Reference,
+    manifest_digest: Digest,
+    layout: Layout,
+}
+
+impl Artifact {
+    /// Fetches the manifest.
+    ///
+    /// # Errors
+    /// If the request fails, or the manifest has the wrong digest or is not a component's.
+    pub fn resolve(reference: &Reference, credentials: &Credentials) -> Result<Self> {
+        let mut repository = Repository::connect(reference, credentials)?;
+        let manifest = match reference.digest() {
+            Some(digest) => repository.manifest(digest)?,
+            None => repository.manifest_by_tag(reference.tag.as_deref().unwrap_or("latest"))?,
+        };
+        Ok(Self {
+            repository,
+            requested: reference.clone(),
+            manifest_digest: Digest::of(&manifest),
+            layout: Layout::parse(&manifest, &reference.to_string())?,
+        })
+    }
+
+    /// Returns the reference with the manifest's digest.
+    pub fn reference(&self) -> Reference {
+        self.requested.pinned(self.manifest_digest)
+    }
+
+    /// Checks that the manifest names the component that a configuration pins.
+    fn check_pin(&self, sha256: Digest) -> Result<()> {
+        check_digest(
+            "the component",
+            sha256,
+            parse_digest(&self.layout.component.digest)?,
+        )
+        .map_err(|error| {
+            error.with_help(
+                "`source` and `sha256` name different components; `keyhost add` writes both",
+            )
+        })
+    }
+
+    /// Requires a valid signature from the policy's signer. Only the registry is contacted.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Unsigned`], [`ErrorKind::WrongSigner`], [`ErrorKind::InvalidSignature`] or
+    /// [`ErrorKind::UnsupportedSignature`], or the error of a failed request.
+    pub fn verify(&mut self, policy: &Policy) -> Result<()> {
+        signature::verify(
+            &mut self.repository,
+            &self.requested,
+            self.manifest_digest,
+            policy,
+        )
+    }
+
+    /// Downloads the component. `progress` receives the bytes so far and the total.
+    ///
+    /// # Errors
+    /// If the request fails, or the component exceeds `limit` or does not match the manifest.
+    pub fn component(&mut self, limit: u64, progress: impl Fn(u64, u64)) -> Result<Vec<u8>> {
+        let layer = &self.layout.component;
+        let progress = |received| progress(received, layer.size.unsigned_abs());
+        self.repository
+            .blob(layer, "the component", limit, &progress)
+    }
+
+    /// Downloads the compliance case file, if one was published.
+    ///
+    /// # Errors
+    /// If the request fails, or the file is too large or does not match the manifest.
+    pub fn cases(&mut self) -> Result<Option<Vec<u8>>> {
+        let Some(descriptor) = &self.layout.cases else {
+            return Ok(None);
+        };
+        match self
+            .repository
+            .blob(descriptor, "the case file", MAX_CASES_SIZE as u64, &|_| {})
+        {
+            Err(error) if error.kind() == ErrorKind::NotFound => Err(error
+                .with_help("if this is a mirror, copy the component with `oras cp --recursive`")),
+            other => other.map(Some),
+        }
+    }
+}
+
+/// Downloads a configured component by its pinned digests, after verifying its recorded signer.
+/// `directory` is the configuration's directory.
+///
+/// # Errors
+/// [`ErrorKind::InvalidInput`] if the block is not pinned, and the errors of [`Artifact`].
+pub fn pull(
+    component: &ComponentConfig,
+    directory: &Path,
+    credentials: &Credentials,
+    progress: impl Fn(u64, u64),
+) -> Result<Vec<u8>> {
+    let Some(source) = &component.source else {
+        return Err(Error::new(ErrorKind::InvalidInput, "it has no `source`"));
+    };
+    let reference: Reference = source.reference.parse()?;
+    let (Some(_), Some(sha256)) = (reference.digest(), component.sha256) else {
+        return Err(Error::new(
+            ErrorKind::InvalidInput,
+            "it needs a digest in `source`, and a `sha256`",
+        )
+        .with_help(format!(
+            "run `keyhost add {reference}` to review and pin it"
+        )));
+    };
+    let policy = source
+        .signer
+        .as_ref()
+        .map(|signer| Policy::new(signer, directory))
+        .transpose()?;
+    let mut artifact = Artifact::resolve(&reference, credentials)?;
+    artifact.check_pin(sha256)?;
+    if let Some(policy) = policy {
+        artifact.verify(&policy)?;
+    }
+    artifact.component(component.limits.get(Limit::ComponentSize), progress)
+}

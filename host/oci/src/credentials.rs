@@ -1,0 +1,204 @@
+//! Finds registry credentials in Docker's and Podman's configuration files.
+
+mod helper;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::{env, io};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+use serde::Deserialize;
+use zeroize::Zeroizing;
+
+use crate::error::{Error, ErrorKind, Result};
+use crate::reference::Reference;
+use crate::text;
+
+/// The user name that marks a secret as an OAuth 2 refresh token in the helper protocol.
+const IDENTITY_TOKEN_USER: &str = "<token>";
+
+/// The files that are searched for credentials. The default is none: anonymous access.
+#[derive(Clone, Debug, Default)]
+pub struct Credentials {
+    files: Vec<PathBuf>,
+}
+
+/// The credentials for one repository.
+pub(crate) struct Login {
+    pub(crate) username: String,
+    pub(crate) secret: Zeroizing<String>,
+    /// The file or helper that supplied them, for error messages.
+    pub(crate) origin: String,
+}
+
+impl Login {
+    pub(crate) fn is_identity_token(&self) -> bool {
+        self.username == IDENTITY_TOKEN_USER
+    }
+}
+
+impl Credentials {
+    /// Searches these files in `config.json` format. Missing files are skipped.
+    pub fn from_files(files: Vec<PathBuf>) -> Self {
+        Self { files }
+    }
+
+    /// Searches `$REGISTRY_AUTH_FILE` and `$DOCKER_CONFIG/config.json` if either variable is
+    /// set. Otherwise searches the default files of Podman and then Docker, as OpenTofu does.
+    pub fn from_environment() -> Self {
+        let variable = |name| {
+            env::var_os(name)
+                .filter(|value| !value.is_empty())
+                .map(PathBuf::from)
+        };
+        let under = |name, file| Some(variable(name)?.join(file));
+        let mut files = vec![
+            variable("REGISTRY_AUTH_FILE"),
+            under("DOCKER_CONFIG", "config.json"),
+        ];
+        if files.iter().all(Option::is_none) {
+            files = vec![
+                under("XDG_RUNTIME_DIR", "containers/auth.json"),
+                under("XDG_CONFIG_HOME", "containers/auth.json"),
+                under("HOME", ".config/containers/auth.json"),
+                under("HOME", ".docker/config.json"),
+            ];
+        }
+        Self::from_files(files.into_iter().flatten().collect())
+    }
+
+    /// The most specific entry wins, and among equals the one in the earliest file.
+    pub(crate) fn find(&self, reference: &Reference) -> Result<Option<Login>> {
+        let mut candidates = Vec::new();
+        for path in &self.files {
+            let text = match text::read(path) {
+                Ok(text) => text,
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Err(error) => return Err(unreadable(path).with_cause(error)),
+            };
+            candidates.extend(parse(path, &text, &reference.name())?);
+        }
+        candidates.sort_by_key(|(specificity, _)| Reverse(*specificity));
+        for (_, candidate) in candidates {
+            match candidate {
+                Candidate::Inline(login) => return Ok(Some(login)),
+                Candidate::Helper(name) => {
+                    let origin = format!("docker-credential-{name}");
+                    if let Some((username, secret)) = helper::get(&origin, &reference.registry)? {
+                        return Ok(Some(Login {
+                            username,
+                            secret,
+                            origin,
+                        }));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+pub(crate) enum Candidate {
+    Inline(Login),
+    Helper(String),
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ConfigFile {
+    auths: Option<BTreeMap<String, Entry>>,
+    cred_helpers: Option<BTreeMap<String, String>>,
+    creds_store: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Entry {
+    auth: Zeroizing<String>,
+    username: String,
+    password: Zeroizing<String>,
+    identitytoken: Zeroizing<String>,
+}
+
+/// Returns a file's entries that apply to the repository `name`, each with its specificity.
+pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, Candidate)>> {
+    let mut found = Vec::new();
+    if text.trim().is_empty() {
+        return Ok(found);
+    }
+    // The parser's own message could quote a password.
+    let file: ConfigFile = serde_json::from_str(text).map_err(|error| {
+        let (line, column) = (error.line(), error.column());
+        unreadable(path).with_cause(format!(
+            "invalid JSON or unexpected value at line {line}, column {column}"
+        ))
+    })?;
+    for (key, helper) in file.cred_helpers.into_iter().flatten() {
+        let specificity = specificity(&key, name).filter(|_| !helper.is_empty());
+        found.extend(specificity.zip(Some(Candidate::Helper(helper))));
+    }
+    for (key, entry) in file.auths.into_iter().flatten() {
+        if let Some(specificity) = specificity(&key, name)
+            && let Some(login) = entry.login(path, &key)?
+        {
+            found.push((specificity, Candidate::Inline(login)));
+        }
+    }
+    let store = file.creds_store.filter(|helper| !helper.is_empty());
+    found.extend(store.map(|helper| (0, Candidate::Helper(helper))));
+    Ok(found)
+}
+
+/// The length of the prefix of `name` that a key covers.
+fn specificity(key: &str, name: &str) -> Option<usize> {
+    let prefix = match key.split_once("://") {
+        // In a URL key, the path is an API version and not a repository.
+        Some((_, url)) => url.split('/').next()?,
+        None => key.trim_end_matches('/'),
+    };
+    let prefix = match prefix {
+        "index.docker.io" | "registry-1.docker.io" => "docker.io",
+        other => other,
+    };
+    let (start, rest) = name.split_at_checked(prefix.len())?;
+    (start.eq_ignore_ascii_case(prefix) && (rest.is_empty() || rest.starts_with('/')))
+        .then_some(prefix.len())
+}
+
+impl Entry {
+    /// `docker login` leaves an empty entry when a helper holds the credentials.
+    fn login(self, path: &Path, key: &str) -> Result<Option<Login>> {
+        let (username, secret) = if !self.identitytoken.is_empty() {
+            (IDENTITY_TOKEN_USER.to_owned(), self.identitytoken)
+        } else if !self.auth.is_empty() {
+            decode_auth(&self.auth).ok_or_else(|| {
+                unreadable(path).with_cause(format!(
+                    "`auth` for {key} is not the base64 of USER:PASSWORD"
+                ))
+            })?
+        } else {
+            (self.username, self.password)
+        };
+        let origin = path.display().to_string();
+        Ok((!secret.is_empty()).then_some(Login {
+            username,
+            secret,
+            origin,
+        }))
+    }
+}
+
+fn decode_auth(auth: &str) -> Option<(String, Zeroizing<String>)> {
+    let auth = Zeroizing::new(auth.replace(['=', '\r', '\n'], ""));
+    let bytes = Zeroizing::new(STANDARD_NO_PAD.decode(&*auth).ok()?);
+    let (username, password) = str::from_utf8(&bytes).ok()?.split_once(':')?;
+    Some((username.to_owned(), password.to_owned().into()))
+}
+
+fn unreadable(path: &Path) -> Error {
+    let message = format!("cannot read registry credentials from {}", path.display());
+    Error::new(ErrorKind::Authentication, message)
+        .with_help("fix the file, or set DOCKER_CONFIG to another directory")
+}

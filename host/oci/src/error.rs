@@ -1,0 +1,115 @@
+//! The error type of this crate.
+
+use std::fmt;
+
+use keyhost_secrets::shown_text;
+
+/// A result with this crate's [`Error`].
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// The category of an [`Error`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ErrorKind {
+    /// A reference, key, trusted root or grant given by the user is invalid.
+    InvalidInput,
+    /// A credential file or helper failed, or the registry denied access.
+    Authentication,
+    /// The registry responded with 429.
+    RateLimited,
+    /// The registry does not have the manifest or blob.
+    NotFound,
+    /// The connection failed, or the registry's response is unusable.
+    Registry,
+    /// Downloaded content does not match its digest or declared size.
+    Integrity,
+    /// Content exceeds a size limit.
+    TooLarge,
+    /// The artifact is not a WebAssembly component.
+    NotAComponent,
+    /// The artifact has no signature.
+    Unsigned,
+    /// The artifact is signed, but not by the required signer.
+    WrongSigner,
+    /// A signature failed verification.
+    InvalidSignature,
+    /// The artifact is signed only in formats that cannot be verified.
+    UnsupportedSignature,
+    /// The component store cannot be written.
+    Store,
+}
+
+impl ErrorKind {
+    /// Whether the artifact itself is unacceptable, as opposed to unreachable.
+    pub fn is_refusal(self) -> bool {
+        matches!(
+            self,
+            Self::Integrity
+                | Self::TooLarge
+                | Self::NotAComponent
+                | Self::Unsigned
+                | Self::WrongSigner
+                | Self::InvalidSignature
+                | Self::UnsupportedSignature
+        )
+    }
+}
+
+/// A failure, displayed as a summary line, a line per cause and a `help:` line.
+#[derive(Clone, Debug)]
+pub struct Error {
+    kind: ErrorKind,
+    lines: Vec<String>,
+    help: Option<String>,
+}
+
+impl Error {
+    /// Every line is sanitized, because most of them quote a registry.
+    pub(crate) fn new(kind: ErrorKind, message: impl fmt::Display) -> Self {
+        Self {
+            kind,
+            lines: Vec::new(),
+            help: None,
+        }
+        .with_cause(message)
+    }
+
+    pub(crate) fn with_cause(mut self, cause: impl fmt::Display) -> Self {
+        let line = shown_text::fit(&cause.to_string());
+        if !self.lines.contains(&line) {
+            self.lines.push(line);
+        }
+        self
+    }
+
+    /// Sets or replaces the `help:` line.
+    #[must_use]
+    pub fn with_help(mut self, help: impl fmt::Display) -> Self {
+        self.help = Some(shown_text::fit(&help.to_string()));
+        self
+    }
+
+    /// Returns the category.
+    pub fn kind(&self) -> ErrorKind {
+        self.kind
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.lines.join("\n  "))?;
+        self.help
+            .iter()
+            .try_for_each(|help| write!(formatter, "\nhelp: {help}"))
+    }
+}
+
+impl std::error::Error for Error {}
+
+/// Turns [`ErrorKind::NotFound`] into `None`. Any other failure must not pass for absence.
+pub(crate) fn optional<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.kind == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}

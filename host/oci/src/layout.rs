@@ -1,0 +1,106 @@
+//! The CNCF Wasm OCI artifact layout, and how a case file is attached to it.
+//!
+//! The layout allows one layer, so the case file is a referrer. The component's manifest names
+//! its digest and size in annotations, so a signature covers both files.
+
+use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_TITLE;
+use oci_client::manifest::{
+    IMAGE_CONFIG_MEDIA_TYPE, IMAGE_DOCKER_CONFIG_MEDIA_TYPE, IMAGE_LAYER_MEDIA_TYPE, OciDescriptor,
+    OciImageManifest, WASM_LAYER_MEDIA_TYPE,
+};
+use serde_json::Value;
+
+use crate::error::{Error, ErrorKind, Result};
+use crate::repository::parse;
+
+pub(crate) const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
+pub(crate) const LAYER_TYPE: &str = "application/wasm";
+pub(crate) const CASES_TYPE: &str = "application/vnd.keyhost.compliance-cases.v1+toml";
+pub(crate) const CASES_DIGEST: &str = "vnd.keyhost.compliance-cases.digest";
+pub(crate) const CASES_SIZE: &str = "vnd.keyhost.compliance-cases.size";
+
+/// The largest case file, in bytes.
+pub const MAX_CASES_SIZE: usize = 1 << 20;
+
+/// The blobs that a component's manifest names. The config blob is only the publisher's claim
+/// about the component, so it is never read.
+pub(crate) struct Layout {
+    pub(crate) component: OciDescriptor,
+    pub(crate) cases: Option<OciDescriptor>,
+}
+
+impl Layout {
+    pub(crate) fn parse(manifest: &[u8], name: &str) -> Result<Self> {
+        let refuse = |cause: &str| {
+            Error::new(
+                ErrorKind::NotAComponent,
+                format!("{name} is not a WebAssembly component"),
+            )
+            .with_cause(cause)
+            .with_help("check the reference; components are published with `keyhost push`")
+        };
+        if parse::<Value>(manifest, "the manifest")?
+            .get("manifests")
+            .is_some()
+        {
+            return Err(refuse(
+                "it is an index, such as a multi-platform container image",
+            ));
+        }
+        let manifest: OciImageManifest = parse(manifest, "the manifest")?;
+        if matches!(
+            &*manifest.config.media_type,
+            IMAGE_CONFIG_MEDIA_TYPE | IMAGE_DOCKER_CONFIG_MEDIA_TYPE
+        ) {
+            return Err(refuse("it is a container image"));
+        }
+        let component = match &manifest.layers[..] {
+            [layer] if is_wasm(layer) => layer.clone(),
+            [layer] => {
+                return Err(refuse(&format!(
+                    "its layer is {}, not {LAYER_TYPE}",
+                    layer.media_type
+                )));
+            }
+            layers => {
+                return Err(refuse(&format!(
+                    "it has {} layers instead of one",
+                    layers.len()
+                )));
+            }
+        };
+        let mut annotations = manifest.annotations.unwrap_or_default();
+        let size = annotations
+            .get(CASES_SIZE)
+            .and_then(|size| size.parse().ok());
+        let cases = match (annotations.remove(CASES_DIGEST), size) {
+            (None, _) => None,
+            (Some(digest), Some(size)) => Some(OciDescriptor {
+                digest,
+                size,
+                ..OciDescriptor::default()
+            }),
+            (Some(_), None) => {
+                return Err(refuse(&format!(
+                    "the annotation {CASES_SIZE} is missing or invalid"
+                )));
+            }
+        };
+        Ok(Self { component, cases })
+    }
+}
+
+fn is_wasm(layer: &OciDescriptor) -> bool {
+    match &*layer.media_type {
+        LAYER_TYPE
+        | WASM_LAYER_MEDIA_TYPE
+        | "application/vnd.bytecodealliance.wasm.component.layer.v0+wasm" => true,
+        // `oras push` gives this type to any file, without archiving it.
+        IMAGE_LAYER_MEDIA_TYPE => layer
+            .annotations
+            .as_ref()
+            .and_then(|annotations| annotations.get(ORG_OPENCONTAINERS_IMAGE_TITLE))
+            .is_some_and(|title| title.ends_with(".wasm")),
+        _ => false,
+    }
+}

@@ -1,0 +1,219 @@
+//! Authenticates to a registry and turns error responses into errors.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use http_auth::ChallengeRef;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text::Redactions;
+use oci_client::errors::OciEnvelope;
+use reqwest::Method;
+use reqwest::blocking::Response;
+use reqwest::header::{HeaderValue, WWW_AUTHENTICATE};
+use serde_json::Value;
+use url::{Url, form_urlencoded};
+use zeroize::Zeroizing;
+
+use crate::credentials::{Credentials, Login};
+use crate::error::{Error, ErrorKind, Result};
+use crate::reference::Reference;
+use crate::transport::{self, Request, Transport, bad_response, read_body};
+
+/// The limit for token and error responses.
+const MAX_RESPONSE_SIZE: u64 = 256 << 10;
+
+pub(crate) struct Session {
+    pub(crate) reference: Reference,
+    transport: Transport,
+    api: Url,
+    credentials: Credentials,
+    login: Option<Login>,
+    authorization: Option<HeaderValue>,
+    redactions: Redactions,
+}
+
+impl Session {
+    pub(crate) fn connect(reference: &Reference, credentials: &Credentials) -> Result<Self> {
+        let (transport, api) = Transport::connect(&reference.registry)?;
+        Ok(Self {
+            reference: reference.clone(),
+            transport,
+            api,
+            credentials: credentials.clone(),
+            login: None,
+            authorization: None,
+            redactions: Redactions::default(),
+        })
+    }
+
+    /// The URL of a path under the repository.
+    pub(crate) fn url(&self, path: &str) -> Url {
+        let mut url = self.api.clone();
+        url.set_path(&format!("/v2/{}/{path}", self.reference.repository));
+        url
+    }
+
+    /// Sends a request for `what`, logging in or renewing the token if the registry asks.
+    pub(crate) fn send(&mut self, request: &Request<'_>, what: &str) -> Result<Response> {
+        // Upload locations and pagination links may name other hosts, which neither receive
+        // credentials nor get to choose a token service.
+        let origin = self.api.origin();
+        let is_registry = request.url.origin() == origin;
+        let authorization = self.authorization.as_ref().filter(|_| is_registry);
+        let mut response = self.transport.send(request, authorization)?;
+        if response.status() == 401 && is_registry && response.url().origin() == origin {
+            self.authorization = self.authenticate(&response, &request.method)?;
+            if let Some(authorization) = &self.authorization {
+                response = self.transport.send(request, Some(authorization))?;
+            }
+        }
+        self.check_status(response, what)
+    }
+
+    fn authenticate(
+        &mut self,
+        response: &Response,
+        method: &Method,
+    ) -> Result<Option<HeaderValue>> {
+        if self.login.is_none() {
+            self.login = self.credentials.find(&self.reference)?;
+        }
+        let mut basic = None;
+        if let Some(Login {
+            username, secret, ..
+        }) = &self.login
+        {
+            self.redactions.remember(&Secret::from(secret.as_bytes()));
+            let pair = Zeroizing::new([username.as_str(), secret].join(":"));
+            basic = self.header("Basic", &Zeroizing::new(STANDARD.encode(&*pair)));
+        }
+        let headers = response.headers().get_all(WWW_AUTHENTICATE).into_iter();
+        let bearer = headers
+            .filter_map(|value| http_auth::parse_challenges(value.to_str().ok()?).ok())
+            .flatten()
+            .find(|challenge| challenge.scheme.eq_ignore_ascii_case("bearer"));
+        let Some(challenge) = bearer else {
+            return Ok(basic);
+        };
+        let response = self.request_token(&challenge, method, basic.as_ref())?;
+        let url = response.url().clone();
+        let body = read_body(response, "the token response", MAX_RESPONSE_SIZE, &|_| {})?;
+        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let token = |name| body[name].as_str().filter(|token| !token.is_empty());
+        token("token")
+            .or(token("access_token"))
+            .and_then(|token| self.header("Bearer", token))
+            .map(Some)
+            .ok_or_else(|| bad_response(&url, "it contains no valid token"))
+    }
+
+    fn request_token(
+        &self,
+        challenge: &ChallengeRef<'_>,
+        method: &Method,
+        basic: Option<&HeaderValue>,
+    ) -> Result<Response> {
+        let parameter = |name: &str| {
+            let found = challenge
+                .params
+                .iter()
+                .find(|(key, _)| key.eq_ignore_ascii_case(name));
+            found.map(|(_, value)| value.to_unescaped())
+        };
+        let mut realm = parameter("realm")
+            .and_then(|realm| Url::parse(&realm).ok())
+            .ok_or_else(|| bad_response(&self.api, "its Bearer challenge has no valid realm"))?;
+        let actions = if method == Method::GET {
+            "pull"
+        } else {
+            "pull,push"
+        };
+        let mut fields = vec![(
+            "scope",
+            format!("repository:{}:{actions}", self.reference.repository),
+        )];
+        fields.extend(parameter("service").map(|service| ("service", service)));
+        let response = match &self.login {
+            Some(login) if login.is_identity_token() => {
+                let form = Zeroizing::new(
+                    form_urlencoded::Serializer::new(String::new())
+                        .extend_pairs(fields)
+                        .append_pair("client_id", "keyhost")
+                        .append_pair("grant_type", "refresh_token")
+                        .append_pair("refresh_token", &login.secret)
+                        .finish(),
+                );
+                let media_type = "application/x-www-form-urlencoded";
+                let mut request = Request::new(Method::POST, realm, media_type, form.as_bytes());
+                request.has_secret_body = true;
+                self.transport.send(&request, None)?
+            }
+            _ => {
+                realm.query_pairs_mut().extend_pairs(fields);
+                self.transport
+                    .send(&Request::get(realm, "application/json"), basic)?
+            }
+        };
+        // Callers would take `NotFound` to mean that the requested manifest is absent.
+        if response.status() == 404 {
+            return Err(bad_response(
+                response.url(),
+                "the token service was not found",
+            ));
+        }
+        self.check_status(response, "a token")
+    }
+
+    fn header(&mut self, scheme: &str, secret: &str) -> Option<HeaderValue> {
+        self.redactions.remember(&Secret::from(secret.as_bytes()));
+        let mut value = HeaderValue::try_from(format!("{scheme} {secret}")).ok()?;
+        value.set_sensitive(true);
+        Some(value)
+    }
+
+    fn check_status(&self, response: Response, what: &str) -> Result<Response> {
+        let status = response.status();
+        let (host, name) = (transport::host(response.url()), self.reference.name());
+        let mut error = match status.as_u16() {
+            200..=299 => return Ok(response),
+            401 | 403 => Error::new(
+                ErrorKind::Authentication,
+                format!("access to {name} was denied ({status})"),
+            )
+            .with_cause(match &self.login {
+                Some(login) => format!("the credentials came from {}", login.origin),
+                None => "no credentials were found for this registry".to_owned(),
+            })
+            .with_help(format!(
+                "check the repository name, and run `docker login {0}` or `oras login {0}`",
+                self.reference.registry
+            )),
+            404 => Error::new(
+                ErrorKind::NotFound,
+                format!("{what} was not found in {name}"),
+            )
+            .with_help("check the repository name, and the tag or digest"),
+            429 => Error::new(
+                ErrorKind::RateLimited,
+                format!("{host} is rate limiting requests ({status})"),
+            )
+            .with_help(match transport::retry_after(&response) {
+                Some(seconds @ 2..) => format!("try again in {seconds} seconds"),
+                _ => "try again later".to_owned(),
+            }),
+            _ => Error::new(
+                ErrorKind::Registry,
+                format!("{host} responded with {status} to the request for {what}"),
+            ),
+        };
+        let body = read_body(response, what, MAX_RESPONSE_SIZE, &|_| {}).unwrap_or_default();
+        if let Ok(OciEnvelope { errors }) = serde_json::from_slice(&body)
+            && let Some(first) = errors.iter().find(|error| !error.message.is_empty())
+        {
+            error = error.with_cause(format!(
+                "registry message: {}",
+                self.redactions.fit(&first.message)
+            ));
+        }
+        Err(error)
+    }
+}

@@ -1,0 +1,8 @@
+//! Tests against an in-memory registry that can be made to misbehave. The `oci*.md` transcripts
+//! cover the real docker-registry, cosign and oras.
+
+mod authentication;
+mod downloads;
+mod references;
+mod registry;
+mod signatures;

@@ -1,0 +1,174 @@
+use std::path::Path;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_config::components::Signer;
+use keyhost_oci::{ErrorKind, Policy, Result};
+use keyhost_secrets::sha256::Digest;
+use rcgen::{KeyPair, PublicKeyData, SigningKey};
+use serde_json::{Value, json};
+
+use crate::registry::{Registry, assert_fails, response};
+
+const BUNDLE: &str = "application/vnd.dev.sigstore.bundle.v0.3+json";
+const SIGNATURE: &str = "https://sigstore.dev/cosign/sign/v1";
+
+struct Fixture {
+    registry: Registry,
+    subject: Digest,
+    key: KeyPair,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let registry = Registry::with_component();
+        let subject = registry.resolve().reference().digest().expect("digest");
+        Self {
+            registry,
+            subject,
+            key: KeyPair::generate().expect("key"),
+        }
+    }
+
+    fn referrer(&self, media_type: &str, content: &Value) -> Value {
+        let manifest = json!({
+            "schemaVersion": 2,
+            "config": self.registry.put("application/vnd.oci.empty.v1+json", "{}"),
+            "layers": [self.registry.put(media_type, &content.to_string())],
+        });
+        self.registry.put(
+            "application/vnd.oci.image.manifest.v1+json",
+            &manifest.to_string(),
+        )
+    }
+
+    fn verify(&self, referrers: &[Value]) -> Result<()> {
+        self.registry
+            .edit(&format!("sha256-{}", self.subject), |index| {
+                index["manifests"] = referrers.into()
+            });
+        let signer = Signer::PublicKey(STANDARD.encode(self.key.subject_public_key_info()));
+        self.registry
+            .resolve()
+            .verify(&Policy::new(&signer, Path::new(""))?)
+    }
+}
+
+fn bundle(key: &KeyPair, subject: Digest, predicate: &str) -> Value {
+    let statement = json!({
+        "_type": "https://in-toto.io/Statement/v1",
+        "subject": [{ "digest": { "sha256": subject.to_string() } }],
+        "predicateType": predicate,
+    })
+    .to_string();
+    let signed = format!(
+        "DSSEv1 28 application/vnd.in-toto+json {} {statement}",
+        statement.len()
+    );
+    let hint = STANDARD.encode(Digest::of(&key.subject_public_key_info()).as_bytes());
+    json!({
+        "mediaType": BUNDLE,
+        "verificationMaterial": { "publicKey": { "hint": hint } },
+        "dsseEnvelope": {
+            "payload": STANDARD.encode(statement),
+            "payloadType": "application/vnd.in-toto+json",
+            "signatures": [{ "sig": STANDARD.encode(key.sign(signed.as_bytes()).expect("sign")) }],
+        },
+    })
+}
+
+#[test]
+fn classifies_bad_signatures_and_accepts_a_good_one_among_them() {
+    use ErrorKind::{InvalidSignature, Unsigned, UnsupportedSignature, WrongSigner};
+    let fixture = Fixture::new();
+    let (key, subject) = (&fixture.key, fixture.subject);
+    let good = bundle(key, subject, SIGNATURE);
+    let foreign = bundle(&KeyPair::generate().expect("key"), subject, SIGNATURE);
+    let mut false_hint = foreign.clone();
+    false_hint["verificationMaterial"] = good["verificationMaterial"].clone();
+    let mut all = Vec::new();
+    for (media_type, content, kind, message) in [
+        ("text/plain", json!("an SBOM"), Unsigned, "is not signed"),
+        (
+            BUNDLE,
+            bundle(key, subject, "https://example.com/test"),
+            Unsigned,
+            "found an attestation",
+        ),
+        (BUNDLE, foreign, WrongSigner, "names key sha256:"),
+        (
+            BUNDLE,
+            false_hint,
+            InvalidSignature,
+            "does not match the key",
+        ),
+        (
+            BUNDLE,
+            bundle(key, Digest::of(b""), SIGNATURE),
+            InvalidSignature,
+            "for another artifact",
+        ),
+        (BUNDLE, json!([]), InvalidSignature, "malformed bundle"),
+        (
+            BUNDLE,
+            json!("a".repeat(1 << 20)),
+            InvalidSignature,
+            "the limit is",
+        ),
+        (
+            BUNDLE,
+            json!({ "mediaType": BUNDLE.replace('3', "9") }),
+            UnsupportedSignature,
+            "v0.9",
+        ),
+        (
+            "application/cose",
+            json!(""),
+            UnsupportedSignature,
+            "Notation",
+        ),
+    ] {
+        let referrer = [fixture.referrer(media_type, &content)];
+        assert_fails(fixture.verify(&referrer), kind, message);
+        all.extend(referrer);
+    }
+    all.push(fixture.referrer(BUNDLE, &good));
+    fixture.verify(&all).expect("one good signature");
+    assert_fails(
+        fixture.registry.resolve().verify(&Policy::default()),
+        InvalidSignature,
+        "names key",
+    );
+}
+
+#[test]
+fn pages_through_the_referrers_api() {
+    let fixture = Fixture::new();
+    let page = |header, entries: &[Value]| {
+        response(
+            200,
+            header,
+            &json!({ "schemaVersion": 2, "manifests": entries }).to_string(),
+        )
+    };
+    let link = r#"Link: </referrers/next>; rel="next""#;
+    fixture.registry.on("/referrers/", page(link, &[]));
+    assert_fails(fixture.verify(&[]), ErrorKind::Registry, "20 pages");
+
+    let signature = fixture.referrer(BUNDLE, &bundle(&fixture.key, fixture.subject, SIGNATURE));
+    fixture
+        .registry
+        .on("/referrers/next", page("", &[signature]));
+    fixture.verify(&[]).expect("signature on the second page");
+}
+
+#[test]
+fn a_failed_lookup_is_not_reported_as_unsigned() {
+    for path in ["/referrers/", "/manifests/sha256-", ".sig"] {
+        let fixture = Fixture::new();
+        fixture
+            .registry
+            .on(path, response(429, "Retry-After: 0", ""));
+        assert_fails(fixture.verify(&[]), ErrorKind::RateLimited, "429");
+    }
+}
