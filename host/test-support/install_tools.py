@@ -33,6 +33,13 @@ class Tool(NamedTuple):
 TOOLS = {
     "cargo-deny": Tool("0.19.0", "cargo-deny"),
     "cargo-semver-checks": Tool("0.51.0", "cargo-semver-checks"),
+    "cosign": Tool(
+        "3.0.4",
+        "cosign",
+        "github.com/sigstore/cosign/releases/download/v{version}",
+        "cosign-{os}-{arch}",
+        "cosign_checksums.txt",
+    ),
     "go": Tool(
         "1.26.3",
         "go-nocgo",
@@ -40,6 +47,13 @@ TOOLS = {
         "go{version}.{os}-{arch}.tar.gz",
         "go{version}.{os}-{arch}.tar.gz.sha256",
         "go/bin",
+    ),
+    "oras": Tool(
+        "1.2.3",
+        "oras",
+        "github.com/oras-project/oras/releases/download/v{version}",
+        "oras_{version}_{os}_{arch}.tar.gz",
+        "oras_{version}_checksums.txt",
     ),
     "sops": Tool(
         "3.13.1",

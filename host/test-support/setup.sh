@@ -40,5 +40,17 @@ if ! cmp -s "$here/requirements.txt" "$tools/requirements.txt"; then
     "$tools/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$here/requirements.txt"
     cp "$here/requirements.txt" "$tools"
 fi
-python3 "$here/install_tools.py" "$tools" go sops terragrunt tofu vault
+python3 "$here/install_tools.py" "$tools" cosign go oras sops terragrunt tofu vault
 ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"
+# The package is only unpacked: installing it would start a registry on every network interface.
+if ! PATH=$tools/bin:$PATH command -v docker-registry >/dev/null; then
+    if command -v apt-get >/dev/null; then
+        mkdir -p "$tools/docker-registry"
+        cd "$tools/docker-registry"
+        apt-get download -qq docker-registry || { apt-get update -qq && apt-get download -qq docker-registry; }
+        dpkg-deb --extract docker-registry_*.deb .
+        ln -sf "$PWD/usr/bin/docker-registry" ../bin
+    else
+        echo "warning: the oci*.md transcripts will fail until docker-registry is on PATH" >&2
+    fi
+fi
