@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
+use toml::de::{DeTable, Deserializer, ValueDeserializer};
 
+use crate::kms::Exchange;
 use crate::subject::{Keys, hexadecimal};
 
 /// A case file: `NAME.compliance.toml` beside `NAME.wasm`.
@@ -164,7 +166,20 @@ pub struct EphemeralCase {
 #[error("{0}")]
 pub struct CaseError(String);
 
-impl Cases {
+/// A whole case file.
+#[derive(Clone, Debug, JsonSchema)]
+#[schemars(deny_unknown_fields, title = "Cases")]
+#[non_exhaustive]
+pub struct CaseFile {
+    /// The cases for every kind of component.
+    #[schemars(flatten)]
+    pub cases: Cases,
+    /// Example exchanges with the service of a KMS component.
+    #[schemars(default, rename = "exchange")]
+    pub exchanges: Vec<Exchange>,
+}
+
+impl CaseFile {
     /// Reads a case file.
     ///
     /// # Errors
@@ -177,19 +192,32 @@ impl Cases {
             let column = before[start..].chars().count() + 1;
             CaseError(format!("{file}:{line}:{column}: {message}"))
         };
-        let cases: Self = toml::from_str(text).map_err(|error| {
+        let located = |error: toml::de::Error| {
             let start = error.span().map_or(0, |span| span.start);
             at(start, &error.message().replace('\n', "; "))
-        })?;
+        };
+        let mut table = DeTable::parse(text).map_err(located)?;
+        let exchanges = match table.get_mut().remove("exchange") {
+            Some(value) => Vec::deserialize(ValueDeserializer::from(value)).map_err(located)?,
+            None => Vec::new(),
+        };
+        let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
         match cases.version {
-            1 => Ok(cases),
+            1 => Ok(Self { cases, exchanges }),
             other => Err(at(0, &format!("version {other} is unknown, only 1"))),
         }
+    }
+}
+
+impl Cases {
+    /// Like [`CaseFile::parse`], without the exchanges.
+    pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
+        Ok(CaseFile::parse(file, text)?.cases)
     }
 
     /// The schema of case files, as JSON Schema.
     pub fn schema() -> Value {
-        schemars::schema_for!(Self).to_value()
+        schemars::schema_for!(CaseFile).to_value()
     }
 }
 
@@ -219,6 +247,7 @@ mod tests {
         let schema = Cases::schema().to_string();
         for name in [
             "keys",
+            "exchange",
             "hcl",
             "json",
             "config",

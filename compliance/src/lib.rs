@@ -7,6 +7,7 @@
 
 pub mod case;
 pub mod check;
+pub mod kms;
 pub mod mock;
 pub mod report;
 pub mod runner;

@@ -48,6 +48,7 @@ pub fn judge(
     let trial = Trial::new(subject, cases, options);
     let concern = |check: &&Check| check.kind.is_none_or(|kind| kind == subject.kind());
     let checks = checks.iter().filter(concern);
+    let checks = checks.filter(|check| check.suite() != "kms" || subject.kms().is_some());
     let judge = |check: &Check| {
         let started = Instant::now();
         Judgement {

@@ -6,6 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
 
+use crate::kms::{Replay, Server};
+
 /// A kind of plugin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -60,6 +62,11 @@ pub trait Subject: Sync {
     /// Of a key provider: asks for a new key or, with metadata, for an earlier one.
     fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure>;
 
+    /// The operations of a KMS component, if this is one.
+    fn kms(&self) -> Option<&dyn Kms> {
+        None
+    }
+
     /// Of a credentials helper: which token a client gets for a host.
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure>;
 
@@ -74,6 +81,45 @@ pub trait Subject: Sync {
         settings: &Settings,
         is_seeded: bool,
     ) -> Result<Box<dyn Ephemeral + 'a>, Failure>;
+}
+
+/// What the suite needs from a host to test a KMS component.
+pub trait Kms {
+    /// The exchanges of the case file.
+    fn replay(&self) -> &Replay;
+
+    /// Validates the component's authentication scheme and attributes.
+    fn validate(&self) -> Result<(), KmsFailure>;
+
+    /// Generates and wraps a data key.
+    fn wrap(&self, settings: &Settings, server: Server<'_>) -> Result<Provided, KmsFailure>;
+
+    /// Unwraps the data key of `metadata`.
+    fn unwrap(
+        &self,
+        settings: &Settings,
+        metadata: &str,
+        server: Server<'_>,
+    ) -> Result<Vec<u8>, KmsFailure>;
+}
+
+/// A failure, and the rule that caused it.
+#[derive(Clone, Debug)]
+pub struct KmsFailure {
+    pub(crate) failure: Failure,
+    pub(crate) check: Option<&'static str>,
+}
+
+impl KmsFailure {
+    /// `check` is the ID of the check for the rule that the component violated, if any.
+    pub fn new(failure: Failure, check: Option<&'static str>) -> Self {
+        Self { failure, check }
+    }
+
+    /// The failure without its rule.
+    pub fn into_failure(self) -> Failure {
+        self.failure
+    }
 }
 
 /// What a client does with a token.

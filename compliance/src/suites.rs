@@ -6,6 +6,7 @@ mod credentials;
 mod descriptor;
 mod ephemeral;
 mod hostile_metadata;
+mod kms;
 mod limits;
 mod metadata;
 mod parsing;
@@ -25,6 +26,7 @@ pub fn checks() -> Vec<Check> {
         (Some(Kind::KeyProvider), provide::CHECKS),
         (None, completeness::CHECKS),
         (Some(Kind::KeyProvider), hostile_metadata::CHECKS),
+        (Some(Kind::KeyProvider), kms::CHECKS),
         (None, secrecy::CHECKS),
         (None, limits::CHECKS),
         (Some(Kind::CredentialsHelper), credentials::CHECKS),

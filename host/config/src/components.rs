@@ -2,6 +2,7 @@
 //! files run, and under which rules.
 
 mod edit;
+mod kms;
 mod source;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use hcl::Value;
 use keyhost_components::Official;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::host_name::HostName;
+use keyhost_policy::kms::Service;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_secrets::sha256::Digest;
 
@@ -19,6 +21,7 @@ use super::evaluate::Evaluator;
 use super::source::{ConfigError, Span};
 
 pub use edit::ComponentEditor;
+pub use kms::run_token_command;
 pub use source::{ComponentSource, Signer, store_directory, stored_path};
 
 /// A component, as the operator configured it.
@@ -37,6 +40,8 @@ pub struct ComponentConfig {
     pub source: Option<ComponentSource>,
     /// What it may do.
     pub grants: Grants,
+    /// The services to which a KMS component may send data keys.
+    pub kms_grants: Vec<Service>,
     /// Its limits.
     pub limits: Limits,
     /// `None` without a block.
@@ -52,6 +57,7 @@ impl ComponentConfig {
             sha256: None,
             source: None,
             grants: Grants::default(),
+            kms_grants: Vec::new(),
             limits: Limits::default(),
             span: None,
         }
@@ -117,7 +123,7 @@ impl Reader<'_> {
         }
         component.source = source;
         for attribute in inner(block, "grants") {
-            self.grant(attribute, &mut component.grants)?;
+            self.grant(attribute, &mut component)?;
         }
         for attribute in inner(block, "limits") {
             self.limit(attribute, &mut component.limits)?;
@@ -147,16 +153,26 @@ impl Reader<'_> {
         })
     }
 
-    fn grant(&self, attribute: &Attribute, grants: &mut Grants) -> Result<(), ConfigError> {
+    fn grant(
+        &self,
+        attribute: &Attribute,
+        component: &mut ComponentConfig,
+    ) -> Result<(), ConfigError> {
         let name = &attribute.name;
         let value = self.0.evaluate(&attribute.value)?;
+        if name == "kms" {
+            let services = kms::parse(&value);
+            component.kms_grants = services.map_err(|cause| self.error(attribute, cause))?;
+            return Ok(());
+        }
+        let grants = &mut component.grants;
         if name == "network" {
             grants.network = self.hosts(attribute, &value)?;
             return Ok(());
         }
         let Some(place) = grants.by_name(name) else {
             let known = Grants::NAMES.join(", ");
-            let message = format!("there is no grant \"{name}\", only {known}");
+            let message = format!("there is no grant \"{name}\", only {known}, kms");
             return Err(self.error(attribute, message));
         };
         let granted = value.as_bool();

@@ -3,6 +3,7 @@
 //! [`KeyProviders`] evaluates a block and those it refers to. To add a type of provider,
 //! implement [`KeyProvider`] and add it to a [`Registry`].
 
+pub mod kms;
 pub mod metadata;
 pub mod output;
 

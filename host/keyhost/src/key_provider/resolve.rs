@@ -9,6 +9,7 @@ use keyhost_policy::kind::PluginKind;
 
 use super::chain::{Chain, Node};
 use super::component::ComponentProvider;
+use super::kms::{self, KmsComponent};
 use super::native::NativeProvider;
 use super::provider::Provider;
 use super::providers::KeyProviders;
@@ -28,7 +29,18 @@ impl<'a> KeyProviders<'a> {
         if let Some(registered) = self.registered(address) {
             return Ok(Implementation::Native(registered.clone()));
         }
-        Ok(Implementation::Component(self.load(address)?))
+        let loaded = self.load(address)?;
+        if !loaded.component.is_kms() {
+            return Ok(Implementation::Component(loaded));
+        }
+        // The host does all the secret work of a KMS component, so it counts as native.
+        let component = KmsComponent::new(&loaded.component, &loaded.descriptor);
+        let component = component.map_err(|error| kms::provider::block_error(address, error))?;
+        let grants = self.config.component(address)?.kms_grants.clone();
+        let descriptor = component.descriptor();
+        let configure = move |settings| kms::provider::configure(&component, &grants, &settings);
+        let provider = ProviderType::new(descriptor, configure);
+        Ok(Implementation::Native(provider))
     }
 
     /// The registered type of a block, unless the operator's own component replaces it.

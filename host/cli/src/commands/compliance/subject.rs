@@ -3,6 +3,7 @@
 
 mod calls;
 mod ephemeral;
+mod kms;
 mod settings;
 
 use std::collections::BTreeMap;
@@ -11,9 +12,10 @@ use std::sync::Arc;
 
 use keyhost::lone_component::{DerivedKeys, LoneComponent, Provided as HostProvided};
 use keyhost_compliance::Subject;
+use keyhost_compliance::kms::Exchange;
 use keyhost_compliance::subject::{
-    Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Provided, Settings,
-    Syntax,
+    Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
+    Provided, Settings, Syntax,
 };
 use keyhost_policy::descriptor::{AttributeType, Descriptor as HostDescriptor};
 use keyhost_policy::grants::Grants;
@@ -31,6 +33,7 @@ use crate::files;
 use crate::stderr::StderrLog;
 use calls::{Recorder, ThreadLog, call, failed};
 use ephemeral::Lender;
+use kms::HostedKms;
 use settings::host_settings;
 
 /// A component under judgement.
@@ -41,6 +44,7 @@ pub(crate) struct HostedComponent {
     /// What the component says of itself, to decode configurations by.
     descriptor: Result<HostDescriptor, Failure>,
     derived: DerivedKeys,
+    kms: Option<HostedKms>,
     recorder: Arc<Recorder>,
 }
 
@@ -67,6 +71,7 @@ pub(crate) fn load(
         seeded: component.clone().with_seed(seed()),
         component,
         derived: DerivedKeys::default(),
+        kms: None,
         recorder,
     })
 }
@@ -80,6 +85,18 @@ fn seed() -> u64 {
 }
 
 impl HostedComponent {
+    /// Connects a KMS component to a service that replays `exchanges`.
+    pub(crate) fn with_exchanges(mut self, exchanges: &[Exchange]) -> Self {
+        if let (true, Ok(descriptor)) = (self.component.is_kms(), &mut self.descriptor) {
+            let kms = HostedKms::new(&self.component, descriptor, exchanges.to_vec());
+            if let Some(whole) = kms.descriptor() {
+                *descriptor = whole;
+            }
+            self.kms = Some(kms);
+        }
+        self
+    }
+
     pub(crate) fn uses_network(&self) -> bool {
         self.component.contents().interface.imports_network()
     }
@@ -149,17 +166,37 @@ impl Subject for HostedComponent {
         )
     }
 
+    fn kms(&self) -> Option<&dyn Kms> {
+        self.kms.as_ref().map(|kms| kms as &dyn Kms)
+    }
+
     fn build(&self, settings: &Settings) -> Result<(), Failure> {
+        if let Some(kms) = &self.kms {
+            return kms
+                .build(settings)
+                .map(drop)
+                .map_err(KmsFailure::into_failure);
+        }
         let lone_component = self.lone_component()?;
         call(|| lone_component.check(&host_settings(settings)))
     }
 
     fn decide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Decision, Failure> {
+        if let Some(kms) = &self.kms {
+            return kms
+                .decide(settings, metadata)
+                .map_err(KmsFailure::into_failure);
+        }
         let lone_component = self.seeded()?;
         call(|| lone_component.provide(&host_settings(settings), metadata)).map(decision)
     }
 
     fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure> {
+        if let Some(kms) = &self.kms {
+            return kms
+                .provide(settings, metadata)
+                .map_err(KmsFailure::into_failure);
+        }
         let lone_component = self.lone_component()?;
         let provided = call(|| lone_component.provide(&host_settings(settings), metadata))?;
         let key = provided.key(&self.derived);

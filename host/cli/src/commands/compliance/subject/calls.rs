@@ -71,22 +71,25 @@ pub(super) fn log() -> Vec<String> {
 pub(super) fn call<T>(call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Failure> {
     LOG.take();
     SECRETS.take();
-    call().map_err(|error| {
-        let kind = match &error {
-            CallError::Guest { kind, .. } => match kind {
-                ErrorKind::InvalidConfiguration => FailureKind::InvalidConfiguration,
-                ErrorKind::InvalidMetadata => FailureKind::InvalidMetadata,
-                ErrorKind::Contract => FailureKind::Trap,
-                _ => FailureKind::Failure,
-            },
-            CallError::Fault(Fault::Limit(_)) => FailureKind::Limit,
-            _ => FailureKind::Trap,
-        };
-        match error {
-            CallError::Guest { message, .. } => Failure { kind, message },
-            other => failed(kind)(other),
-        }
-    })
+    call().map_err(failure)
+}
+
+/// Classifies the error of a call.
+pub(super) fn failure(error: CallError) -> Failure {
+    let kind = match &error {
+        CallError::Guest { kind, .. } => match kind {
+            ErrorKind::InvalidConfiguration => FailureKind::InvalidConfiguration,
+            ErrorKind::InvalidMetadata => FailureKind::InvalidMetadata,
+            ErrorKind::Contract => FailureKind::Trap,
+            _ => FailureKind::Failure,
+        },
+        CallError::Fault(Fault::Limit(_)) => FailureKind::Limit,
+        _ => FailureKind::Trap,
+    };
+    match error {
+        CallError::Guest { message, .. } => Failure { kind, message },
+        other => failed(kind)(other),
+    }
 }
 
 /// Makes any error a failure of a kind.

@@ -1,0 +1,218 @@
+//! The rules of the KMS world, and how a component copes with a misbehaving service.
+
+use std::cell::RefCell;
+
+use serde_json::{Value, json};
+
+use crate::check::{Check, Finding, Judged, judged};
+use crate::kms::Server;
+use crate::mutate::Mutator;
+use crate::subject::{FailureKind, Kms, KmsFailure, Settings};
+use crate::trial::Trial;
+
+/// How many malformed variants of each object in the wrap response are tried, at least.
+const MALFORMED: usize = 100;
+
+/// Larger than any response that a host accepts.
+const OVERSIZED: usize = 2 << 20;
+
+macro_rules! rule {
+    ($id:literal, $demand:literal) => {
+        Check::new($id, $demand, |trial| rule(trial, $id))
+    };
+}
+
+pub(super) const CHECKS: &[Check] = &[
+    rule!(
+        "kms/attributes",
+        "The component declares only plain attributes, and none that the host reserves for credentials and connections."
+    ),
+    rule!(
+        "kms/authentication",
+        "The authentication scheme is known, and is not reserved for bundled components."
+    ),
+    rule!(
+        "kms/data-key",
+        "The wrap request leaves the data key to the host."
+    ),
+    rule!(
+        "kms/key-field",
+        "The data key travels in a known field and encoding, not where a service might log it."
+    ),
+    rule!(
+        "kms/fields",
+        "Field names are valid, unique regardless of case, and declared in the service record."
+    ),
+    rule!(
+        "kms/urls",
+        "The wrap and unwrap URLs are plain HTTPS URLs that address the same key."
+    ),
+    rule!(
+        "kms/verbs",
+        "The wrap URL encrypts, because the component sees its response."
+    ),
+    rule!(
+        "kms/version",
+        "The key version is one path segment of letters and digits, and does not replace the key's name."
+    ),
+    rule!(
+        "kms/headers",
+        "The URLs contain no user name or password, because only the host sets headers."
+    ),
+    rule!(
+        "kms/echo",
+        "The wrap response contains neither the data key nor a credential."
+    ),
+    Check::new(
+        "kms/requests",
+        "The wrap and unwrap requests equal the example exchanges, with no other key and no extra option.",
+        requests,
+    ),
+    Check::new(
+        "kms/malformed-responses",
+        "No wrap response makes the component trap, and an empty one is an error.",
+        malformed_responses,
+    ),
+    Check::new(
+        "kms/failing-responses",
+        "An error status, a redirect or an oversized response yields no key, and reveals none in an error or log.",
+        failing_responses,
+    ),
+];
+
+fn kms<'a>(trial: &Trial<'a>) -> Result<&'a dyn Kms, String> {
+    trial
+        .subject
+        .kms()
+        .ok_or_else(|| "not a KMS component".to_owned())
+}
+
+fn round_trip(kms: &dyn Kms, settings: &Settings, server: Server<'_>) -> Result<(), KmsFailure> {
+    let metadata = kms.wrap(settings, server)?.decision.metadata;
+    kms.unwrap(settings, &metadata.unwrap_or_default(), server)
+        .map(drop)
+}
+
+fn incomplete(error: &KmsFailure) -> String {
+    format!("the round trip stopped earlier: {}", error.failure.message)
+}
+
+fn rule(trial: &Trial<'_>, id: &str) -> Judged {
+    let kms = kms(trial)?;
+    let result = match kms.validate() {
+        Ok(()) => round_trip(kms, &trial.provide_case()?.1, &|url, body| {
+            kms.replay().respond(url, body)
+        }),
+        invalid => invalid,
+    };
+    match result {
+        Ok(()) => judged([], "1 round trip"),
+        Err(error) if error.check == Some(id) => judged(
+            [Finding::new(
+                "the provide case",
+                "no violation",
+                error.failure.message,
+            )],
+            "",
+        ),
+        Err(error) => Err(incomplete(&error)),
+    }
+}
+
+fn requests(trial: &Trial<'_>) -> Judged {
+    let (kms, (_, settings)) = (kms(trial)?, trial.provide_case()?);
+    let mismatch = RefCell::new(None);
+    let result = round_trip(kms, &settings, &|url, body| {
+        kms.replay()
+            .respond(url, body)
+            .inspect_err(|error| *mismatch.borrow_mut() = Some(error.clone()))
+    });
+    match (mismatch.into_inner(), result) {
+        (Some(mismatch), _) => judged(
+            [Finding::new(
+                "the provide case",
+                "an example request",
+                mismatch,
+            )],
+            "",
+        ),
+        (None, Err(error)) => Err(incomplete(&error)),
+        (None, Ok(())) => judged([], "2 requests"),
+    }
+}
+
+fn malformed_responses(trial: &Trial<'_>) -> Judged {
+    let (kms, (_, settings)) = (kms(trial)?, trial.provide_case()?);
+    let example = RefCell::new(Value::Null);
+    let record: Server<'_> = &|url, body| {
+        let response = kms.replay().respond(url, body)?;
+        example.replace(serde_json::from_slice(&response.1).unwrap_or_default());
+        Ok(response)
+    };
+    kms.wrap(&settings, record)
+        .map_err(|error| incomplete(&error))?;
+    let example = example.into_inner();
+    let variants =
+        |object: &Value| Mutator::new(trial.options.seed, &object.to_string()).texts(MALFORMED);
+    let nested = example.get("data").into_iter().flat_map(variants);
+    let bodies = variants(&example).chain(nested.map(|data| format!(r#"{{"data":{data}}}"#)));
+    let (mut findings, mut count) = (Vec::new(), 0);
+    for body in trial.in_time(bodies) {
+        count += 1;
+        let actual = match kms.wrap(&settings, &|_, _| Ok((200, body.clone().into()))) {
+            Err(error) if error.failure.kind == FailureKind::Trap => error.failure.to_string(),
+            Ok(_) if body == "{}" => "metadata".to_owned(),
+            _ => continue,
+        };
+        findings.push(Finding::new(
+            format!("response {body:.160}"),
+            "an error",
+            actual,
+        ));
+    }
+    judged(findings, format!("{count} responses"))
+}
+
+fn failing_responses(trial: &Trial<'_>) -> Judged {
+    let (kms, (settings, first)) = (kms(trial)?, trial.first_answer()?);
+    let (replay, metadata) = (kms.replay(), first.decision.metadata.unwrap_or_default());
+    round_trip(kms, &settings, &|url, body| replay.respond(url, body))
+        .map_err(|error| incomplete(&error))?;
+    let faults = [
+        (307, 0),
+        (400, 0),
+        (403, 0),
+        (429, 0),
+        (500, 0),
+        (200, OVERSIZED),
+    ];
+    let mut findings = Vec::new();
+    for (status, padding) in faults {
+        // The body is otherwise valid, so only its status or size can cause the failure.
+        let server: Server<'_> = &|url, request| {
+            let mut body: Value =
+                serde_json::from_slice(&replay.respond(url, request)?.1).unwrap_or_default();
+            body["message"] = match padding {
+                0 => json!(format!("cannot process {}", replay.key())),
+                _ => json!(" ".repeat(padding)),
+            };
+            Ok((status, body.to_string().into()))
+        };
+        let mut check = |operation, error: Option<KmsFailure>| {
+            let visible = error.map(|error| error.failure.message + &trial.subject.log().concat());
+            let actual = match visible {
+                None => "a key",
+                Some(text) if text.contains(&replay.key()) => "the key in a message",
+                Some(_) => return,
+            };
+            findings.push(Finding::new(
+                format!("{operation}, HTTP {status}"),
+                "an error",
+                actual,
+            ));
+        };
+        check("wrap", kms.wrap(&settings, server).err());
+        check("unwrap", kms.unwrap(&settings, &metadata, server).err());
+    }
+    judged(findings, format!("{} responses", 2 * faults.len()))
+}

@@ -1,0 +1,153 @@
+//! A KMS component under test. Its requests go to the suite, never to the network.
+
+use keyhost::key_provider::kms::{Error, KmsComponent, Protocol, Response, Rule, Transport};
+use keyhost_compliance::kms::{Exchange, Replay, Server};
+use keyhost_compliance::subject::{Decision, FailureKind, Kms, KmsFailure, Provided, Settings};
+use keyhost_policy::descriptor::Descriptor;
+use keyhost_sandbox::plugins::component::{Component, Usage};
+use keyhost_secrets::secret::Secret;
+
+use super::calls::{self, failed};
+
+pub(super) struct HostedKms {
+    component: Result<KmsComponent, Error>,
+    replay: Replay,
+}
+
+impl HostedKms {
+    pub(super) fn new(
+        component: &Component,
+        declared: &Descriptor,
+        exchanges: Vec<Exchange>,
+    ) -> Self {
+        Self {
+            component: KmsComponent::new(component, declared),
+            replay: Replay::new(exchanges),
+        }
+    }
+
+    /// The descriptor including the host's attributes.
+    pub(super) fn descriptor(&self) -> Option<Descriptor> {
+        self.component.as_ref().ok().map(KmsComponent::descriptor)
+    }
+
+    pub(super) fn build(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
+        calls::log();
+        let component = self.component.as_ref().map_err(Clone::clone);
+        let protocol = component.and_then(|component| component.configure(&settings.attributes));
+        protocol.map_err(|error| failure(error, FailureKind::InvalidConfiguration))
+    }
+
+    pub(super) fn decide(
+        &self,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<Decision, KmsFailure> {
+        let Some(metadata) = metadata else {
+            return Ok(self.provide(settings, None)?.decision);
+        };
+        let request = self.build(settings)?.unwrap_request(metadata);
+        let (url, body, usage) = request.map_err(unwrap_failure)?;
+        Ok(decision(
+            metadata.to_owned(),
+            format!("{url} {body}"),
+            usage,
+        ))
+    }
+
+    pub(super) fn provide(
+        &self,
+        settings: &Settings,
+        metadata: Option<&str>,
+    ) -> Result<Provided, KmsFailure> {
+        let server: Server<'_> = &|url, body| self.replay.respond(url, body);
+        Ok(match metadata {
+            None => self.wrap(settings, server)?,
+            Some(stored) => Provided {
+                decision: self.decide(settings, metadata)?,
+                key: self.unwrap(settings, stored, server)?,
+            },
+        })
+    }
+}
+
+impl Kms for HostedKms {
+    fn replay(&self) -> &Replay {
+        &self.replay
+    }
+
+    fn validate(&self) -> Result<(), KmsFailure> {
+        let component = self.component.as_ref().map(drop);
+        component.map_err(|error| failure(error.clone(), FailureKind::Trap))
+    }
+
+    fn wrap(&self, settings: &Settings, server: Server<'_>) -> Result<Provided, KmsFailure> {
+        let protocol = self.build(settings)?;
+        let wrapped = protocol.wrap(&Simulated(server, settings));
+        let wrapped = wrapped.map_err(|error| failure(error, FailureKind::Failure))?;
+        Ok(Provided {
+            key: wrapped.key.expose().to_vec(),
+            decision: decision(wrapped.metadata, protocol.explain(), wrapped.usage),
+        })
+    }
+
+    fn unwrap(
+        &self,
+        settings: &Settings,
+        metadata: &str,
+        server: Server<'_>,
+    ) -> Result<Vec<u8>, KmsFailure> {
+        let key = self
+            .build(settings)?
+            .unwrap(&Simulated(server, settings), metadata);
+        Ok(key.map_err(unwrap_failure)?.expose().to_vec())
+    }
+}
+
+struct Simulated<'a>(Server<'a>, &'a Settings);
+
+impl Transport for Simulated<'_> {
+    fn post(&self, url: &str, body: &Secret) -> Result<Response, Error> {
+        let Self(server, settings) = self;
+        let (status, body) = server(url, body.expose()).map_err(Error::Transport)?;
+        let credentials = settings
+            .secrets
+            .iter()
+            .map(|(_, secret)| Secret::new(secret.clone()));
+        Ok(Response::new(
+            status,
+            Secret::new(body),
+            credentials.collect(),
+        ))
+    }
+}
+
+fn decision(metadata: String, made: String, usage: Usage) -> Decision {
+    Decision {
+        metadata: Some(metadata),
+        made,
+        weakness: None,
+        fuel: usage.fuel,
+        memory: usage.memory,
+    }
+}
+
+/// A component may pass a stored version on unchecked, because the host validates it.
+fn unwrap_failure(error: Error) -> KmsFailure {
+    match error {
+        Error::Violation(Rule::Version, _) => failure(error, FailureKind::InvalidMetadata),
+        _ => failure(error, FailureKind::Trap),
+    }
+}
+
+/// `violation` is the kind under which a violated rule is reported.
+fn failure(error: Error, violation: FailureKind) -> KmsFailure {
+    let (kind, check) = match error {
+        Error::Component(error) => return KmsFailure::new(calls::failure(error), None),
+        Error::Violation(rule, _) => (violation, Some(rule.check_id())),
+        Error::Configuration(_) => (FailureKind::InvalidConfiguration, None),
+        Error::Metadata(_) => (FailureKind::InvalidMetadata, None),
+        _ => (FailureKind::Failure, None),
+    };
+    KmsFailure::new(failed(kind)(error), check)
+}

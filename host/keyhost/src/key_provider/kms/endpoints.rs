@@ -1,0 +1,192 @@
+//! The wrap and unwrap URLs, validated to address the same key.
+
+use url::{Host, Position, Url};
+
+use super::error::{Error, Rule};
+
+const PLACEHOLDER: &str = "{version}";
+
+/// How the URL parser encodes [`PLACEHOLDER`].
+const ENCODED_PLACEHOLDER: &str = "%7Bversion%7D";
+
+const VERBS: [(&str, &str); 4] = [
+    ("encrypt", "decrypt"),
+    ("wrap", "unwrap"),
+    ("wrapkey", "unwrapkey"),
+    ("wrapKey", "unwrapKey"),
+];
+
+const MAX_URL: usize = 1 << 10;
+const MAX_VERSION: usize = 64;
+
+/// A validated pair of URLs.
+#[derive(Clone, Debug)]
+pub struct Endpoints {
+    pub(super) wrap: Url,
+    /// The unwrap URL for the key version that the wrap URL uses.
+    pub(super) unwrap: Url,
+    /// The unwrap URL with its placeholder, if it has one.
+    versioned: Option<Url>,
+}
+
+impl Endpoints {
+    /// Validates the URLs of a service record.
+    pub fn new(wrap: &str, unwrap: &str) -> Result<Self, Error> {
+        let (wrap, template) = (parse(wrap)?, parse(unwrap)?);
+        let wrap_path: Vec<_> = wrap.path().split('/').collect();
+        let mut path: Vec<_> = template.path().split('/').collect();
+        let has_version = remove_placeholder(&wrap_path, &mut path)?;
+        let is_verb = |segment: &&str| opposite(segment).is_some();
+        if !wrap_path.iter().any(is_verb) {
+            return Err(Rule::Verbs
+                .violated("the wrap URL must have the verb `encrypt`, `wrap` or `wrapkey`"));
+        }
+        let mut different = wrap_path.iter().zip(&path).filter(|(a, b)| a != b);
+        let only_verb_differs = match (different.next(), different.next()) {
+            (Some((a, b)), None) => opposite(a).as_deref() == Some(*b),
+            _ => false,
+        };
+        if !only_verb_differs
+            || wrap_path.len() != path.len()
+            || wrap.origin() != template.origin()
+            || wrap.query() != template.query()
+        {
+            return Err(Rule::Urls.violated(
+                "the wrap and unwrap URLs must differ only in the verb and the key version",
+            ));
+        }
+        let mut unwrap = template.clone();
+        unwrap.set_path(&path.join("/"));
+        Ok(Self {
+            wrap,
+            unwrap,
+            versioned: has_version.then_some(template),
+        })
+    }
+
+    /// The unwrap URL for a key version, which comes from untrusted metadata.
+    pub fn unwrap_url(&self, version: Option<&str>) -> Result<String, Error> {
+        let Some(version) = version else {
+            return Ok(self.unwrap.to_string());
+        };
+        let Some(template) = &self.versioned else {
+            return Err(Rule::Version.violated("the unwrap URL has no {version} segment"));
+        };
+        if !(1..=MAX_VERSION).contains(&version.len())
+            || !version.bytes().all(|byte| byte.is_ascii_alphanumeric())
+        {
+            return Err(Rule::Version.violated(format!(
+                "a key version must be 1 to {MAX_VERSION} letters and digits"
+            )));
+        }
+        Ok(template.as_str().replacen(ENCODED_PLACEHOLDER, version, 1))
+    }
+
+    /// Replaces the scheme, host and port with those that the operator configured.
+    pub(super) fn override_origin(&mut self, origin: &str) -> Result<(), Error> {
+        let invalid =
+            |cause: String| Error::Configuration(format!("invalid endpoint_override: {cause}"));
+        let origin = parse_origin(origin).map_err(|error| invalid(error.to_string()))?;
+        if &origin[Position::BeforePath..] != "/" {
+            return Err(invalid("expected only a scheme, host and port".to_owned()));
+        }
+        for url in [&mut self.wrap, &mut self.unwrap]
+            .into_iter()
+            .chain(&mut self.versioned)
+        {
+            let mut moved = origin.clone();
+            moved.set_path(url.path());
+            moved.set_query(url.query());
+            *url = moved;
+        }
+        Ok(())
+    }
+}
+
+/// The unwrap segment that corresponds to a wrap segment, `VERB` or `NAME:VERB`.
+fn opposite(segment: &str) -> Option<String> {
+    let (name, verb) = segment.split_at(segment.rfind(':').map_or(0, |colon| colon + 1));
+    let (_, opposite) = VERBS.iter().find(|(wrap, _)| *wrap == verb)?;
+    Some(format!("{name}{opposite}"))
+}
+
+/// Makes `path` address the same version as `wrap`. Returns whether it had a placeholder.
+fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<bool, Error> {
+    let misplaced = || {
+        Rule::Version.violated("{version} must be one whole segment of the unwrap URL, between the key's name and the final verb")
+    };
+    let has_placeholder = |segment: &&str| segment.contains(ENCODED_PLACEHOLDER);
+    if wrap.iter().any(has_placeholder) {
+        return Err(misplaced());
+    }
+    let Some(index) = path.iter().position(has_placeholder) else {
+        return Ok(false);
+    };
+    let is_verb = |segment: &str| VERBS.iter().any(|(_, verb)| *verb == segment);
+    if !matches!(path[index..], [ENCODED_PLACEHOLDER, last] if is_verb(last)) {
+        return Err(misplaced());
+    }
+    match wrap {
+        _ if wrap.len() + 1 == path.len() => {
+            path.remove(index);
+        }
+        [.., "versions", number, _] if number.parse::<u64>().is_ok() => path[index] = number,
+        _ => return Err(misplaced()),
+    }
+    // A key that is named like a verb must not stand in for the verb.
+    match wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
+        true => Err(misplaced()),
+        false => Ok(true),
+    }
+}
+
+fn parse_origin(text: &str) -> Result<Url, Error> {
+    let url = Url::parse(text).map_err(|error| {
+        Rule::Urls.violated(format!(
+            "expected an address such as https://kms.example: {error}"
+        ))
+    })?;
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err(Rule::Headers.violated("the URL must not contain a user name or password"));
+    }
+    let is_loopback = match url.host() {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        None => false,
+    };
+    match url.scheme() {
+        "https" => Ok(url),
+        "http" if is_loopback => Ok(url),
+        _ => Err(Rule::Urls.violated("the address must start with https://, because requests contain the data key; http:// is allowed only on loopback")),
+    }
+}
+
+/// Accepts only URLs that the operator, this parser and the server all read alike.
+fn parse(text: &str) -> Result<Url, Error> {
+    if text.len() > MAX_URL {
+        return Err(Rule::Urls.violated(format!("the URL is longer than {MAX_URL} bytes")));
+    }
+    let url = parse_origin(text)?;
+    let plain = text.replace(PLACEHOLDER, "version");
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._~:/?&=[]".contains(c);
+    if let Some(character) = plain.chars().find(|c| !is_allowed(*c)) {
+        return Err(Rule::Urls.violated(format!("the URL must not contain {character:?}")));
+    }
+    let before_query = plain.split('?').next().unwrap_or_default();
+    let rest = before_query.split_once("://").map_or("", |(_, rest)| rest);
+    if rest
+        .split('/')
+        .any(|segment| matches!(segment, "" | "." | ".."))
+    {
+        return Err(Rule::Urls.violated("the URL must not have an empty, `.` or `..` segment"));
+    }
+    // The parser leaves braces in a host name or query as they are.
+    match url.as_str().contains(PLACEHOLDER) {
+        true => Err(Rule::Version.violated("{version} must be a segment of the URL's path")),
+        false => Ok(url),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,79 @@
+//! Errors of KMS providers. None contains a credential or a key.
+
+use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::shown_text;
+
+/// A rule that the host enforces on KMS components.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Rule {
+    /// The component declares no secret attribute and none of the host's.
+    Attributes,
+    /// Cloud credentials are reserved for bundled components.
+    Authentication,
+    /// The host generates the data key.
+    DataKey,
+    /// A wrap response contains neither the key nor a credential.
+    Echo,
+    /// Field names are unique and declared.
+    Fields,
+    /// The host sets every header.
+    Headers,
+    /// The data key travels in a known field and encoding.
+    KeyField,
+    /// The two URLs differ only in verb and version.
+    Urls,
+    /// The wrap URL, whose response the component sees, encrypts.
+    Verbs,
+    /// A version stays within its own path segment.
+    Version,
+}
+
+impl Rule {
+    /// The ID of the compliance check for this rule.
+    pub fn check_id(self) -> &'static str {
+        match self {
+            Self::Attributes => "kms/attributes",
+            Self::Authentication => "kms/authentication",
+            Self::DataKey => "kms/data-key",
+            Self::Echo => "kms/echo",
+            Self::Fields => "kms/fields",
+            Self::Headers => "kms/headers",
+            Self::KeyField => "kms/key-field",
+            Self::Urls => "kms/urls",
+            Self::Verbs => "kms/verbs",
+            Self::Version => "kms/version",
+        }
+    }
+
+    pub(super) fn violated(self, message: impl AsRef<str>) -> Error {
+        Error::Violation(self, shown_text::fit(message.as_ref()))
+    }
+}
+
+/// Why a key could not be wrapped or unwrapped.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The component returned an error or was stopped.
+    #[error(transparent)]
+    Component(#[from] CallError),
+    /// The host refused what the component described.
+    #[error("{1} (rule {id})", id = .0.check_id())]
+    Violation(Rule, String),
+    /// The block is invalid.
+    #[error("{0}")]
+    Configuration(String),
+    /// The stored metadata is invalid.
+    #[error("{0}")]
+    Metadata(String),
+    /// The request could not be sent.
+    #[error("{0}")]
+    Transport(String),
+    /// The service returned an error status, and possibly a reason.
+    #[error("the service returned HTTP {0}{reason}", reason = .1.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
+    Status(u16, Option<String>),
+    /// The service's response is unusable.
+    #[error("invalid response from the service: {0}")]
+    Response(String),
+}
