@@ -132,6 +132,20 @@ fn no_small_file_takes_much_memory_or_time() {
     );
 }
 
+#[test]
+fn allocations_are_counted_for_every_instance() {
+    for kind in KINDS
+        .iter()
+        .filter(|kind| kind.name.starts_with("per instance"))
+    {
+        let name = format!("{}, far too many", kind.name);
+        let path = guest_with(&name, &component(&name, &kind.text(kind.accepted * 15)));
+        let error = inspect(&path).expect(&name);
+        assert!(error.contains("more memory to compile"), "{name}: {error}");
+        fs::remove_file(path).expect("remove");
+    }
+}
+
 /// What may just be compiled takes the most.
 #[test]
 #[ignore = "takes minutes, and changes with wasmtime alone: `make endurance`"]

@@ -122,6 +122,18 @@ pub(super) const KINDS: &[Kind] = &[
         local.get 0 [local.get 0 i32.eqz ] [i32.add ])})"),
     kind("memory growth", 3_000, "(core module (memory 0) (func (result i32) i32.const 0 {memory.grow }))"),
 
+    // Allocations that every instance repeats.
+    kind("per instance: data segments", 3_500, r#"(core module $m {(data "a")}) [(core instance (instantiate $m))]"#),
+    kind("per instance: elements", 1_000, "(core module $m (func $f) (elem func {$f })) [(core instance (instantiate $m))]"),
+    kind("per instance: element segments", 350, "(core module $m (func $f) {(elem func $f)}) [(core instance (instantiate $m))]"),
+    kind("per instance: imports", 60, r#"(core module $e [(func (export "%"))])
+        (component $c (alias outer 1 $e (core module $x)) (core instance $e (instantiate $x))
+            (core module $m [(import "" "%" (func))]) {(core instance (instantiate $m (with "" (instance $e))))})
+        (instance (instantiate $c)) (instance (instantiate $c)) (instance (instantiate $c))"#),
+    kind("per instance: memories", 6, "(core module $m {(memory 0)}) [(core instance (instantiate $m))]"),
+    kind("per instance: long names", 6, r#"(component $c (type $r (resource (rep i32))) (export "a{[a]}" (type $r)))
+        [(instance (instantiate $c))]"#),
+
     // Instances and components.
     kind("modules", 900, "{(core module)}"),
     kind("components", 900, "{(component)}"),

@@ -87,11 +87,15 @@ impl Definitions {
             }
             Payload::InstanceSection(section) => {
                 for instance in section.clone() {
-                    if let Instance::Instantiate { module_index, .. } = instance?
-                        && module_index < types.module_count()
-                    {
-                        let module = self.modules.get(&types.module_at(module_index));
-                        made = made.saturating_add(*module.ok_or_else(imported)?);
+                    match instance? {
+                        Instance::Instantiate { module_index, .. }
+                            if module_index < types.module_count() =>
+                        {
+                            let module = self.modules.get(&types.module_at(module_index));
+                            made = made.saturating_add(*module.ok_or_else(imported)?);
+                        }
+                        Instance::Instantiate { .. } => {}
+                        Instance::FromExports(exports) => add(1 + exports.len() as u64),
                     }
                 }
             }

@@ -30,8 +30,17 @@ const ELEMENT_SEGMENT: u64 = 12 << 10;
 /// Each byte of the expressions for globals and elements.
 const EXPRESSION: u64 = 300;
 
-/// What an instance holds of each import, function and global.
+/// What an instance holds for each function, global, data segment and element.
 const FIELD: u64 = 32;
+
+/// An import in an instance, and the component's record of where it comes from.
+const INSTANCE_IMPORT: u64 = 512;
+
+/// The bookkeeping of a table or an element segment in an instance.
+const INSTANCE_TABLE: u64 = 256;
+
+/// The bookkeeping of a memory in an instance. Its pages count against the `memory` limit.
+const INSTANCE_MEMORY: u64 = 4 << 10;
 
 /// What a section takes, in bytes.
 #[derive(Default)]
@@ -66,9 +75,11 @@ pub(super) fn weigh(
                 }
             }
         }
-        Payload::ImportSection(section) => add(section.count().into(), IMPORT, FIELD),
+        Payload::ImportSection(section) => add(section.count().into(), IMPORT, INSTANCE_IMPORT),
+        Payload::MemorySection(section) => add(section.count().into(), 0, INSTANCE_MEMORY),
         Payload::FunctionSection(section) => add(section.count().into(), FUNCTION, FIELD),
         Payload::TableSection(section) => {
+            add(section.count().into(), 0, INSTANCE_TABLE);
             for table in section.clone() {
                 add(table?.ty.initial.min(LARGEST_TABLE), TABLE_ELEMENT, 0);
             }
@@ -85,16 +96,19 @@ pub(super) fn weigh(
                 }
             }
         }
-        Payload::DataSection(section) => add(1, data::weigh(section, types)?, 0),
+        Payload::DataSection(section) => {
+            add(1, data::weigh(section, types)?, 0);
+            add(section.count().into(), 0, FIELD);
+        }
         Payload::ElementSection(section) => {
             add(section.range().len() as u64, EXPRESSION, 0);
             for segment in section.clone() {
-                add(1, ELEMENT_SEGMENT, 0);
+                add(1, ELEMENT_SEGMENT, INSTANCE_TABLE);
                 let elements = match segment?.items {
                     ElementItems::Functions(functions) => functions.count(),
                     ElementItems::Expressions(_, expressions) => expressions.count(),
                 };
-                add(elements.into(), FUNCTION, 0);
+                add(elements.into(), FUNCTION, FIELD);
             }
         }
         _ => {}

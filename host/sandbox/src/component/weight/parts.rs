@@ -62,15 +62,20 @@ impl Parts {
             ComponentAnyTypeId::Defined(id) => self.of_defined(types, &types[id]),
             ComponentAnyTypeId::Func(id) => {
                 let params = types[id].params.iter().map(|(_, ty)| ty);
-                self.of_values(types, params.chain(&types[id].result))
+                let names: u64 = types[id].params.iter().map(|(name, _)| of_name(name)).sum();
+                names + self.of_values(types, params.chain(&types[id].result))
             }
             ComponentAnyTypeId::Instance(id) => {
-                let exports = types[id].exports.values();
-                exports.map(|item| self.of_entity(types, &item.ty)).sum()
+                let exports = types[id].exports.iter();
+                exports
+                    .map(|(name, item)| of_name(name) + self.of_entity(types, &item.ty))
+                    .sum()
             }
             ComponentAnyTypeId::Component(id) => {
-                let items = types[id].imports.values().chain(types[id].exports.values());
-                items.map(|item| self.of_entity(types, &item.ty)).sum()
+                let items = types[id].imports.iter().chain(&types[id].exports);
+                items
+                    .map(|(name, item)| of_name(name) + self.of_entity(types, &item.ty))
+                    .sum()
             }
         };
         self.known.insert(id, parts);
@@ -95,13 +100,17 @@ impl Parts {
             | ComponentDefinedType::Own(_)
             | ComponentDefinedType::Borrow(_) => 0,
             ComponentDefinedType::Flags(names) | ComponentDefinedType::Enum(names) => {
-                names.len() as u64
+                names.iter().map(|name| 1 + of_name(name)).sum()
             }
-            ComponentDefinedType::Record(record) => self.of_values(types, record.fields.values()),
+            ComponentDefinedType::Record(record) => {
+                let names: u64 = record.fields.keys().map(|name| of_name(name)).sum();
+                names + self.of_values(types, record.fields.values())
+            }
             ComponentDefinedType::Variant(variant) => {
                 let cases = variant.cases.values();
                 let values = self.of_values(types, cases.filter_map(|case| case.ty.as_ref()));
-                variant.cases.len() as u64 + values
+                let names: u64 = variant.cases.keys().map(|name| 1 + of_name(name)).sum();
+                names + values
             }
             ComponentDefinedType::Tuple(tuple) => self.of_values(types, &tuple.types),
             ComponentDefinedType::List { element: ty, .. }
@@ -128,6 +137,11 @@ impl Parts {
         });
         parts.sum()
     }
+}
+
+/// A long name counts as several parts: it is copied with its type, several times over.
+fn of_name(name: &str) -> u64 {
+    name.len() as u64 / 128
 }
 
 fn of_module(types: TypesRef<'_>, id: ComponentCoreModuleTypeId) -> u64 {
