@@ -42,5 +42,6 @@ mod uses;
 mod variable;
 mod variable_type;
 mod variables;
+mod visible;
 
 pub use config::{Config, KeySecret};

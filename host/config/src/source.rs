@@ -19,7 +19,7 @@ pub struct Source {
     text: Zeroizing<String>,
     /// Where it begins among the configuration's texts.
     pub(super) start: usize,
-    secret: bool,
+    pub(super) secret: bool,
 }
 
 impl fmt::Debug for Source {
