@@ -2,7 +2,7 @@
 //! `wit/`, traits to implement, and macros that export them.
 //!
 //! A component decides, and sees no secret. Nothing of the contract is hidden:
-//! [`derivation`], [`handles`], [`outputs`], [`log`] and, for components that the
+//! [`derivation`], [`kdf`], [`handles`], [`outputs`], [`log`] and, for components that the
 //! operator allows more, [`secrets`] and [`store`] are what the host has.
 //!
 //! ```
@@ -76,6 +76,7 @@ pub use ephemeral_resource::EphemeralResource;
 pub use key_provider::{Error, KeyProvider, Metadata, NoMetadata};
 pub use plugin::{Keys, NoAttributes, Plugin};
 
+pub use bindings::key_derivation::keyhost::plugin::kdf;
 pub use bindings::plugin::exports::keyhost::plugin::configuration::{
     Attribute, AttributeType, Descriptor,
 };
@@ -93,6 +94,7 @@ pub use plugin::Adapter;
 pub mod bindings {
     pub mod credentials_helper;
     pub mod ephemeral_resource;
+    pub mod key_derivation;
     pub mod key_provider;
     pub mod kms_provider;
     pub mod plugin;

@@ -78,19 +78,13 @@ impl<'a> LoneComponent<'a> {
             .transpose()
             .map_err(|error| answered(ErrorKind::InvalidMetadata, error.to_string()))?;
         let is_new = stored.is_none();
-        let given = block.given(self.component, &keyring);
-        let answered = self.component.provide(&given, is_new, stored.as_deref())?;
+        let answered = block.provide(self.component, &keyring, is_new, stored.as_deref())?;
         let chooses_keys = self.component.grants().choose_keys;
-        let key = keyring.add_result(
-            &answered.made,
-            answered.answer.key,
-            &block.keys,
-            chooses_keys,
-        );
+        let key = keyring.add_result(&answered.recipe, answered.key, &block.keys, chooses_keys);
         Ok(Provided {
             keyring,
             key,
-            metadata: answered.answer.metadata,
+            metadata: answered.metadata,
             usage: answered.usage,
         })
     }

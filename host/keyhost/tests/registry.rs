@@ -18,6 +18,11 @@ const BEHAVIOURS: [&str; 7] = [
 ];
 
 const CHAINS: &str = r#"
+key_provider "pbkdf2" "chained" {
+  chain         = key_provider.good.it
+  hash_function = "sha256"
+  iterations    = 200000
+}
 key_provider "xor" "denied_good" {
   a = key_provider.denied.it
   b = key_provider.good.it
@@ -212,5 +217,21 @@ fn an_explanation_contacts_no_service() {
         let (new, _) = explained.expect("an explanation");
         assert_eq!(new, "the exclusive or of a denied key and a good key");
         assert!(calls().is_empty());
+    });
+}
+
+/// A second derivation would return equal bytes in another allocation.
+#[test]
+fn a_pbkdf2_key_is_derived_once() {
+    with_providers(|providers, _| {
+        let chained = address("pbkdf2.chained");
+        let new = providers.new_key(&chained).expect("a key");
+        let stored = providers
+            .decryption_key(&chained, &new.metadata)
+            .expect("a key");
+        assert!(std::ptr::eq(
+            stored.key.expose(),
+            new.keys.encryption_key.expose()
+        ));
     });
 }

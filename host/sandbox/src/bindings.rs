@@ -13,6 +13,7 @@ pub mod imports {
                 import keyhost:plugin/log@0.2.0;
                 import keyhost:plugin/handles@0.2.0;
                 import keyhost:plugin/derivation@0.2.0;
+                import keyhost:plugin/kdf@0.2.0;
                 import keyhost:plugin/outputs@0.2.0;
                 include keyhost:plugin/granted@0.2.0;
             }

@@ -10,9 +10,10 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::Redactions;
 use wasmtime::component::ResourceTable;
 
-use crate::derivation::{Key, Made};
+use crate::derivation::{Key, Made, TextStep};
 use crate::meter::Meter;
 use crate::network::Network;
+use crate::recipe::{Recipe, RevealKey};
 use crate::sandbox::Sandbox;
 use crate::wasi::context::ClosedWasi;
 
@@ -27,12 +28,13 @@ pub(crate) struct State {
     pub(crate) sandbox: Sandbox,
     pub(crate) table: ResourceTable,
     pub(crate) meter: Meter,
-    pub(crate) made: Made,
+    pub(crate) recipe: Recipe,
+    pub(crate) texts: Vec<TextStep>,
     pub(crate) random: Random,
     /// The random bytes that the component got, to know them again as a salt.
     pub(crate) random_answers: HashSet<Vec<u8>>,
     /// Computes keys now, for components that may see them.
-    pub(crate) reveal: Option<Reveal>,
+    pub(crate) reveal: Option<RevealKey>,
     /// The secrets that the component saw.
     pub(crate) redactions: Redactions,
     /// Made when a guest first uses WASI.
@@ -45,7 +47,8 @@ impl State {
         Self {
             table: ResourceTable::new(),
             meter: Meter::new(Arc::clone(&sandbox.limits)),
-            made: Made::default(),
+            recipe: Recipe::default(),
+            texts: Vec::new(),
             random: Random::new(sandbox.seed),
             random_answers: HashSet::new(),
             reveal: None,

@@ -1,15 +1,13 @@
 //! How keys and secret texts are made, in a component's words: steps over keys that it
 //! knows by number alone. No secret is within reach of what answers a component.
 
-use std::collections::HashSet;
-
 use keyhost_secrets::crypto::encoding::Encoding;
 use keyhost_secrets::crypto::{HashFunction, pbkdf2};
 use keyhost_secrets::secret::Secret;
 
 /// A key of one call, by its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Key(usize);
+pub struct Key(pub(crate) usize);
 
 /// How one key is made. Steps refer to earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +48,7 @@ impl Pbkdf2 {
 
 /// A secret text of one call, by its number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Text(usize);
+pub struct Text(pub(crate) usize);
 
 /// How one secret text is made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,30 +102,6 @@ impl Made {
     pub fn add(&mut self, step: Step) -> Key {
         self.steps.push(step);
         Key(self.steps.len() - 1)
-    }
-
-    /// Adds a step, and gives the text that it makes.
-    pub(crate) fn add_text(&mut self, step: TextStep) -> Text {
-        self.texts.push(step);
-        Text(self.texts.len() - 1)
-    }
-
-    /// What computing a key counts against the limit for key derivation.
-    pub(crate) fn work(&self, key: Key) -> u64 {
-        let (mut needed, mut seen) = (vec![key], HashSet::new());
-        let mut work: u64 = 0;
-        while let Some(key) = needed.pop() {
-            match &self.steps[key.0] {
-                _ if !seen.insert(key) => {}
-                Step::Pbkdf2(derivation) => {
-                    work = work.saturating_add(derivation.work());
-                    needed.push(derivation.password);
-                }
-                Step::Xor(a, b) => needed.extend([*a, *b]),
-                Step::Given(_) | Step::Concealed(_) => {}
-            }
-        }
-        work
     }
 }
 

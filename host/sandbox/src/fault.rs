@@ -3,6 +3,7 @@
 use std::io;
 
 use keyhost_policy::limits::{Limit, LimitExceeded};
+use keyhost_secrets::crypto::kdf::BudgetError;
 use keyhost_secrets::shown_text;
 use keyhost_storage::StorageError;
 use wasmtime::{Store, Trap, WasmBacktrace};
@@ -31,6 +32,9 @@ pub enum Fault {
     /// The host could not run it.
     #[error("it cannot run: {0}")]
     Internal(String),
+    /// A derivation exceeds the memory budget of the process.
+    #[error(transparent)]
+    Budget(BudgetError),
 }
 
 fn in_function(function: Option<&str>) -> String {
@@ -46,6 +50,9 @@ impl Fault {
     pub(crate) fn of(error: &wasmtime::Error, store: &Store<State>) -> Self {
         if let Some(exceeded) = error.downcast_ref::<LimitExceeded>() {
             return Self::Limit(exceeded.clone());
+        }
+        if let Some(exceeded) = error.downcast_ref::<BudgetError>() {
+            return Self::Budget(exceeded.clone());
         }
         if let Some(failure) = error.downcast_ref::<StorageError>() {
             return Self::Storage(failure.to_string());

@@ -14,7 +14,8 @@ use wasmtime::component::{HasSelf, Linker, Resource};
 
 use crate::bindings::imports::Imports;
 use crate::call_state::State;
-use crate::derivation::{Key, Step, Text, TextStep};
+use crate::derivation::{Key, Text, TextStep};
+use crate::recipe::Operation;
 
 /// What a step and the secret that it makes cost the host beside its texts, in bytes.
 const STEP_SIZE: u64 = 2 << 10;
@@ -32,14 +33,19 @@ impl State {
     }
 
     /// Makes a handle to the key of a step, made with so many public bytes.
-    pub(crate) fn make(&mut self, step: Step, public: usize) -> wasmtime::Result<Resource<Key>> {
+    pub(crate) fn make(
+        &mut self,
+        step: Operation,
+        public: usize,
+    ) -> wasmtime::Result<Resource<Key>> {
         self.meter.spend(Limit::Memory, STEP_SIZE + public as u64)?;
-        Ok(self.table.push(self.made.add(step))?)
+        Ok(self.table.push(self.recipe.add(step))?)
     }
 
     /// Makes a handle to the secret text of a step, made with so many public bytes.
     fn make_text(&mut self, step: TextStep, public: usize) -> wasmtime::Result<Resource<Text>> {
         self.meter.spend(Limit::Memory, STEP_SIZE + public as u64)?;
-        Ok(self.table.push(self.made.add_text(step))?)
+        self.texts.push(step);
+        Ok(self.table.push(Text(self.texts.len() - 1))?)
     }
 }

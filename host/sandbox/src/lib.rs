@@ -12,6 +12,7 @@ mod meter;
 mod network;
 pub mod observer;
 pub mod plugins;
+pub mod recipe;
 mod run;
 mod sandbox;
 mod wasi;

@@ -3,6 +3,7 @@
 
 pub mod aead;
 pub mod encoding;
+pub mod kdf;
 pub mod mac;
 pub mod pbkdf2;
 pub mod random;

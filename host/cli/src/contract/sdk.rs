@@ -18,6 +18,9 @@ world plugin {
     include keyhost:plugin/granted@0.2.0;
     export keyhost:plugin/configuration@0.2.0;
 }
+world key-derivation {
+    import keyhost:plugin/kdf@0.2.0;
+}
 world key-provider {
     export keyhost:plugin/key-provider@0.2.0;
 }
@@ -73,6 +76,7 @@ fn the_sdk_has_the_bindings_of_the_contract() {
     );
     for world in [
         "plugin",
+        "key-derivation",
         "key-provider",
         "kms-provider",
         "credentials-helper",

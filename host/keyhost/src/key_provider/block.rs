@@ -8,6 +8,9 @@ use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::call_state::Reveal;
 use keyhost_sandbox::plugins::component::{Component, Given};
+use keyhost_sandbox::plugins::error::CallError;
+use keyhost_sandbox::plugins::key_provider::KeyResponse;
+use keyhost_sandbox::recipe::RevealKey;
 use serde_json::{Map, Value};
 
 use super::derived::DerivedKeys;
@@ -29,27 +32,38 @@ pub(crate) struct Block {
 impl Block {
     /// The arguments of a call to the component.
     pub(crate) fn given(&self, component: &Component, keyring: &Keyring) -> Given {
-        let keys = || self.keys.iter().map(|(_, key)| *key).collect();
+        let reveal = self.revealer(component, keyring);
         Given {
             attributes: self.attributes.clone(),
             keys: self.keys.iter().map(|(name, _)| name.clone()).collect(),
-            reveal: component
-                .grants()
-                .secrets
-                .then(|| revealer(keyring, keys())),
+            reveal: reveal
+                .map(|reveal| -> Reveal { Arc::new(move |made, key| reveal(&made.into(), key)) }),
         }
     }
-}
 
-/// Computes keys during a call, for a component that may see them.
-fn revealer(keyring: &Keyring, given: Vec<RingKey>) -> Reveal {
-    let keyring = keyring.clone();
-    let derived = DerivedKeys::default();
-    Arc::new(move |made, key| {
-        let mut keyring = keyring.clone();
-        let keys = keyring.add_steps(&made.steps, &given, &made.concealed);
-        Ok(keyring.reveal(keys[key.index()], &derived)?)
-    })
+    /// Asks a key provider for a new key, or for the key of stored data.
+    pub(crate) fn provide(
+        &self,
+        component: &Component,
+        keyring: &Keyring,
+        is_new: bool,
+        metadata: Option<&str>,
+    ) -> std::result::Result<KeyResponse, CallError> {
+        let reveal = self.revealer(component, keyring);
+        component.provide_recipe(&self.given(component, keyring), reveal, is_new, metadata)
+    }
+
+    /// Computes keys during a call, if the component may see them.
+    fn revealer(&self, component: &Component, keyring: &Keyring) -> Option<RevealKey> {
+        let keyring = component.grants().secrets.then(|| keyring.clone())?;
+        let given: Vec<_> = self.keys.iter().map(|(_, key)| *key).collect();
+        let derived = DerivedKeys::default();
+        Some(Arc::new(move |recipe, key| {
+            let mut keyring = keyring.clone();
+            let keys = keyring.add_recipe(recipe, &given);
+            Ok(keyring.reveal(keys[key.index()], &derived)?)
+        }))
+    }
 }
 
 /// Moves the secrets and keys of one block into a keyring.

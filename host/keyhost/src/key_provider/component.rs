@@ -45,17 +45,15 @@ impl Provider for ComponentProvider {
             attributes: self.attributes.clone(),
             keys: inputs.to_vec(),
         };
-        let given = block.given(component, keyring);
+        let check = || component.check(&block.given(component, keyring));
         let id = (self.address.clone(), self.attributes.clone());
-        let accepted = self
-            .accepted
-            .get_or_try_insert(&id, || component.check(&given));
+        let accepted = self.accepted.get_or_try_insert(&id, check);
         accepted.map_err(|cause| self.failed(cause))?;
 
         let is_new = matches!(request, Request::New);
-        let answered = component.provide(&given, is_new, stored.as_deref());
+        let answered = block.provide(component, keyring, is_new, stored.as_deref());
         let answered = answered.map_err(|cause| self.failed(cause))?;
-        let metadata = match (request, answered.answer.metadata) {
+        let metadata = match (request, answered.metadata) {
             (_, None) => None,
             (Request::New, Some(text)) => Some(self.check_new(text)?),
             // A provider that keeps metadata cannot have found the right key without it.
@@ -65,8 +63,8 @@ impl Provider for ComponentProvider {
             }
         };
         let key = ProvidedKey::Recipe {
-            made: answered.made,
-            key: answered.answer.key,
+            recipe: answered.recipe,
+            key: answered.key,
         };
         Ok(Response { key, metadata })
     }

@@ -1,13 +1,12 @@
 //! From what components decided to the bytes of keys.
 
-use keyhost_sandbox::derivation::Pbkdf2;
 use keyhost_secrets::crypto::encoding;
-use keyhost_secrets::crypto::pbkdf2::Job;
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
 
-use super::derived::DerivedKeys;
+use super::derived::{DerivedKeys, Job};
 use super::keyring::{Keyring, Made, RingKey};
-use super::weakness::{KeyError, MINIMUM_LENGTH};
+use super::weakness::{KeyError, MINIMUM_LENGTH, stretches};
 
 /// The keys of some entries.
 struct Computed(Vec<Option<Secret>>);
@@ -40,7 +39,7 @@ impl Keyring {
             let mut derivations = Vec::new();
             let mut jobs = Vec::new();
             for entry in &level {
-                if let Made::Pbkdf2(password, derivation) = &self.entries[*entry].made {
+                if let Made::Derived(password, derivation) = &self.entries[*entry].made {
                     jobs.push(self.job(*password, derivation, &computed)?);
                     derivations.push(*entry);
                 }
@@ -52,7 +51,7 @@ impl Keyring {
                 computed.0[entry] = match &self.entries[entry].made {
                     Made::Given(key, _) | Made::Concealed(key) => Some(key.clone()),
                     Made::Xor(a, b) => Some(xor(computed.key(*a)?, computed.key(*b)?)?),
-                    Made::Passphrase(..) | Made::Pbkdf2(..) => continue,
+                    Made::Passphrase(..) | Made::Derived(..) => continue,
                 };
             }
         }
@@ -63,7 +62,7 @@ impl Keyring {
     /// each level has those derivations that need only the levels before.
     fn levels(&self, wanted: RingKey) -> Vec<Vec<usize>> {
         let parts = |entry: usize| match self.entries[entry].made {
-            Made::Pbkdf2(password, _) => vec![password],
+            Made::Derived(password, _) => vec![password],
             Made::Xor(a, b) => vec![a, b],
             _ => Vec::new(),
         };
@@ -78,7 +77,7 @@ impl Keyring {
         let mut levels: Vec<Vec<usize>> = Vec::new();
         for entry in (0..needed.len()).filter(|entry| needed[*entry]) {
             let below = parts(entry).into_iter().map(|part| level_of[part]).max();
-            let is_derived = matches!(self.entries[entry].made, Made::Pbkdf2(..));
+            let is_derived = matches!(self.entries[entry].made, Made::Derived(..));
             let level = below.unwrap_or(0) + usize::from(is_derived);
             level_of[entry] = level;
             levels.resize_with(levels.len().max(level + 1), Vec::new);
@@ -87,26 +86,15 @@ impl Keyring {
         levels
     }
 
-    fn job(
-        &self,
-        password: usize,
-        derivation: &Pbkdf2,
-        computed: &Computed,
-    ) -> Result<Job, KeyError> {
+    fn job(&self, password: usize, kdf: &Kdf, computed: &Computed) -> Result<Job, KeyError> {
         let password = match &self.entries[password].made {
-            Made::Passphrase(text, _) => text,
+            Made::Passphrase(text, _) if stretches(kdf) => text,
             _ => computed.key(password)?,
         };
         if password.len() < MINIMUM_LENGTH {
             return Err(KeyError::Password(password.len()));
         }
-        Ok(Job {
-            password: password.clone(),
-            salt: derivation.salt.clone(),
-            iterations: derivation.iterations,
-            key_length: derivation.length,
-            hash: derivation.hash,
-        })
+        Ok((kdf.clone(), password.clone()))
     }
 }
 

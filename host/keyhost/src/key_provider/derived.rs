@@ -1,11 +1,17 @@
 //! Runs key derivations. They are cached, so the round-trip check repeats none of them.
 
-use keyhost_secrets::crypto::pbkdf2::{self, Job};
+use keyhost_secrets::crypto::CryptoError;
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::threads;
 
 use super::cache::Cache;
-use super::weakness::KeyError;
+
+/// A derivation and its secret input.
+pub(super) type Job = (Kdf, Secret);
+
+/// The size of salt and info above which a derivation is not kept, in bytes.
+const MAXIMUM_CACHED_SIZE: usize = 16 << 10;
 
 /// Recent derivations and their keys.
 #[derive(Default)]
@@ -13,11 +19,11 @@ pub struct DerivedKeys(Cache<Job, Secret>);
 
 impl DerivedKeys {
     /// Runs the jobs in parallel, and returns their keys in order.
-    pub(super) fn derive(&self, jobs: &[Job]) -> Result<Vec<Secret>, KeyError> {
-        let derive = |job: &Job| {
-            let run = || Ok(pbkdf2::derive(std::slice::from_ref(job)).remove(0));
-            self.0.get_or_try_insert(job, run)
-        };
-        threads::map_on_cores(jobs, derive).into_iter().collect()
+    pub(super) fn derive(&self, jobs: &[Job]) -> Result<Vec<Secret>, CryptoError> {
+        let keys = threads::map_on_cores(jobs, |job @ (kdf, input)| match kdf.size() {
+            ..=MAXIMUM_CACHED_SIZE => self.0.get_or_try_insert(job, || kdf.derive(input)),
+            _ => kdf.derive(input),
+        });
+        keys.into_iter().collect()
     }
 }

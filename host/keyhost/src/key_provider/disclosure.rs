@@ -3,22 +3,19 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use keyhost_sandbox::derivation::Pbkdf2;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::sha256::Digest;
 
 use super::cache::lock;
 use super::metadata::MetadataError;
-use super::weakness::MINIMUM_ITERATIONS;
+use super::weakness::Weakness;
 
 /// Refuses derivations that cost less than those of a new key.
-pub(super) fn check_cost(derivations: &[&Pbkdf2]) -> Result<(), MetadataError> {
-    let fewest = derivations
-        .iter()
-        .map(|derivation| derivation.iterations)
-        .min();
-    match fewest {
-        Some(iterations @ ..MINIMUM_ITERATIONS) => Err(MetadataError::Cheap(iterations)),
-        _ => Ok(()),
+pub(super) fn check_cost(derivations: &[&Kdf]) -> Result<(), MetadataError> {
+    match derivations.iter().copied().find_map(Weakness::of_cost) {
+        None => Ok(()),
+        Some(Weakness::Iterations(iterations)) => Err(MetadataError::Cheap(iterations)),
+        Some(weakness) => Err(MetadataError::Weak(weakness)),
     }
 }
 
@@ -31,13 +28,12 @@ pub(super) struct Disclosed(Mutex<BTreeMap<Digest, u32>>);
 
 impl Disclosed {
     /// Records the derivations, and refuses a known salt with another iteration count.
-    pub(super) fn admit(&self, derivations: &[&Pbkdf2]) -> Result<(), MetadataError> {
+    pub(super) fn admit(&self, derivations: &[&Kdf]) -> Result<(), MetadataError> {
         let mut counts = lock(&self.0);
-        for Pbkdf2 {
-            salt, iterations, ..
-        } in derivations
-        {
-            if *counts.entry(Digest::of(salt)).or_insert(*iterations) != *iterations {
+        for kdf in derivations {
+            if let Algorithm::Pbkdf2 { iterations, .. } = kdf.algorithm
+                && *counts.entry(Digest::of(&kdf.salt)).or_insert(iterations) != iterations
+            {
                 return Err(MetadataError::ReusedSalt);
             }
         }

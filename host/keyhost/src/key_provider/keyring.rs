@@ -1,18 +1,17 @@
 //! The keys of a chain: secrets, and how components have others made of them.
 //! Here alone the steps of components meet the bytes of secrets.
 
+mod explain;
+
 use std::collections::BTreeSet;
 
-use keyhost_policy::limits::with_commas;
-use keyhost_sandbox::derivation::{self, Key, Pbkdf2, Step};
+use keyhost_sandbox::derivation::Key;
+use keyhost_sandbox::recipe::{Operation, Recipe};
+use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
 
 use super::sources::Sources;
-use super::weakness::{MINIMUM_ITERATIONS, MINIMUM_LENGTH, Weakness};
-
-/// Components can nest steps without end. As many derivations as the default limit
-/// has room for, and what they are made of, are told whole.
-const MAXIMUM_EXPLAINED: u32 = 200;
+use super::weakness::{MINIMUM_LENGTH, Weakness, stretches};
 
 /// A key of the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,11 +40,11 @@ pub(super) struct Entry {
 pub(super) enum Made {
     /// By the operator: what it is called.
     Given(Secret, String),
-    /// A text that only PBKDF2 takes.
+    /// A string that only PBKDF2 and Argon2id accept.
     Passphrase(Secret, String),
     /// By a component that may.
     Concealed(Secret),
-    Pbkdf2(usize, Pbkdf2),
+    Derived(usize, Kdf),
     Xor(usize, usize),
 }
 
@@ -98,35 +97,24 @@ impl Keyring {
         RingKey(self.entries.len() - 1)
     }
 
-    /// Adds what a component had made of the keys that it was given. The result
-    /// has the key of each step.
-    pub(crate) fn add_steps(
-        &mut self,
-        steps: &[Step],
-        given: &[RingKey],
-        concealed: &[Secret],
-    ) -> Vec<RingKey> {
-        let mut keys: Vec<RingKey> = Vec::with_capacity(steps.len());
-        for step in steps {
-            let of = |key: Key| keys[key.index()].0;
-            let key = match step {
-                Step::Given(number) => given[*number],
-                Step::Concealed(number) => {
-                    let secret = concealed[*number].clone();
-                    let weakness = Some(Weakness::Concealed);
-                    self.add(Made::Concealed(secret), weakness, Sources::default())
+    /// Adds a component's operations on its inputs, and returns the key of each.
+    pub(crate) fn add_recipe(&mut self, recipe: &Recipe, given: &[RingKey]) -> Vec<RingKey> {
+        let mut keys: Vec<RingKey> = Vec::with_capacity(recipe.operations.len());
+        for operation in &recipe.operations {
+            let of = |key: &Key| keys[key.index()].0;
+            let key = match operation {
+                Operation::Given(index) => given[*index],
+                Operation::Concealed(index) => {
+                    let made = Made::Concealed(recipe.concealed[*index].clone());
+                    self.add(made, Some(Weakness::Concealed), Sources::default())
                 }
-                Step::Xor(a, b) => self.add_xor(of(*a), of(*b)),
-                Step::Pbkdf2(derivation) => {
-                    let password = of(derivation.password);
-                    let weakness = self.weakness_of(password, derivation);
-                    let sources = self.entries[password].sources.clone();
-                    self.add(
-                        Made::Pbkdf2(password, derivation.clone()),
-                        weakness,
-                        sources,
-                    )
-                }
+                Operation::Xor(a, b) => self.add_xor(of(a), of(b)),
+                Operation::Derive {
+                    input,
+                    kdf,
+                    salt_is_random,
+                } => self.add_derived(of(input), kdf, *salt_is_random),
+                _ => unreachable!("the sandbox crate is pinned to this version"),
             };
             keys.push(key);
         }
@@ -136,18 +124,18 @@ impl Keyring {
     /// Adds the key that a component returned, and records whether it may encrypt.
     pub(crate) fn add_result(
         &mut self,
-        made: &derivation::Made,
+        recipe: &Recipe,
         key: Key,
         inputs: &[Input],
         chooses_keys: bool,
     ) -> RingKey {
         let given: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
-        let key = self.add_steps(&made.steps, &given, &made.concealed)[key.index()];
+        let key = self.add_recipe(recipe, &given)[key.index()];
         let mut entry = self.entries[key.0].clone();
         // Concealed bytes are a secret of their own, which later components must not drop.
         if let Made::Concealed(secret) = &entry.made {
             entry.sources = self.source(secret);
-        } else if !made.concealed.is_empty() {
+        } else if !recipe.concealed.is_empty() {
             entry.sources = entry.sources.xor(&Sources::one(self.entries.len()));
         }
         let key = self.add(entry.made, entry.weakness, entry.sources);
@@ -166,28 +154,15 @@ impl Keyring {
         self.add(Made::Xor(a, b), weakness, sources)
     }
 
-    fn weakness_of(&self, password: usize, derivation: &Pbkdf2) -> Option<Weakness> {
-        let Pbkdf2 {
-            salt,
-            salt_is_random,
-            iterations,
-            length,
-            ..
-        } = derivation;
-        let password = &self.entries[password];
-        match (&password.made, &password.weakness) {
-            // Which this ends.
-            (Made::Passphrase(..), Some(Weakness::Passphrase)) | (_, None) => {}
-            (_, weakness) => return weakness.clone(),
-        }
-        if *iterations < MINIMUM_ITERATIONS {
-            return Some(Weakness::Iterations(*iterations));
-        }
-        if !(*salt_is_random || self.is_stored) || salt.len() < MINIMUM_LENGTH {
-            return Some(Weakness::Salt);
-        }
-        let length = *length as usize;
-        (length < MINIMUM_LENGTH).then_some(Weakness::Length(length))
+    fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> RingKey {
+        let entry = &self.entries[input];
+        let inherited = match (&entry.made, &entry.weakness) {
+            (Made::Passphrase(..), Some(Weakness::Passphrase)) if stretches(kdf) => None,
+            (_, weakness) => weakness.clone(),
+        };
+        let weakness = inherited.or_else(|| Weakness::of(kdf, salt_is_random || self.is_stored));
+        let sources = entry.sources.clone();
+        self.add(Made::Derived(input, kdf.clone()), weakness, sources)
     }
 
     /// Why a key may not encrypt new data, if it may not.
@@ -227,13 +202,13 @@ impl Keyring {
     }
 
     /// Every derivation that a key depends on.
-    pub(super) fn derivations(&self, key: RingKey) -> Vec<&Pbkdf2> {
+    pub(super) fn derivations(&self, key: RingKey) -> Vec<&Kdf> {
         let (mut seen, mut pending) = (BTreeSet::new(), vec![key.0]);
         let mut derivations = Vec::new();
         while let Some(entry) = pending.pop() {
             match &self.entries[entry].made {
                 _ if !seen.insert(entry) => {}
-                Made::Pbkdf2(password, derivation) => {
+                Made::Derived(password, derivation) => {
                     derivations.push(derivation);
                     pending.push(*password);
                 }
@@ -247,33 +222,6 @@ impl Keyring {
     fn with_weakness(&mut self, key: RingKey, weakness: Option<Weakness>) -> RingKey {
         let Entry { made, sources, .. } = self.entries[key.0].clone();
         self.add(made, weakness, sources)
-    }
-
-    /// How a key is made, for people.
-    pub(crate) fn explain(&self, key: RingKey) -> String {
-        self.explain_entry(key.0, &mut { MAXIMUM_EXPLAINED })
-    }
-
-    fn explain_entry(&self, entry: usize, left: &mut u32) -> String {
-        let Some(less) = left.checked_sub(1) else {
-            return "…".to_owned();
-        };
-        *left = less;
-        match &self.entries[entry].made {
-            Made::Given(_, name) | Made::Passphrase(_, name) => name.clone(),
-            Made::Concealed(_) => "bytes that the component made up".to_owned(),
-            Made::Xor(a, b) => format!(
-                "the exclusive or of {} and {}",
-                self.explain_entry(*a, left),
-                self.explain_entry(*b, left)
-            ),
-            Made::Pbkdf2(password, derivation) => {
-                let hash = derivation.hash.name();
-                let iterations = with_commas(derivation.iterations.into());
-                let password = self.explain_entry(*password, left);
-                format!("PBKDF2-{hash}, {iterations} iterations, of {password}")
-            }
-        }
     }
 }
 

@@ -6,7 +6,7 @@ use keyhost_policy::limits::{Limit, LimitExceeded, Limits};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
-use super::weakness::MINIMUM_ITERATIONS;
+use super::weakness::{MINIMUM_ITERATIONS, Weakness};
 
 /// Stored metadata by its key (address or alias), each a JSON text, kept byte
 /// for byte.
@@ -76,6 +76,9 @@ pub enum MetadataError {
         "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
     )]
     ReusedSalt,
+    /// It asks for another derivation that would make the passphrase cheap to guess.
+    #[error("`keyhost exec` gives no program the key of this metadata: {0}")]
+    Weak(Weakness),
 }
 
 /// The most metadata keys that an error names.

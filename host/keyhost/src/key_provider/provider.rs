@@ -1,6 +1,7 @@
 //! The interface through which a chain asks every key provider, sandboxed or native.
 
-use keyhost_sandbox::derivation::{Key, Made, Step};
+use keyhost_sandbox::derivation::Key;
+use keyhost_sandbox::recipe::Recipe;
 use keyhost_secrets::secret::Secret;
 
 use super::keyring::{Input, Keyring, RingKey};
@@ -66,31 +67,21 @@ pub(super) struct Response {
 /// A key, or the instructions to compute it.
 pub(super) enum ProvidedKey {
     Bytes { key: Secret, description: String },
-    Recipe { made: Made, key: Key },
+    Recipe { recipe: Recipe, key: Key },
 }
 
 impl ProvidedKey {
     pub(super) fn add_to(&self, keyring: &mut Keyring, inputs: &[Input], trust: Trust) -> RingKey {
         match self {
             Self::Bytes { key, description } => keyring.add_key(key.clone(), description.clone()),
-            Self::Recipe { made, key } => {
-                keyring.add_result(made, *key, inputs, trust == Trust::AllKeys)
+            Self::Recipe { recipe, key } => {
+                keyring.add_result(recipe, *key, inputs, trust == Trust::AllKeys)
             }
         }
     }
 
     /// Whether it is small enough to cache. A hostile recipe can take many megabytes.
     pub(super) fn is_small(&self) -> bool {
-        let Self::Recipe { made, .. } = self else {
-            return true;
-        };
-        let steps = made.steps.iter().map(|step| match step {
-            Step::Pbkdf2(derivation) => size_of::<Step>() + derivation.salt.len(),
-            _ => size_of::<Step>(),
-        });
-        steps
-            .chain(made.concealed.iter().map(Secret::len))
-            .sum::<usize>()
-            <= 16 << 10
+        !matches!(self, Self::Recipe { recipe, .. } if recipe.size() > 16 << 10)
     }
 }

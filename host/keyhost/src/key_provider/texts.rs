@@ -34,7 +34,7 @@ impl Texts {
     ) -> Self {
         let keys: Vec<_> = given.iter().map(|(_, key)| *key).collect();
         Self {
-            keys: keyring.add_steps(&made.steps, &keys, &made.concealed),
+            keys: keyring.add_recipe(&(&made).into(), &keys),
             keyring,
             given,
             made,

@@ -1,6 +1,7 @@
 //! Which keys may not encrypt new data, and which cannot be computed.
 
 use keyhost_secrets::crypto::CryptoError;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 
 /// The fewest bytes of a key that encrypts, of its salt, and of what keys are
 /// derived from.
@@ -10,6 +11,10 @@ pub(super) const MINIMUM_LENGTH: usize = 16;
 /// minimum.
 pub(super) const MINIMUM_ITERATIONS: u32 = 200_000;
 
+/// The minimum Argon2id memory in KiB for 1, 2, 3, 4, and 5 or more iterations, from OWASP's
+/// Password Storage Cheat Sheet.
+const MINIMUM_MEMORY_KIB: [u32; 5] = [47_104, 19_456, 12_288, 9_216, 7_168];
+
 /// Why somebody else could know a key.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -18,7 +23,7 @@ pub enum Weakness {
     #[error("it has {0} bytes, and needs at least {MINIMUM_LENGTH}")]
     Length(usize),
     /// It is a passphrase.
-    #[error("it is a passphrase, from which a key has to be derived")]
+    #[error("it is a passphrase, from which a key has to be derived with PBKDF2 or Argon2id")]
     Passphrase,
     /// It is derived by few iterations.
     #[error("it is derived with {0} iterations, and needs at least {MINIMUM_ITERATIONS}")]
@@ -38,13 +43,60 @@ pub enum Weakness {
     /// no secret.
     #[error("it does not depend on the attribute \"{0}\"")]
     Without(String),
+    /// It is derived by Argon2id with too little memory.
+    #[error(
+        "it is derived with {found} KiB of memory, and needs at least {needed} for that number of iterations"
+    )]
+    Memory {
+        /// In KiB.
+        found: u32,
+        /// In KiB.
+        needed: u32,
+    },
+}
+
+impl Weakness {
+    /// The weakness of a derivation, whatever its input.
+    pub(super) fn of(kdf: &Kdf, salt_is_random: bool) -> Option<Self> {
+        let length = kdf.length as usize;
+        Self::of_cost(kdf)
+            .or((!salt_is_random || kdf.salt.len() < MINIMUM_LENGTH).then_some(Self::Salt))
+            .or((length < MINIMUM_LENGTH).then_some(Self::Length(length)))
+    }
+
+    /// The weakness of a derivation that makes guessing too cheap.
+    pub(super) fn of_cost(kdf: &Kdf) -> Option<Self> {
+        match kdf.algorithm {
+            Algorithm::Pbkdf2 { iterations, .. } => {
+                (iterations < MINIMUM_ITERATIONS).then_some(Self::Iterations(iterations))
+            }
+            Algorithm::Argon2id {
+                memory_kib: found,
+                iterations,
+                ..
+            } => {
+                let row = (iterations as usize).clamp(1, MINIMUM_MEMORY_KIB.len()) - 1;
+                let needed = MINIMUM_MEMORY_KIB[row];
+                (found < needed).then_some(Self::Memory { found, needed })
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Whether a function slows down guessing, so that its input may be a passphrase.
+pub(super) fn stretches(kdf: &Kdf) -> bool {
+    matches!(
+        kdf.algorithm,
+        Algorithm::Pbkdf2 { .. } | Algorithm::Argon2id { .. }
+    )
 }
 
 /// Why a key or a secret text cannot be computed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum KeyError {
-    /// PBKDF2 of too little.
+    /// The input of a derivation is too short.
     #[error("it is derived from {0} bytes, and needs at least {MINIMUM_LENGTH}")]
     Password(usize),
     /// A passphrase in the place of a key.

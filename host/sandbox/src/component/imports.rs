@@ -11,7 +11,12 @@ use crate::wasi;
 /// The interfaces of the contract that each kind may import.
 const fn free_imports(kind: PluginKind) -> &'static [&'static str] {
     match kind {
-        PluginKind::KeyProvider => &[HANDLES, LOG, "keyhost:plugin/derivation@0.2."],
+        PluginKind::KeyProvider => &[
+            HANDLES,
+            LOG,
+            "keyhost:plugin/derivation@0.2.",
+            "keyhost:plugin/kdf@0.2.",
+        ],
         PluginKind::CredentialsHelper => &[HANDLES, LOG],
         PluginKind::EphemeralResource => &[HANDLES, LOG, "keyhost:plugin/outputs@0.2."],
     }

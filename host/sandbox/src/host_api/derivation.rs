@@ -1,14 +1,16 @@
-//! The interface `derivation`: it notes what is wanted, and derives nothing.
+//! The interfaces `derivation` and `kdf`. They record each request and derive nothing.
 
 use keyhost_policy::limits::Limit;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use wasmtime::component::Resource;
-use wasmtime::ensure;
 
-use crate::bindings::imports::keyhost::plugin::derivation::{HashFunction, Host};
+use crate::bindings::imports::keyhost::plugin::handles::HashFunction;
+use crate::bindings::imports::keyhost::plugin::{derivation, kdf};
 use crate::call_state::State;
-use crate::derivation::{Key, Pbkdf2, Step};
+use crate::derivation::Key;
+use crate::recipe::Operation;
 
-impl Host for State {
+impl derivation::Host for State {
     fn pbkdf2(
         &mut self,
         password: Resource<Key>,
@@ -17,28 +19,66 @@ impl Host for State {
         length: u32,
         hash: HashFunction,
     ) -> wasmtime::Result<Resource<Key>> {
-        self.count_call()?;
-        ensure!(
-            iterations > 0 && length > 0,
-            "pbkdf2 takes at least 1 iteration and 1 byte of key"
-        );
-        let public = salt.len();
-        let derivation = Pbkdf2 {
-            password: *self.table.get(&password)?,
-            salt_is_random: self.random_answers.contains(&salt),
-            salt,
-            iterations,
-            length,
-            hash: hash.into(),
-        };
-        self.meter.check(Limit::KeyLength, length.into())?;
-        self.meter.spend(Limit::KeyDerivation, derivation.work())?;
-        self.make(Step::Pbkdf2(derivation), public)
+        let hash = hash.into();
+        let algorithm = Algorithm::Pbkdf2 { iterations, hash };
+        self.derive(&password, Kdf::new(algorithm, salt, length))
     }
 
     fn xor(&mut self, a: Resource<Key>, b: Resource<Key>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
         let (a, b) = (*self.table.get(&a)?, *self.table.get(&b)?);
-        self.make(Step::Xor(a, b), 0)
+        self.make(Operation::Xor(a, b), 0)
+    }
+}
+
+impl kdf::Host for State {
+    fn argon2id(
+        &mut self,
+        password: Resource<Key>,
+        salt: Vec<u8>,
+        memory_kib: u32,
+        iterations: u32,
+        parallelism: u32,
+        length: u32,
+    ) -> wasmtime::Result<Resource<Key>> {
+        let algorithm = Algorithm::Argon2id {
+            memory_kib,
+            iterations,
+            parallelism,
+        };
+        self.derive(&password, Kdf::new(algorithm, salt, length))
+    }
+
+    fn hkdf(
+        &mut self,
+        root: Resource<Key>,
+        salt: Vec<u8>,
+        info: Vec<u8>,
+        length: u32,
+        hash: HashFunction,
+    ) -> wasmtime::Result<Resource<Key>> {
+        let hash = hash.into();
+        self.derive(
+            &root,
+            Kdf::new(Algorithm::Hkdf { info, hash }, salt, length),
+        )
+    }
+}
+
+impl State {
+    /// Checks only public parameters: an error that depended on the input would be an oracle.
+    fn derive(&mut self, input: &Resource<Key>, kdf: Kdf) -> wasmtime::Result<Resource<Key>> {
+        self.count_call()?;
+        kdf.validate()?;
+        kdf.check_budget()?;
+        self.meter.check(Limit::KeyLength, kdf.length.into())?;
+        self.meter.spend(Limit::KeyDerivation, kdf.work())?;
+        let size = kdf.size();
+        let operation = Operation::Derive {
+            input: *self.table.get(input)?,
+            salt_is_random: self.random_answers.contains(&kdf.salt),
+            kdf,
+        };
+        self.make(operation, size)
     }
 }

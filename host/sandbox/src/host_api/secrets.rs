@@ -7,7 +7,8 @@ use wasmtime::format_err;
 
 use crate::bindings::imports::keyhost::plugin::secrets::Host;
 use crate::call_state::State;
-use crate::derivation::{Key, Step, Text, TextStep};
+use crate::derivation::{Key, Text, TextStep};
+use crate::recipe::Operation;
 
 impl Host for State {
     fn reveal(&mut self, key: Resource<Key>) -> wasmtime::Result<Vec<u8>> {
@@ -15,9 +16,9 @@ impl Host for State {
         let key = *self.table.get(&key)?;
         let reveal = self.reveal.as_ref();
         let reveal = reveal.ok_or_else(|| format_err!("secrets are not granted"))?;
-        let work = self.made.work(key);
+        let work = self.recipe.work(key);
         self.meter.spend(Limit::KeyDerivation, work)?;
-        let secret = reveal(&self.made, key)?;
+        let secret = reveal(&self.recipe, key)?;
         self.meter.spend(Limit::SecretBytes, secret.len() as u64)?;
         self.note_visible(&secret);
         Ok(secret.expose().to_vec())
@@ -27,7 +28,7 @@ impl Host for State {
         self.count_call()?;
         self.meter.check(Limit::KeyLength, bytes.len() as u64)?;
         let number = self.conceal(bytes)?;
-        self.make(Step::Concealed(number), 0)
+        self.make(Operation::Concealed(number), 0)
     }
 
     fn conceal_text(&mut self, text: String) -> wasmtime::Result<Resource<Text>> {
@@ -51,7 +52,7 @@ impl State {
         self.meter.spend(Limit::SecretBytes, bytes.len() as u64)?;
         let secret = Secret::new(bytes);
         self.note_visible(&secret);
-        self.made.concealed.push(secret);
-        Ok(self.made.concealed.len() - 1)
+        self.recipe.concealed.push(secret);
+        Ok(self.recipe.concealed.len() - 1)
     }
 }

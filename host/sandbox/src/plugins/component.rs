@@ -1,5 +1,6 @@
 //! A loaded component, whatever its kind, and its calls.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use keyhost_policy::grants::Grants;
@@ -14,9 +15,11 @@ use super::error::CallError;
 use crate::call_state::{Reveal, State};
 use crate::component::cache::Cache;
 use crate::component::{self, Contents, Refused, Request};
-use crate::derivation::{Key, Made, Step};
+use crate::derivation::{Key, Made};
 use crate::engine::Engine;
+use crate::fault::Fault;
 use crate::observer::Observer;
+use crate::recipe::{Operation, RevealKey};
 use crate::sandbox::Sandbox;
 use keyhost_policy::kind::PluginKind;
 
@@ -76,9 +79,11 @@ impl Given {
         store: &mut Store<State>,
     ) -> wasmtime::Result<Vec<(String, Resource<Key>)>> {
         let state = store.data_mut();
-        state.reveal = self.reveal.clone();
+        state.reveal = self.reveal.clone().map(|reveal| -> RevealKey {
+            Arc::new(move |recipe, key| reveal(&recipe.clone().into_made(Vec::new())?, key))
+        });
         let keys = self.keys.iter().enumerate();
-        keys.map(|(position, name)| Ok((name.clone(), state.make(Step::Given(position), 0)?)))
+        keys.map(|(position, name)| Ok((name.clone(), state.make(Operation::Given(position), 0)?)))
             .collect()
     }
 }
@@ -184,9 +189,10 @@ impl Component {
             let answer = answer.map_err(|error| CallError::of(&error, store))?;
             let fuel_left = store.get_fuel().unwrap_or(0);
             let state = store.data_mut();
+            let made = take(&mut state.recipe).into_made(take(&mut state.texts));
             Ok(Answered {
                 answer,
-                made: std::mem::take(&mut state.made),
+                made: made.map_err(|error| CallError::Fault(Fault::internal(&error)))?,
                 usage: Usage {
                     fuel: sandbox.limits.get(Limit::Fuel).saturating_sub(fuel_left),
                     memory: state.meter.used(Limit::Memory),

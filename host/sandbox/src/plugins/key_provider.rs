@@ -1,10 +1,12 @@
 //! What key providers are asked for.
 
-use super::component::{Answered, Component, Given};
+use super::component::{Answered, Component, Given, Usage};
 use super::error::{CallError, ErrorKind};
 use crate::bindings::key_provider::KeyProvider;
 use crate::bindings::key_provider::exports::keyhost::plugin::key_provider as guest;
 use crate::derivation::Key;
+use crate::fault::Fault;
+use crate::recipe::{Recipe, RevealKey};
 
 /// What a component decided.
 #[derive(Clone, Debug)]
@@ -15,22 +17,59 @@ pub struct Decision {
     pub metadata: Option<String>,
 }
 
+/// A key provider's response.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct KeyResponse {
+    /// The derivations that the component requested.
+    pub recipe: Recipe,
+    /// The resulting key.
+    pub key: Key,
+    /// The metadata to store, byte for byte.
+    pub metadata: Option<String>,
+    /// What the call used of its limits.
+    pub usage: Usage,
+}
+
 impl Component {
-    /// Asks for a key: a new one, or that of some metadata. Any question that is not
-    /// for a new key is answered the same way every time. Metadata in both directions
-    /// is checked by the caller.
+    /// As [`Component::provide_recipe`], but fails if the component uses Argon2id or HKDF.
     pub fn provide(
         &self,
         given: &Given,
         is_new: bool,
         metadata: Option<&str>,
     ) -> Result<Answered<Decision>, CallError> {
+        let response = self.provide_recipe(given, None, is_new, metadata)?;
+        let made = response.recipe.into_made(Vec::new());
+        Ok(Answered {
+            answer: Decision {
+                key: response.key,
+                metadata: response.metadata,
+            },
+            made: made.map_err(|error| CallError::Fault(Fault::internal(&error)))?,
+            usage: response.usage,
+        })
+    }
+
+    /// Asks for a key: a new one, or that of some metadata. Any question that is not
+    /// for a new key is answered the same way every time. Metadata in both directions
+    /// is checked by the caller. `reveal` takes precedence over [`Given::reveal`].
+    pub fn provide_recipe(
+        &self,
+        given: &Given,
+        reveal: Option<RevealKey>,
+        is_new: bool,
+        metadata: Option<&str>,
+    ) -> Result<KeyResponse, CallError> {
         let sandbox = match is_new {
             true => self.sandbox.clone(),
             false => self.sandbox.repeating(),
         };
-        self.call(&sandbox, |instance, store| {
+        let answered = self.call(&sandbox, |instance, store| {
             let keys = given.keys(store)?;
+            if reveal.is_some() {
+                store.data_mut().reveal = reveal;
+            }
             let plugin = KeyProvider::new(&mut *store, instance)?;
             let plugin = plugin.keyhost_plugin_key_provider();
             let provided = plugin.call_provide(&mut *store, &given.text(), &keys, metadata)?;
@@ -40,10 +79,16 @@ impl Component {
                 }
                 guest::Error::KeyProviderFailure(text) => CallError::failure(text),
             })?;
-            Ok(Decision {
-                key: store.data_mut().table.delete(provided.key)?,
-                metadata: provided.metadata,
-            })
+            let state = store.data_mut();
+            let key = state.table.delete(provided.key)?;
+            Ok((std::mem::take(&mut state.recipe), key, provided.metadata))
+        })?;
+        let (recipe, key, metadata) = answered.answer;
+        Ok(KeyResponse {
+            recipe,
+            key,
+            metadata,
+            usage: answered.usage,
         })
     }
 }

@@ -38,16 +38,22 @@ pub fn work(salt: &[u8], iterations: u32, key_length: u32, hash: HashFunction) -
 pub fn derive(jobs: &[Job]) -> Vec<Secret> {
     threads::map_on_cores(jobs, |job| {
         let mut key = vec![0; job.key_length as usize];
-        derive_into(job, &mut key);
+        let password = job.password.expose();
+        derive_into(password, &job.salt, job.iterations, job.hash, &mut key);
         Secret::new(key)
     })
 }
 
-fn derive_into(job: &Job, key: &mut [u8]) {
-    let (password, salt) = (job.password.expose(), job.salt.as_slice());
-    let derived = match job.hash {
-        HashFunction::Sha256 => pbkdf2::<prf::Sha256>(password, salt, job.iterations, key),
-        HashFunction::Sha512 => pbkdf2::<prf::Sha512>(password, salt, job.iterations, key),
+pub(super) fn derive_into(
+    password: &[u8],
+    salt: &[u8],
+    iterations: u32,
+    hash: HashFunction,
+    key: &mut [u8],
+) {
+    let derived = match hash {
+        HashFunction::Sha256 => pbkdf2::<prf::Sha256>(password, salt, iterations, key),
+        HashFunction::Sha512 => pbkdf2::<prf::Sha512>(password, salt, iterations, key),
     };
     derived.expect("the function takes keys of every length");
 }

@@ -1,5 +1,6 @@
 use keyhost_sandbox::derivation::{Made, Pbkdf2, Step};
 use keyhost_secrets::crypto::HashFunction;
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
 
 use super::{Keyring, RingKey, Weakness};
@@ -7,6 +8,22 @@ use crate::key_provider::derived::DerivedKeys;
 use crate::key_provider::disclosure::check_cost;
 use crate::key_provider::metadata::MetadataError;
 use crate::key_provider::weakness::KeyError;
+
+impl Keyring {
+    fn add_steps(
+        &mut self,
+        steps: &[Step],
+        given: &[RingKey],
+        concealed: &[Secret],
+    ) -> Vec<RingKey> {
+        let made = Made {
+            steps: steps.to_vec(),
+            texts: Vec::new(),
+            concealed: concealed.to_vec(),
+        };
+        self.add_recipe(&(&made).into(), given)
+    }
+}
 
 /// What a component has made of one key that it was given, and of itself.
 fn made(given: impl FnOnce(&mut Keyring) -> RingKey, steps: Vec<Step>) -> (Keyring, RingKey) {
@@ -270,4 +287,71 @@ fn many_steps_are_bounded() {
     assert!(keyring.explain(key).len() < 10_000);
     let computed = keyring.compute_key(key, &DerivedKeys::default());
     assert_eq!(computed, Err(KeyError::Zeros));
+}
+
+fn derived(
+    input: impl FnOnce(&mut Keyring) -> RingKey,
+    algorithm: Algorithm,
+    salt_is_random: bool,
+) -> (Keyring, RingKey) {
+    let mut keyring = Keyring::default();
+    let input = input(&mut keyring);
+    let key = keyring.add_derived(
+        input.0,
+        &Kdf::new(algorithm, vec![2; 16], 16),
+        salt_is_random,
+    );
+    (keyring, key)
+}
+
+#[test]
+fn argon2id_needs_the_owasp_minimum_and_a_random_salt() {
+    for (iterations, mib) in [(1, 46), (2, 19), (3, 12), (4, 9), (5, 7), (1_000, 7)] {
+        let (needed, found) = (mib * 1024, mib * 1024 - 1);
+        for (memory_kib, salt_is_random, expected) in [
+            (needed, true, None),
+            (needed, false, Some(Weakness::Salt)),
+            (found, true, Some(Weakness::Memory { found, needed })),
+        ] {
+            let algorithm = Algorithm::Argon2id {
+                memory_kib,
+                iterations,
+                parallelism: 1,
+            };
+            let (keyring, key) = derived(passphrase, algorithm, salt_is_random);
+            assert_eq!(keyring.weakness(key), expected);
+            assert_eq!(
+                check_cost(&keyring.derivations(key)).is_ok(),
+                memory_kib == needed
+            );
+        }
+    }
+}
+
+#[test]
+fn hkdf_needs_a_strong_key_and_a_random_salt() {
+    let hkdf = || Algorithm::Hkdf {
+        info: Vec::new(),
+        hash: HashFunction::Sha256,
+    };
+    for ((keyring, key), weakness, error) in [
+        (derived(key(16), hkdf(), true), None, None),
+        (derived(key(16), hkdf(), false), Some(Weakness::Salt), None),
+        (
+            derived(key(15), hkdf(), true),
+            Some(Weakness::Length(15)),
+            Some(KeyError::Password(15)),
+        ),
+        (
+            derived(passphrase, hkdf(), true),
+            Some(Weakness::Passphrase),
+            Some(KeyError::Passphrase),
+        ),
+    ] {
+        assert_eq!(keyring.weakness(key), weakness);
+        assert_eq!(
+            keyring.compute_key(key, &DerivedKeys::default()).err(),
+            error
+        );
+    }
 }

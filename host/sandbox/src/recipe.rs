@@ -1,0 +1,141 @@
+//! The derivations that a component requested in one call. The host computes them afterwards.
+//!
+//! [`Made`] is the subset that the 0.2.0 worlds can express.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::secret::Secret;
+
+use crate::derivation::{Key, Made, Pbkdf2, Step, TextStep};
+
+/// Computes a key during a call, for a component with the `secrets` grant.
+pub type RevealKey = Arc<dyn Fn(&Recipe, Key) -> wasmtime::Result<Secret> + Send + Sync>;
+
+/// How one key is computed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Operation {
+    /// The component's input with this index.
+    Given(usize),
+    /// The entry of [`Recipe::concealed`] with this index.
+    Concealed(usize),
+    /// The bitwise XOR.
+    Xor(Key, Key),
+    /// A key derivation.
+    Derive {
+        /// The secret input.
+        input: Key,
+        /// The public parameters.
+        kdf: Kdf,
+        /// Whether the salt is the unmodified output of `random-bytes` from this call.
+        salt_is_random: bool,
+    },
+}
+
+/// The keys of one call.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Recipe {
+    /// One operation per key, indexed by [`Key::index`]. Each refers only to earlier ones.
+    pub operations: Vec<Operation>,
+    /// The bytes that the component concealed.
+    pub concealed: Vec<Secret>,
+}
+
+impl Recipe {
+    /// Appends an operation, and returns its key.
+    pub fn add(&mut self, operation: Operation) -> Key {
+        self.operations.push(operation);
+        Key(self.operations.len() - 1)
+    }
+
+    /// The approximate memory that the recipe holds, in bytes.
+    pub fn size(&self) -> usize {
+        let operations = self.operations.iter().map(|operation| match operation {
+            Operation::Derive { kdf, .. } => size_of::<Operation>() + kdf.size(),
+            _ => size_of::<Operation>(),
+        });
+        operations
+            .chain(self.concealed.iter().map(Secret::len))
+            .sum()
+    }
+
+    /// What computing a key counts against the `key_derivation` limit.
+    pub(crate) fn work(&self, key: Key) -> u64 {
+        let (mut pending, mut seen) = (vec![key], HashSet::new());
+        let mut work: u64 = 0;
+        while let Some(key) = pending.pop() {
+            match &self.operations[key.0] {
+                _ if !seen.insert(key) => {}
+                Operation::Derive { input, kdf, .. } => {
+                    work = work.saturating_add(kdf.work());
+                    pending.push(*input);
+                }
+                Operation::Xor(a, b) => pending.extend([*a, *b]),
+                Operation::Given(_) | Operation::Concealed(_) => {}
+            }
+        }
+        work
+    }
+
+    pub(crate) fn into_made(self, texts: Vec<TextStep>) -> wasmtime::Result<Made> {
+        let steps = self.operations.into_iter().map(Operation::into_step);
+        Ok(Made {
+            steps: steps.collect::<wasmtime::Result<_>>()?,
+            texts,
+            concealed: self.concealed,
+        })
+    }
+}
+
+impl Operation {
+    fn into_step(self) -> wasmtime::Result<Step> {
+        Ok(match self {
+            Self::Given(index) => Step::Given(index),
+            Self::Concealed(index) => Step::Concealed(index),
+            Self::Xor(a, b) => Step::Xor(a, b),
+            Self::Derive {
+                input,
+                kdf,
+                salt_is_random,
+            } => {
+                let Algorithm::Pbkdf2 { iterations, hash } = kdf.algorithm else {
+                    wasmtime::bail!("Argon2id and HKDF require `Component::provide_recipe`");
+                };
+                Step::Pbkdf2(Pbkdf2 {
+                    password: input,
+                    salt: kdf.salt,
+                    salt_is_random,
+                    iterations,
+                    length: kdf.length,
+                    hash,
+                })
+            }
+        })
+    }
+}
+
+impl From<&Made> for Recipe {
+    fn from(made: &Made) -> Self {
+        let operations = made.steps.iter().map(|step| match step {
+            Step::Given(index) => Operation::Given(*index),
+            Step::Concealed(index) => Operation::Concealed(*index),
+            Step::Xor(a, b) => Operation::Xor(*a, *b),
+            Step::Pbkdf2(step) => {
+                let (iterations, hash) = (step.iterations, step.hash);
+                let algorithm = Algorithm::Pbkdf2 { iterations, hash };
+                Operation::Derive {
+                    input: step.password,
+                    kdf: Kdf::new(algorithm, step.salt.clone(), step.length),
+                    salt_is_random: step.salt_is_random,
+                }
+            }
+        });
+        Self {
+            operations: operations.collect(),
+            concealed: made.concealed.clone(),
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Key derivation functions with their public parameters.
+
+mod budget;
+
+use argon2::{Argon2, Block, Params, Version};
+use hkdf::Hkdf;
+use sha2::{Sha256, Sha512};
+use zeroize::Zeroize;
+
+use super::{CryptoError, HashFunction, pbkdf2};
+use crate::secret::Secret;
+use budget::Budget;
+
+pub use budget::BudgetError;
+
+/// A key derivation function and its cost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Algorithm {
+    /// PBKDF2-HMAC (RFC 8018).
+    Pbkdf2 {
+        /// The iteration count.
+        iterations: u32,
+        /// The hash function of the HMAC.
+        hash: HashFunction,
+    },
+    /// Argon2id, version 0x13 (RFC 9106).
+    Argon2id {
+        /// The memory size `m`, in KiB.
+        memory_kib: u32,
+        /// The number of passes `t`.
+        iterations: u32,
+        /// The number of lanes `p`.
+        parallelism: u32,
+    },
+    /// HKDF, extract and expand (RFC 5869).
+    Hkdf {
+        /// The context that the key is bound to.
+        info: Vec<u8>,
+        /// The hash function of the HMAC.
+        hash: HashFunction,
+    },
+}
+
+/// Everything about a derivation except its secret input.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Kdf {
+    /// The salt.
+    pub salt: Vec<u8>,
+    /// The function and its cost.
+    pub algorithm: Algorithm,
+    /// The length of the derived key, in bytes.
+    pub length: u32,
+}
+
+impl Kdf {
+    /// Describes a derivation of `length` bytes.
+    pub fn new(algorithm: Algorithm, salt: Vec<u8>, length: u32) -> Self {
+        Self {
+            salt,
+            algorithm,
+            length,
+        }
+    }
+
+    /// Checks that the function is defined for these parameters.
+    ///
+    /// # Errors
+    /// [`CryptoError::InvalidParameter`].
+    pub fn validate(&self) -> Result<(), CryptoError> {
+        let length = self.length as usize;
+        match self.algorithm {
+            Algorithm::Pbkdf2 { iterations, .. } if iterations == 0 || length == 0 => Err(invalid(
+                "pbkdf2 takes at least 1 iteration and 1 byte of key",
+            )),
+            Algorithm::Hkdf { hash, .. } if !(1..=255 * hash.output_length()).contains(&length) => {
+                Err(invalid("hkdf derives between 1 byte and 255 digests"))
+            }
+            Algorithm::Argon2id { .. } if self.salt.len() < argon2::MIN_SALT_LEN => {
+                Err(argon2_error(argon2::Error::SaltTooShort))
+            }
+            Algorithm::Argon2id {
+                memory_kib,
+                iterations,
+                parallelism,
+            } => Params::new(memory_kib, iterations, parallelism, Some(length))
+                .map(drop)
+                .map_err(argon2_error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that the derivation fits the memory budget of this process.
+    ///
+    /// # Errors
+    /// [`BudgetError`].
+    pub fn check_budget(&self) -> Result<(), BudgetError> {
+        match self.algorithm {
+            Algorithm::Argon2id { memory_kib, .. } => Budget::global()?.check(memory_kib),
+            _ => Ok(()),
+        }
+    }
+
+    /// The cost in PBKDF2 iterations. Computing one Argon2 block counts as one.
+    pub fn work(&self) -> u64 {
+        match &self.algorithm {
+            Algorithm::Pbkdf2 { iterations, hash } => {
+                pbkdf2::work(&self.salt, *iterations, self.length, *hash)
+            }
+            Algorithm::Hkdf { info, hash } => pbkdf2::work(info, 2, self.length, *hash),
+            Algorithm::Argon2id {
+                memory_kib,
+                iterations,
+                parallelism,
+            } => {
+                // The first two blocks of each lane take 64 hashes.
+                let blocks = u64::from(*memory_kib) * u64::from(*iterations);
+                blocks.saturating_add(64 * u64::from(*parallelism))
+            }
+        }
+    }
+
+    /// The size of the variable-length parameters, in bytes.
+    pub fn size(&self) -> usize {
+        match &self.algorithm {
+            Algorithm::Hkdf { info, .. } => self.salt.len() + info.len(),
+            _ => self.salt.len(),
+        }
+    }
+
+    /// Derives the key. Argon2id first waits until its memory fits the budget.
+    ///
+    /// # Errors
+    /// [`CryptoError::InvalidParameter`], also if the memory is unavailable.
+    pub fn derive(&self, input: &Secret) -> Result<Secret, CryptoError> {
+        self.validate()?;
+        let mut key = vec![0; self.length as usize];
+        let (input, salt) = (input.expose(), self.salt.as_slice());
+        match &self.algorithm {
+            Algorithm::Pbkdf2 { iterations, hash } => {
+                pbkdf2::derive_into(input, salt, *iterations, *hash, &mut key)
+            }
+            Algorithm::Argon2id {
+                memory_kib,
+                iterations,
+                parallelism,
+            } => {
+                let params = Params::new(*memory_kib, *iterations, *parallelism, None);
+                argon2id(&[], params.map_err(argon2_error)?, input, salt, &mut key)?;
+            }
+            Algorithm::Hkdf { info, hash } => {
+                let expanded = match hash {
+                    HashFunction::Sha256 => {
+                        Hkdf::<Sha256>::new(Some(salt), input).expand(info, &mut key)
+                    }
+                    HashFunction::Sha512 => {
+                        Hkdf::<Sha512>::new(Some(salt), input).expand(info, &mut key)
+                    }
+                };
+                expanded.map_err(invalid)?;
+            }
+        }
+        Ok(Secret::new(key))
+    }
+}
+
+/// `pepper` is the optional secret `K`, which the RFC's test vector needs.
+fn argon2id(
+    pepper: &[u8],
+    params: Params,
+    password: &[u8],
+    salt: &[u8],
+    key: &mut [u8],
+) -> Result<(), CryptoError> {
+    let reservation = Budget::global().and_then(|budget| budget.reserve(params.m_cost()));
+    let _reservation = reservation.map_err(invalid)?;
+    // Allocated here, so that the blocks are wiped and a failed allocation does not abort.
+    let mut blocks = Vec::new();
+    let allocated = blocks.try_reserve_exact(params.block_count());
+    allocated.map_err(|_| argon2_error(argon2::Error::OutOfMemory))?;
+    blocks.resize(params.block_count(), Block::default());
+    let result =
+        Argon2::new_with_secret(pepper, argon2::Algorithm::Argon2id, Version::V0x13, params)
+            .and_then(|argon2| {
+                argon2.hash_password_into_with_memory(password, salt, key, &mut blocks[..])
+            });
+    blocks.iter_mut().zeroize();
+    result.map_err(argon2_error)
+}
+
+fn argon2_error(error: argon2::Error) -> CryptoError {
+    invalid(format!("argon2id: {error}"))
+}
+
+fn invalid(reason: impl ToString) -> CryptoError {
+    CryptoError::InvalidParameter(reason.to_string())
+}
+
+#[cfg(test)]
+mod tests;
