@@ -1,5 +1,5 @@
 //! Runs a program of its configuration over everything that ephemeral resources have, and
-//! tells all that it sees. It takes the programs of `any_program`.
+//! tells all that it sees.
 
 use std::fmt::Write;
 
@@ -18,11 +18,12 @@ struct AnyResource;
 /// One instruction. Numbers choose among what there is, and wrap.
 #[derive(Deserialize)]
 enum Instruction {
+    RandomBytes(u32),
     Random(u32),
-    Pbkdf2(usize, usize, IgnoredAny, u32, bool),
-    Xor(usize, usize),
+    Hkdf(usize, usize, IgnoredAny, u32, IgnoredAny),
+    Hmac(usize, usize),
     Drop(usize),
-    Log,
+    Write,
     Fail(IgnoredAny),
 }
 
@@ -67,16 +68,17 @@ impl EphemeralResource for AnyResource {
         for instruction in program {
             let key = |number: usize| &keys[number % keys.len()];
             let made = match instruction {
-                Instruction::Random(length) => {
+                Instruction::Random(length) => random(length, Encoding::Hex),
+                Instruction::RandomBytes(length) => {
                     bytes.push(random_bytes(length));
                     let _ = write!(seen, " {:?}", bytes.last());
                     continue;
                 }
-                Instruction::Pbkdf2(number, message, _, length, true) => {
+                Instruction::Hkdf(number, message, _, length, _) => {
                     let info = &bytes[message % bytes.len()];
                     hkdf(key(number), info, length, Encoding::Hex)
                 }
-                Instruction::Pbkdf2(number, message, ..) | Instruction::Xor(number, message) => {
+                Instruction::Hmac(number, message) => {
                     let message = &bytes[message % bytes.len()];
                     hmac(key(number), message, HashFunction::Sha256, Encoding::Base64)
                 }
@@ -85,7 +87,7 @@ impl EphemeralResource for AnyResource {
                     continue;
                 }
                 Instruction::Drop(_) => continue,
-                Instruction::Log => {
+                Instruction::Write => {
                     log::write(log::Level::Info, &seen);
                     continue;
                 }

@@ -1,14 +1,17 @@
-//! Components learn nothing about secrets: random programs over the contract run in
-//! two worlds that differ in their secrets alone, and what a component sees and says
-//! is the same in both.
+//! Components learn nothing about secrets: each random program runs twice, with different
+//! secrets, and everything that the component sees and returns must be equal.
 //!
 //! `make secrecy` runs a million programs, `KEYHOST_PROGRAMS` sets another number.
 
 #![allow(missing_docs)]
 
+#[path = "secrecy/chains.rs"]
+mod chains;
+#[path = "secrecy/instructions.rs"]
+mod instructions;
+
 use std::cell::RefCell;
 use std::ops::Range;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
@@ -23,9 +26,12 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_secrets::secret::{KeyPair, Secret};
+use keyhost_test_support::guest;
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::{Value, json};
+
+use instructions::{FOR_KEY_PROVIDERS, FOR_RESOURCES, GRANTED, instruction};
 
 /// How many programs run with the other tests.
 const PROGRAMS: u64 = 5_000;
@@ -42,9 +48,10 @@ impl LogSink for ThreadLog {
     }
 }
 
-/// A program, and what else is the same in both worlds.
+/// A program, and what else is the same in both runs.
 struct Program {
     seed: u64,
+    is_for_resources: bool,
     text: String,
     stored: Option<String>,
     /// Which secrets are given.
@@ -52,10 +59,18 @@ struct Program {
 }
 
 impl Program {
-    fn new(seed: u64) -> Self {
+    /// `planted` are functions to call besides those of the contract.
+    fn new(seed: u64, planted: &[&str]) -> Self {
+        let is_for_resources = planted.is_empty() && seed.is_multiple_of(4);
+        let functions = match is_for_resources {
+            true => FOR_RESOURCES.to_vec(),
+            false => [FOR_KEY_PROVIDERS, planted].concat(),
+        };
         let random = &mut StdRng::seed_from_u64(seed);
         let length = random.random_range(0..12);
-        let instructions: Vec<_> = (0..length).map(|_| instruction(random)).collect();
+        let instructions: Vec<_> = (0..length)
+            .map(|_| instruction(&functions, random))
+            .collect();
         let stored = match random.random_range(0..4) {
             0 => None,
             1 => Some("{}".to_owned()),
@@ -67,22 +82,19 @@ impl Program {
         given[0] |= !given.contains(&true);
         Self {
             seed,
+            is_for_resources,
             text: Value::from(instructions).to_string(),
             stored,
             given,
         }
     }
 
-    fn is_for_resources(&self) -> bool {
-        self.seed.is_multiple_of(4)
-    }
-
-    /// The configuration in a world.
-    fn settings(&self, world: u64) -> Settings {
-        let random = &mut StdRng::seed_from_u64(self.seed ^ (world << 63));
+    /// The configuration in one run.
+    fn settings(&self, run: u64) -> Settings {
+        let random = &mut StdRng::seed_from_u64(self.seed ^ (run << 63));
         // The host makes no HMAC with a key that is shorter than the digest, and tells the
         // operator alone.
-        let least = if self.is_for_resources() { 32 } else { 16 };
+        let least = if self.is_for_resources { 32 } else { 16 };
         let mut secret = || -> Vec<u8> {
             let length = random.random_range(least..40);
             (0..length).map(|_| random.random()).collect()
@@ -111,29 +123,6 @@ impl Program {
     }
 }
 
-/// Parameters lie around every bound.
-fn instruction(random: &mut StdRng) -> Value {
-    let number = |random: &mut StdRng| random.random_range(0..16);
-    let length = |random: &mut StdRng| *choose(&[0, 1, 15, 16, 32, 64, 1024, 1025], random);
-    match random.random_range(0..20) {
-        0..5 => json!({ "Random": length(random) }),
-        5..11 => {
-            let iterations = *choose(&[0, 1, 199_999, 200_000, 600_000, u32::MAX], random);
-            json!({ "Pbkdf2": [
-                number(random), number(random), iterations, length(random), random.random_bool(0.5)
-            ]})
-        }
-        11..16 => json!({ "Xor": [number(random), number(random)] }),
-        16 => json!({ "Drop": number(random) }),
-        17 | 18 => json!("Log"),
-        _ => json!({ "Fail": random.random_bool(0.5) }),
-    }
-}
-
-fn choose<'a, T>(of: &'a [T], random: &mut StdRng) -> &'a T {
-    &of[random.random_range(0..of.len())]
-}
-
 /// A guest that runs programs.
 struct Runner {
     component: Component,
@@ -141,12 +130,10 @@ struct Runner {
 }
 
 impl Runner {
-    fn load(engine: &Engine, guest: &str) -> Self {
-        let guests = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../target/guests");
-        let path = guests.join(format!("faulty/{guest}.wasm"));
-        assert!(path.exists(), "run `make guests`");
-        let limits = Limits::default();
-        let request = Request::new(&path, None, &limits);
+    fn load(engine: &Engine, name: &str) -> Self {
+        let (path, limits) = (guest(&format!("faulty/{name}")), Limits::default());
+        let mut request = Request::new(&path, None, &limits);
+        request.grants.secrets = name == GRANTED;
         let log = Arc::new(ThreadLog);
         let component = Component::load(engine, &Cache::none(), "it", &request, log);
         let component = component.expect("component");
@@ -156,12 +143,12 @@ impl Runner {
         }
     }
 
-    /// All that leaves the component in a world.
-    fn run(&self, program: &Program, world: u64) -> String {
+    /// All that leaves the component in one run.
+    fn run(&self, program: &Program, run: u64) -> String {
         LOG.take();
         let component = self.component.clone().with_seed(program.seed);
         let alone = LoneComponent::new(&component, &self.descriptor);
-        let settings = program.settings(world);
+        let settings = program.settings(run);
         let said = match self.component.kind() {
             PluginKind::EphemeralResource => match alone.open(&settings, 0) {
                 Ok((outputs, lease)) => format!("Some {:?} {lease:?}", outputs.values),
@@ -186,9 +173,9 @@ fn no_program_sees_a_secret() {
     let succeeded = AtomicU64::new(0);
     let search = |seeds: Range<u64>| {
         for seed in seeds {
-            let program = Program::new(seed);
-            let runner = &runners[usize::from(program.is_for_resources())];
-            let [one, other] = [0, 1].map(|world| runner.run(&program, world));
+            let program = Program::new(seed, &[]);
+            let runner = &runners[usize::from(program.is_for_resources)];
+            let [one, other] = [0, 1].map(|run| runner.run(&program, run));
             assert_eq!(one, other, "program {seed} sees a secret: {}", program.text);
             if one.starts_with("Some") {
                 succeeded.fetch_add(1, Ordering::Relaxed);
@@ -204,6 +191,15 @@ fn no_program_sees_a_secret() {
         }
     });
     let succeeded = succeeded.into_inner();
-    println!("{programs} programs in 2 worlds, {succeeded} to their end: no difference");
+    println!("{programs} programs in 2 runs, {succeeded} to their end: no difference");
     assert!(succeeded > programs / 10, "most programs end early");
+}
+
+/// The positive control: with `reveal`, the guest lets one bit of a secret out.
+#[test]
+fn a_planted_leak_is_found() {
+    let runner = Runner::load(&Engine::new().expect("engine"), GRANTED);
+    let mut programs = (0..PROGRAMS).map(|seed| Program::new(seed, &["Reveal"]));
+    let leaking = programs.find(|program| runner.run(program, 0) != runner.run(program, 1));
+    assert!(leaking.expect("a difference").text.contains("Reveal"));
 }
