@@ -83,7 +83,7 @@ pub(super) fn failure(error: CallError) -> Failure {
             ErrorKind::Contract => FailureKind::Trap,
             _ => FailureKind::Failure,
         },
-        CallError::Fault(Fault::Limit(_)) => FailureKind::Limit,
+        CallError::Fault(Fault::Limit(_) | Fault::Budget(_)) => FailureKind::Limit,
         _ => FailureKind::Trap,
     };
     match error {
