@@ -8,10 +8,16 @@ files() {
     git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf .ci/unlinted.txt || true
 }
 
+# The KMS template imports generated bindings.
+export MYPYPATH=target/python-bindings
+rm -rf $MYPYPATH
+make --silent -C guest-providers/pbkdf2-python toolchain
+guest-providers/pbkdf2-python/.venv/bin/componentize-py --wit-path wit --world kms-provider-plugin bindings $MYPYPATH
+
 status=0
 files '*.py' | xargs -r ruff check --no-cache || status=1
 # One file at a time, because separate projects use the same module names.
-files '*.py' ':!*/tests/*' ':!host/test-support' | xargs -r -n 1 mypy --strict --cache-dir target/mypy || status=1
+files '*.py' ':!*/tests/*' ':!host/test-support' | xargs -r -n 1 mypy --strict --follow-imports=silent --cache-dir target/mypy || status=1
 files '*.sh' .ci/run | xargs -r shellcheck --external-sources || status=1
 actionlint .github/workflows/*.yml guest-providers/templates/common/.github/workflows/*.yml || status=1
 zizmor --quiet --offline --strict-collection .github compliance/action.yml || status=1
