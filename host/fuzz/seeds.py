@@ -72,6 +72,24 @@ for component in (root / "host/components").glob("*.wasm"):
     seed("component", without_code(component.read_bytes()))
 for cases in root.glob("guest-providers/*/*.compliance.toml"):
     seed("cases", cases.read_text())
+
+
+def ssh_strings(*fields):
+    return b"".join(len(field).to_bytes(4, "big") + field for field in fields)
+
+
+ssh_public = ssh_strings(b"ssh-ed25519", bytes(32))
+ssh_private = bytes(8) + ssh_public + ssh_strings(bytes(64), b"fuzzy")
+ssh_file = b"openssh-key-v1\0" + ssh_strings(b"none", b"none", b"") + b"\0\0\0\1"
+ssh_file = base64.b64encode(ssh_file + ssh_strings(ssh_public, ssh_private)).decode()
+for label in ("OPENSSH PRIVATE KEY", "PRIVATE KEY"):
+    seed("age_keys", f"-----BEGIN {label}-----\n{ssh_file}\n-----END {label}-----\n")
+authorized = f'command="a b" ssh-ed25519 {base64.b64encode(ssh_public).decode()} é\n'
+seed("age_keys", authorized)
+seed("age_keys", authorized.encode("utf-16"))
+seed("age_keys", (root / "host/cli/tests/transcripts/data/identity.pub").read_text())
+age_file = f"age-encryption.org/v1\n-> ssh-rsa AAAAAA\n\n-> X25519 A\n\n--- {'A' * 43}\n{'A' * 32}"
+seed("age_keys", json.dumps({"encrypted_key": age_file, "recipients": [{"key": "a", "comment": "\n"}]}))
 seed("description", "pbkdf2\n0.1.0\niterations\n600000\nHow often the hash function runs.")
 seed("credentials_object", '{"token":"0123"}')
 seed("external_answer", '{"magic":"OpenTofu-External-Encryption-Method","version":1}\n{"payload":"AAAA"}')

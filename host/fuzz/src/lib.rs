@@ -23,6 +23,28 @@ use keyhost_sandbox::component::weigh;
 use keyhost_storage::{KEY_LENGTH, MemoryStorage, SealedStorage, Storage};
 use keyhost_terraform_plugin as terraform;
 
+/// Files of public and private keys, and data keys wrapped with age.
+pub fn age_keys(data: &[u8]) {
+    keyhost_native::age::parse_key_file(data);
+    if let Ok(key) = keyhost_native::age::WrappedKey::parse(&String::from_utf8_lossy(data)) {
+        for recipient in key.recipients() {
+            assert!(!recipient.to_string().contains(['\n', '\u{1b}']));
+        }
+    }
+}
+
+/// Indenting a state changes only whitespace.
+fn indent(data: &[u8]) {
+    let mut indented = Vec::new();
+    keyhost::state::indent::write_indented(data, &mut indented).expect("written");
+    let is_visible = |byte: &&u8| !byte.is_ascii_whitespace();
+    assert!(
+        data.iter()
+            .filter(is_visible)
+            .eq(indented.iter().filter(is_visible))
+    );
+}
+
 /// Case files of the compliance suite, which come with a component.
 pub fn cases(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
@@ -138,6 +160,7 @@ encryption {{
 
 /// States and plans, encrypted or not: what is encrypted again opens as it was.
 pub fn envelope(data: &[u8]) {
+    indent(data);
     let Ok(contents) = Contents::of(data.to_vec().into()) else {
         return;
     };

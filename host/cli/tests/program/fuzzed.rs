@@ -11,7 +11,8 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 12] = [
+const TARGETS: [(&str, Target); 13] = [
+    ("age_keys", fuzz::age_keys),
     ("cases", fuzz::cases),
     ("component", fuzz::component),
     ("configuration", fuzz::configuration),
