@@ -3,17 +3,27 @@
 Usage: http_backend.py PORT DIRECTORY
 
 The state at /NAME is the file DIRECTORY/NAME and its lock is NAME.lock, so tests can inspect
-both. Writes fail while NAME.readonly exists.
+both. Writes fail while NAME.readonly exists. While NAME.pause exists, a write creates
+NAME.paused and waits.
 """
 
 import json
 import sys
-from http.server import BaseHTTPRequestHandler, HTTPServer
+import time
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from threading import Lock
 from urllib.parse import parse_qs, urlsplit
+
+# Requests are served one at a time, which makes locking atomic.
+turn = Lock()
 
 
 class Backend(BaseHTTPRequestHandler):
+    def handle(self):
+        with turn:
+            super().handle()
+
     def file(self, suffix=""):
         return Path(sys.argv[2], Path(urlsplit(self.path).path).name + suffix)
 
@@ -35,6 +45,11 @@ class Backend(BaseHTTPRequestHandler):
     def do_POST(self):
         state, lock = self.body(), self.file(".lock")
         lock_id = parse_qs(urlsplit(self.path).query).get("ID")
+        while self.file(".pause").exists():
+            self.file(".paused").touch()
+            turn.release()
+            time.sleep(0.02)
+            turn.acquire()
         if self.file(".readonly").exists():
             self.respond(403)
         elif lock.exists() and lock_id != [json.loads(lock.read_bytes())["ID"]]:
@@ -57,5 +72,4 @@ class Backend(BaseHTTPRequestHandler):
         self.respond(200)
 
 
-# Requests are served one at a time, which makes locking atomic.
-HTTPServer(("127.0.0.1", int(sys.argv[1])), Backend).serve_forever()
+ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Backend).serve_forever()
