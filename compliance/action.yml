@@ -1,8 +1,8 @@
 name: keyhost compliance
-description: Judges key providers and other components with keyhost's compliance suite
+description: Checks key providers and other components with keyhost's compliance suite
 inputs:
   components:
-    description: The components, as paths or patterns, separated by spaces or lines
+    description: The components, as paths or patterns, separated by spaces or lines. If empty, the action only installs keyhost
     default: "*.wasm"
   cases:
     description: The case file, where it is not NAME.compliance.toml beside NAME.wasm
@@ -13,6 +13,11 @@ inputs:
   strict:
     description: Whether warnings fail, too
     default: "true"
+  repository:
+    description: The OWNER/NAME that publishes keyhost's releases. Set it when this action runs from a checkout or inside another composite action
+  token:
+    description: A token that can read those releases and their attestations
+    default: ${{ github.token }}
 runs:
   using: composite
   steps:
@@ -20,9 +25,11 @@ runs:
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/install.sh"
       env:
-        # Empty for an action of the repository itself.
-        REPOSITORY: ${{ github.action_repository || github.repository }}
-    - name: Judge
+        # action_repository is empty for a local action.
+        REPOSITORY: ${{ inputs.repository || github.action_repository || github.repository }}
+        GH_TOKEN: ${{ inputs.token }}
+    - name: Run the compliance suite
+      if: inputs.components != ''
       shell: bash
       run: bash "$GITHUB_ACTION_PATH/action.sh"
       env:
