@@ -1,7 +1,5 @@
 //! A configuration as a whole.
 
-mod key_secrets;
-
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -25,12 +23,10 @@ use super::storage::{StorageConfig, storage};
 use super::syntax::Syntax;
 use super::variables::variables;
 
-pub use key_secrets::KeySecret;
-
 /// An operator's configuration.
 pub struct Config {
     pub(super) sources: Sources,
-    scope: Scope,
+    pub(super) scope: Scope,
     pub(super) components: BTreeMap<String, ComponentConfig>,
     pub(super) blocks: ComponentBlocks,
     pub(super) encryption: Encryption,
@@ -211,3 +207,6 @@ impl Config {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -8,7 +8,6 @@ use hcl::eval::{Context, ErrorKind, Evaluate};
 use hcl::{Map, Value};
 use keyhost_secrets::secret::Secret;
 
-use super::config::KeySecret;
 use super::convert::{command, type_of};
 use super::document::{Attribute, Expression};
 use super::functions::{self, attempts, operators};
@@ -17,7 +16,7 @@ use super::inputs::OWN_PREFIX;
 use super::names::{self, Known};
 use super::nfc;
 use super::reference;
-use super::secret_source::SecretSource;
+use super::secret_source::{KeySecret, SecretSource};
 use super::source::{ConfigError, Span};
 use super::sources::Sources;
 use super::uses::Uses;

@@ -28,6 +28,7 @@ mod graph;
 mod hcl;
 mod heredoc;
 mod json;
+mod key_secrets;
 mod layout;
 mod locals;
 mod merge;
@@ -44,4 +45,5 @@ mod variable_type;
 mod variables;
 mod visible;
 
-pub use config::{Config, KeySecret};
+pub use config::Config;
+pub use secret_source::KeySecret;

@@ -27,6 +27,18 @@ const READABLE_BY_OTHERS: u32 = 0o077;
 /// How much of a complaint is shown, in bytes.
 const SHOWN: usize = 600;
 
+/// The secret of a variable that has a program or a file for it.
+pub struct KeySecret {
+    /// The variable's name.
+    pub variable: String,
+    /// The secret, which was read once.
+    pub value: Secret,
+    /// Whether it has a program: that can ask somebody, who can mistype.
+    pub is_asked: bool,
+    /// Whether the environment or the command line gave it in place of its source.
+    pub is_given: bool,
+}
+
 /// What gives a variable its value, when something refers to it.
 pub(super) enum SecretSource {
     /// A program and its arguments, never empty, and the directory in which it runs.

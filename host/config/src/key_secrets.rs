@@ -3,23 +3,11 @@
 use std::path::Path;
 
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::secret::Secret;
 
-use super::Config;
+use crate::config::Config;
 use crate::reference::Address;
+use crate::secret_source::KeySecret;
 use crate::source::ConfigError;
-
-/// The secret of a variable that has a program or a file for it.
-pub struct KeySecret {
-    /// The variable's name.
-    pub variable: String,
-    /// The secret, which was read once.
-    pub value: Secret,
-    /// Whether it has a program: that can ask somebody, who can mistype.
-    pub is_asked: bool,
-    /// Whether the environment or the command line gave it in place of its source.
-    pub is_given: bool,
-}
 
 impl Config {
     /// Those that were read so far.
