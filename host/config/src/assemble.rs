@@ -10,7 +10,7 @@ use super::inputs::Inputs;
 use super::layout::{FILE, Layout, MODULE_FILE};
 use super::merge::{join, normalise, override_with};
 use super::module::{ModuleFiles, refuse_own_pipe};
-use super::read::read;
+use super::overrides;
 use super::source::{ConfigError, Source};
 use super::sources::Sources;
 use super::syntax::Syntax;
@@ -18,7 +18,8 @@ use super::syntax::Syntax;
 /// Reads a file of keyhost's.
 pub(super) fn file(sources: &mut Sources, path: &Path) -> Result<Body, ConfigError> {
     refuse_own_pipe(path)?;
-    text(sources, read(path)?, Syntax::of(path))
+    let source = sources.context.read(path)?;
+    text(sources, source, Syntax::of(path))
 }
 
 /// Reads a text of keyhost's.
@@ -45,6 +46,7 @@ pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
         normalise(&mut over);
         check(sources, &over)?;
         check_bases(sources, &base, &over)?;
+        overrides::drop_aliases(sources, &base, &mut over);
         override_with(&mut base, over);
     }
     if let Some(path) = &files.own {
@@ -55,27 +57,36 @@ pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
     Ok(base)
 }
 
-/// Merges `TF_ENCRYPTION` over what the files say.
+/// Merges `TF_ENCRYPTION` over the files. Returns whether it replaced a setting in keyhost's own.
 pub(super) fn environment(
     sources: &mut Sources,
     base: &mut Body,
     inputs: &Inputs,
-) -> Result<(), ConfigError> {
+) -> Result<bool, ConfigError> {
     let Some(source) = environment::source(inputs.encryption.as_ref()) else {
-        return Ok(());
+        return Ok(false);
     };
-    let over = environment::parse(sources.add(source))?;
+    let mut over = environment::parse(sources.add(source))?;
     if environment::asks_keyhost(&over) {
-        return Ok(());
+        return Ok(false);
     }
     check(sources, base)?;
     check(sources, &over)?;
+    overrides::drop_aliases(sources, base, &mut over);
+    let replaced = overrides::replaced(sources, base, &over);
+    if !replaced.is_empty() {
+        let (settings, file) = (replaced.join(", "), sources.name());
+        let warning = format!(
+            "TF_ENCRYPTION overrides {settings} in {file}\nhelp: unset TF_ENCRYPTION to use the configured key"
+        );
+        sources.warnings.push(warning);
+    }
     override_with(base, over);
-    Ok(())
+    Ok(!replaced.is_empty())
 }
 
 fn parse(sources: &mut Sources, path: &Path, layout: &Layout) -> Result<Body, ConfigError> {
-    Syntax::of(path).parse(sources.add(read(path)?), layout)
+    Syntax::of(path).parse(sources.read(path)?, layout)
 }
 
 /// What is merged has to be right in itself: two blocks of the same name would

@@ -9,6 +9,7 @@ use serde_json::{Map, Value};
 use super::assemble;
 use super::blocks::{ComponentBlocks, component_blocks, only_plugins};
 use super::components::{ComponentConfig, components};
+use super::context::Context;
 use super::decode::Decoder;
 use super::document::{Block, Body};
 use super::encryption::{Encryption, encryption};
@@ -32,6 +33,7 @@ pub struct Config {
     pub(super) encryption: Encryption,
     storage: StorageConfig,
     directory: PathBuf,
+    is_overridden: bool,
 }
 
 impl Config {
@@ -41,7 +43,16 @@ impl Config {
     /// # Errors
     /// [`ConfigError`], with the place in the file.
     pub fn load(path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
+        Self::load_in(&Context::default(), path, inputs)
+    }
+
+    /// Like [`Config::load`], with options.
+    ///
+    /// # Errors
+    /// [`ConfigError`], with the place in the file.
+    pub fn load_in(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
         let mut sources = Sources::new(shown_text::path(path));
+        sources.context = context.clone();
         if path.is_dir() {
             let files = ModuleFiles::find(path)?;
             let body = assemble::module(&mut sources, &files)?;
@@ -74,7 +85,7 @@ impl Config {
         variables_files: &[PathBuf],
         inputs: &Inputs,
     ) -> Result<Self, ConfigError> {
-        assemble::environment(&mut sources, &mut body, inputs)?;
+        let is_overridden = assemble::environment(&mut sources, &mut body, inputs)?;
         if inputs.is_foreign {
             only_plugins(&sources, &body)?;
         }
@@ -99,7 +110,51 @@ impl Config {
             scope,
             sources,
             directory: directory.to_owned(),
+            is_overridden,
         })
+    }
+
+    /// The context in which it was loaded.
+    pub fn context(&self) -> &Context {
+        &self.sources.context
+    }
+
+    /// Problems that did not prevent loading. Show them to the user.
+    pub fn warnings(&self) -> &[String] {
+        &self.sources.warnings
+    }
+
+    /// Whether `TF_ENCRYPTION` replaced a setting in keyhost's own file.
+    pub fn is_overridden(&self) -> bool {
+        self.is_overridden
+    }
+
+    /// Whether it may refer to `terraform.workspace`.
+    pub fn depends_on_workspace(&self) -> bool {
+        self.sources.mentions("workspace")
+    }
+
+    /// Whether a file with a secret or with recipients has changed since it was read.
+    pub fn is_stale(&self) -> bool {
+        self.sources.data_files.has_changed()
+    }
+
+    /// Makes [`Config::is_stale`] cover a file that is about to be read.
+    pub fn watch(&self, path: &Path) {
+        self.sources.data_files.add(path);
+    }
+
+    /// The address of every method, as `method.TYPE.NAME`.
+    pub fn methods(&self) -> impl Iterator<Item = &str> {
+        self.encryption
+            .keys()
+            .map(String::as_str)
+            .filter(|name| name.starts_with("method."))
+    }
+
+    /// Whether it declares a variable.
+    pub fn has_variable(&self, name: &str) -> bool {
+        self.scope.has_variable(name)
     }
 
     /// What paths in it are relative to.

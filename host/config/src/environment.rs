@@ -20,7 +20,9 @@ pub const TF_ENCRYPTION: &str = "TF_ENCRYPTION";
 pub(super) fn source(text: Option<&Secret>) -> Option<Source> {
     let text = String::from_utf8(text?.expose().to_vec()).ok()?;
     let source = Source::secret(TF_ENCRYPTION.to_owned(), text);
-    (!source.text().trim().is_empty()).then_some(source)
+    let text = source.text().trim();
+    // `keyhost exec` sets this block to stop `tofu`. It does not concern other configurations.
+    (!text.is_empty() && !text.starts_with("keyhost_error ")).then_some(source)
 }
 
 /// Reads the variable, in either syntax, with or without the `encryption` block
@@ -99,6 +101,10 @@ pub(super) fn asks_keyhost(body: &Body) -> bool {
     providers.any(|provider| {
         let command = provider.body.attribute("command");
         let words = command.and_then(|command| command.value.expression.as_array());
+        let is_callback = words
+            .into_iter()
+            .flatten()
+            .any(|word| word.as_str() == Some("--keyhost-call"));
         let mut words = words.into_iter().flatten().filter_map(|word| word.as_str());
         // Also behind another program, or with a version in its name.
         let is_keyhost = |word: &str| {
@@ -107,8 +113,7 @@ pub(super) fn asks_keyhost(body: &Body) -> bool {
         };
         let kind = provider.labels.first();
         kind.is_some_and(|kind| kind == "external")
-            && words.any(is_keyhost)
-            && words.any(|word| word == "external")
+            && (is_callback || words.any(is_keyhost) && words.any(|word| word == "external"))
     })
 }
 

@@ -10,7 +10,7 @@ use keyhost_secrets::secret::Secret;
 
 use super::convert::{command, type_of};
 use super::document::{Attribute, Expression};
-use super::functions::{self, attempts, operators};
+use super::functions::{self, attempts, files, operators};
 use super::graph;
 use super::inputs::OWN_PREFIX;
 use super::names::{self, Known};
@@ -56,10 +56,11 @@ impl Scope {
     pub(super) fn new(directory: &Path, known: Known) -> Self {
         let mut context = Context::new();
         functions::declare(&mut context);
-        context.declare_var("path", paths(directory));
-        let workspace =
-            Map::from_iter([("workspace".to_owned(), workspace::chosen(directory).into())]);
-        context.declare_var("terraform", Value::Object(workspace));
+        context.declare_var(
+            "path",
+            paths(directory, &std::env::current_dir().unwrap_or_default()),
+        );
+        context.declare_var("terraform", terraform(&workspace::chosen(directory)));
         let variables = known.variables.iter();
         let given = variables.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)));
         Self {
@@ -68,6 +69,10 @@ impl Scope {
             locals: Mutex::default(),
             known,
         }
+    }
+
+    pub(super) fn has_variable(&self, name: &str) -> bool {
+        self.known.variables.contains_key(name)
     }
 
     pub(super) fn secret_files(&self) -> impl Iterator<Item = &Path> {
@@ -179,18 +184,22 @@ impl<'a> Evaluator<'a> {
                 && !values.contains_key(name)
                 && is_used(name)
             {
-                let secret = self.secret(name, source, span)?;
+                let secret = match source {
+                    SecretSource::Command(..) => self.sources.context.command_output(source),
+                    SecretSource::File(path, _) => {
+                        self.sources.data_files.add(path);
+                        source.read()
+                    }
+                };
+                let secret = secret.map_err(|cause| self.unset(name, span, &cause))?;
                 values.insert(name.clone(), Value::String(secret));
             }
         }
         Ok(values.clone())
     }
 
-    fn secret(self, name: &str, source: &SecretSource, span: &Span) -> Result<String, ConfigError> {
-        let problem = |problem| format!("the variable {name} has no value: {problem}");
-        source
-            .read()
-            .map_err(|error| self.error(span, problem(error)))
+    fn unset(self, name: &str, span: &Span, cause: &str) -> ConfigError {
+        self.error(span, format!("the variable {name} has no value: {cause}"))
     }
 
     /// Whether an expression refers to a variable.
@@ -221,10 +230,10 @@ impl<'a> Evaluator<'a> {
         let Some((source, span)) = variable.and_then(|variable| variable.source.as_ref()) else {
             return Ok(());
         };
-        let message = match (self.secret(name, source, span), secret.is_given) {
+        let message = match (source.read(), secret.is_given) {
             (Ok(text), _) if text.as_bytes() == secret.value.expose() => return Ok(()),
             (Err(_), true) => return Ok(()),
-            (Err(error), false) => return Err(error),
+            (Err(cause), false) => return Err(self.unset(name, span, &cause)),
             (Ok(_), true) => format!(
                 "the variable {name} was given a different secret: unset {OWN_PREFIX}{name}, or change it here"
             ),
@@ -255,6 +264,14 @@ impl<'a> Evaluator<'a> {
         let mut context = self.scope.context.clone();
         context.declare_var("local", Value::Object(used.collect()));
         context.declare_var("var", Value::Object(variables?));
+        if let Some(workspace) = &self.sources.context.workspace {
+            context.declare_var("terraform", terraform(workspace));
+        }
+        let directory = self.sources.context.working_directory.as_deref();
+        if let Some(directory) = directory {
+            context.declare_var("path", paths(Path::new(""), directory));
+        }
+        let _access = files::Access::enter(directory, &self.sources.data_files);
         let expression = operators::replace(&value.expression);
         let expression = attempts::settle(&expression, &context);
         hcl::Expression::from(expression)
@@ -264,16 +281,18 @@ impl<'a> Evaluator<'a> {
     }
 }
 
+fn terraform(workspace: &str) -> Value {
+    Value::Object(Map::from_iter([("workspace".to_owned(), workspace.into())]))
+}
+
 /// OpenTofu's paths: the module's directory and the working directory.
-fn paths(directory: &Path) -> Value {
+fn paths(directory: &Path, working: &Path) -> Value {
     let directory = if directory.as_os_str().is_empty() {
         ".".to_owned()
     } else {
         directory.to_string_lossy().into_owned()
     };
-    let working = std::env::current_dir()
-        .map(|path| path.to_string_lossy().into_owned())
-        .unwrap_or_default();
+    let working = working.to_string_lossy().into_owned();
     Value::Object(Map::from_iter([
         ("module".to_owned(), directory.clone().into()),
         ("root".to_owned(), directory.into()),

@@ -5,6 +5,7 @@ use std::path::Path;
 use keyhost_policy::kind::PluginKind;
 
 use crate::config::Config;
+use crate::document::Block;
 use crate::reference::Address;
 use crate::secret_source::KeySecret;
 use crate::source::ConfigError;
@@ -15,23 +16,55 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] where the variables cannot be looked at.
     pub fn key_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
-        let evaluator = self.evaluator();
-        let makes_keys = |address: &Address| {
-            address.plugin() == PluginKind::KeyProvider
-                && self.components.contains_key(address.kind())
-        };
-        let blocks = self.blocks.iter();
-        let blocks = blocks.filter(|(address, _)| makes_keys(address));
-        let blocks = blocks.map(|(_, component)| &component.block);
-        let blocks = blocks.chain(self.encryption.values().map(|(method, _)| method));
-        let attributes: Vec<_> = blocks.flat_map(|block| &block.body.attributes).collect();
-        let is_used = |name: &str| {
-            let mut attributes = attributes.iter();
-            attributes.any(|attribute| evaluator.has_variable(&attribute.value, name))
-        };
-        let mut secrets = evaluator.read_secrets()?;
-        secrets.retain(|secret| is_used(&secret.variable));
+        let mut secrets =
+            self.key_secrets_of(|address| self.components.contains_key(address.kind()))?;
+        secrets.extend(self.method_secrets()?);
+        secrets.sort_by(|one, other| one.variable.cmp(&other.variable));
+        secrets.dedup_by(|one, other| one.variable == other.variable);
         Ok(secrets)
+    }
+
+    /// Like [`Config::key_secrets`], for the selected key providers only.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn key_secrets_of(
+        &self,
+        is_selected: impl Fn(&Address) -> bool,
+    ) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets = self.evaluator().read_secrets()?;
+        secrets.retain(|secret| {
+            let mut providers = self
+                .blocks
+                .iter()
+                .filter(|(address, _)| address.plugin() == PluginKind::KeyProvider);
+            providers.any(|(address, provider)| {
+                self.uses(&provider.block, secret) && is_selected(address)
+            })
+        });
+        Ok(secrets)
+    }
+
+    /// Like [`Config::key_secrets`], for the secrets that methods use directly.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the variables cannot be evaluated.
+    pub fn method_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
+        let mut secrets = self.evaluator().read_secrets()?;
+        secrets.retain(|secret| {
+            self.encryption
+                .values()
+                .any(|(block, _)| block.name == "method" && self.uses(block, secret))
+        });
+        Ok(secrets)
+    }
+
+    fn uses(&self, block: &Block, secret: &KeySecret) -> bool {
+        let mut attributes = block.body.attributes.iter();
+        attributes.any(|attribute| {
+            self.evaluator()
+                .has_variable(&attribute.value, &secret.variable)
+        })
     }
 
     /// The files that give variables their secrets.

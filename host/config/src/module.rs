@@ -6,6 +6,10 @@ use std::path::{Path, PathBuf};
 
 use super::source::ConfigError;
 
+/// The override file that `keyhost init` writes to make `tofu` fail outside `keyhost exec`.
+/// It is not part of the module's encryption settings.
+pub const GUARD_FILE: &str = "keyhost_override.tofu";
+
 /// keyhost's own file, in either syntax.
 const OWN_FILES: [&str; 2] = ["keyhost.hcl", "keyhost.json"];
 
@@ -85,7 +89,7 @@ impl ModuleFiles {
                 .any(|ending| name.ends_with(ending))
             {
                 files.variables.push(path);
-            } else if is_left_behind(name) {
+            } else if is_left_behind(name) || name == GUARD_FILE {
                 continue;
             } else if OWN_FILES.contains(&name.as_str()) {
                 files.own = Some(path);
@@ -141,6 +145,11 @@ pub fn own_file(path: &Path) -> Result<PathBuf, ConfigError> {
             OWN_FILES.join(" or ")
         ))
     })
+}
+
+/// Whether a file name has one of the extensions of OpenTofu's language.
+pub fn is_module_file(name: &str) -> bool {
+    language(name).is_some()
 }
 
 /// The name of a file of OpenTofu's language without its ending, and the ending

@@ -12,9 +12,10 @@ use super::blocks::ComponentBlock;
 use super::components::ComponentConfig;
 use super::config::Config;
 use super::convert::convert;
-use super::decode::{Decoded, Decoder};
+use super::decode::{Decoded, Decoder, KeySource};
+use super::functions::files::expanded;
 use super::graph;
-use super::reference::Address;
+use super::reference::{self, Address};
 use super::source::ConfigError;
 
 impl Config {
@@ -54,7 +55,41 @@ impl Config {
         descriptor: &Descriptor,
     ) -> Result<Decoded, ConfigError> {
         let block = &self.block(address)?.block;
-        self.decoder(address.to_string(), block).decode(descriptor)
+        let decoded = self
+            .decoder(address.to_string(), block)
+            .decode(descriptor)?;
+        // A provider reads this file once, but new keys must not go to removed recipients.
+        let recipients = decoded
+            .attributes
+            .get("recipients_file")
+            .and_then(Value::as_str);
+        if let Some(Ok(path)) = recipients.map(expanded) {
+            self.watch(&self.directory().join(path));
+        }
+        Ok(decoded)
+    }
+
+    /// Evaluates a block as it is written, to pass it on to OpenTofu. The resulting attributes
+    /// include its secrets.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the block is missing or an expression is invalid.
+    pub fn export(&self, address: &Address) -> Result<Decoded, ConfigError> {
+        let mut decoded = Decoded::default();
+        for attribute in &self.block(address)?.block.body.attributes {
+            let name = attribute.name.clone();
+            if let Some(provider) = reference::address(&attribute.value) {
+                decoded.keys.push((name, KeySource::Provider(provider)));
+                continue;
+            }
+            let value = serde_json::to_value(self.evaluator().evaluate(&attribute.value)?);
+            let invalid = |_| {
+                self.sources
+                    .error(&attribute.span, "this value has no JSON form")
+            };
+            decoded.attributes.insert(name, value.map_err(invalid)?);
+        }
+        Ok(decoded)
     }
 
     /// Decodes only the attributes that a component sees, without reading any secret.

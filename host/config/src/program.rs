@@ -3,6 +3,7 @@
 
 use std::env;
 use std::ffi::OsStr;
+use std::fs::File;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
@@ -72,6 +73,9 @@ pub fn show_on_terminal(said: &[u8]) {
     let mut stderr = io::stderr();
     if stderr.is_terminal() {
         let _ = stderr.write_all(said);
+    } else if let Ok(mut terminal) = File::options().write(true).open("/dev/tty") {
+        // `tofu` captures the standard error of key providers and credentials helpers.
+        let _ = terminal.write_all(said);
     }
 }
 

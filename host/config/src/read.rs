@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
-use keyhost_secrets::{file, shown_text, watched};
+use keyhost_secrets::{file, shown_text};
 use rustix::fs::{OFlags, fcntl_setfl};
 
 use super::source::{ConfigError, Source};
@@ -25,7 +25,6 @@ fn open(path: &Path) -> io::Result<File> {
 /// Reads a file's text, bounded.
 pub(super) fn read(path: &Path) -> Result<Source, ConfigError> {
     let name = shown_text::path(path);
-    watched::remember(path);
     let bytes = open(path).and_then(|opened| file::read_open(&opened, MAXIMUM_FILE_SIZE));
     let mut bytes = bytes.map_err(|error| match error.kind() {
         io::ErrorKind::FileTooLarge => {

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use keyhost_secrets::file;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, Redactions};
-use keyhost_secrets::watched;
 use zeroize::Zeroizing;
 
 use super::program::{self, Failure};
@@ -40,6 +40,7 @@ pub struct KeySecret {
 }
 
 /// What gives a variable its value, when something refers to it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SecretSource {
     /// A program and its arguments, never empty, and the directory in which it runs.
     Command(Vec<String>, PathBuf),
@@ -79,7 +80,7 @@ impl SecretSource {
 
 fn read_file(path: &Path, is_local: bool) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error: io::Error| format!("cannot be read: {error}");
-    let secret = watched::read(path, MAXIMUM_SIZE).map_err(failed)?;
+    let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
     // Git makes such files, and whoever can send a commit would choose the secret.
     if is_local && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
         return Err("is open to other users: if it came with the repository, it is no secret; otherwise run `chmod 600`".to_owned());

@@ -1,35 +1,67 @@
 //! All the texts that a configuration is read from, and errors that point into
 //! the right one.
 
+use std::path::Path;
+use std::sync::Arc;
+
+use super::context::Context;
 use super::source::{ConfigError, Source, Span};
+use super::watch::WatchList;
 
 /// The texts of a configuration, in the order of their places. The first is empty, and
 /// has the name of the whole.
-pub(super) struct Sources(Vec<Source>);
+pub(super) struct Sources {
+    texts: Vec<Source>,
+    pub(super) context: Context,
+    /// Files that expressions and variables have read.
+    pub(super) data_files: Arc<WatchList>,
+    pub(super) warnings: Vec<String>,
+}
 
 impl Sources {
     /// No texts yet. The name is that of the whole configuration.
     pub(super) fn new(name: String) -> Self {
-        Self(vec![Source::new(name, String::new())])
+        Self {
+            texts: vec![Source::new(name, String::new())],
+            context: Context::default(),
+            data_files: Arc::default(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Reads and adds a file.
+    pub(super) fn read(&mut self, path: &Path) -> Result<&Source, ConfigError> {
+        let source = self.context.read(path)?;
+        Ok(self.add(source))
+    }
+
+    /// Whether a word occurs outside comment lines.
+    pub(super) fn mentions(&self, word: &str) -> bool {
+        // In a heredoc, such a line is a template.
+        let is_comment = |line: &str| line.trim_start().starts_with('#') && !line.contains('{');
+        let mut lines = self.texts.iter().flat_map(|source| source.text().lines());
+        lines.any(|line| line.contains(word) && !is_comment(line))
     }
 
     /// Takes in a text, and gives it its place.
     pub(super) fn add(&mut self, mut source: Source) -> &Source {
         // One byte lies between two texts, so that every place is in one alone.
-        source.start = self.0.last().map_or(0, |last| last.end() + 1);
-        self.0.push(source);
-        &self.0[self.0.len() - 1]
+        source.start = self.texts.last().map_or(0, |last| last.end() + 1);
+        self.texts.push(source);
+        &self.texts[self.texts.len() - 1]
     }
 
     /// The name of the whole configuration.
     pub(super) fn name(&self) -> &str {
-        self.0[0].name()
+        self.texts[0].name()
     }
 
     /// The text that a place is in.
     pub(super) fn of(&self, span: &Span) -> &Source {
-        let after = self.0.partition_point(|source| source.start <= span.start);
-        &self.0[after - 1]
+        let after = self
+            .texts
+            .partition_point(|source| source.start <= span.start);
+        &self.texts[after - 1]
     }
 
     /// As [`Source::error`].

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use hcl_edit::expr::Expression;
 use keyhost_secrets::shown_text;
 
+use super::context::Context;
 use super::document::{self, Block, Body};
 use super::evaluate::{Evaluator, Scope};
 use super::functions::files::expanded;
@@ -13,7 +14,6 @@ use super::inputs::{Inputs, OWN_PREFIX};
 use super::layout::VARIABLES_FILE;
 use super::nfc;
 use super::parser;
-use super::read::read;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
 use super::sources::Sources;
@@ -64,7 +64,7 @@ pub(super) fn variables(
         if let Some(variable) = variables.get_mut(name) {
             if text.is_empty() && variable.source.is_some() {
                 let message = format!(
-                    "{OWN_PREFIX}{name} is empty: give it the secret, or unset it to have that read"
+                    "{OWN_PREFIX}{name} is empty; set it, or unset it to use the variable's `command` or `file`"
                 );
                 return Err(ConfigError::new(message));
             }
@@ -74,10 +74,16 @@ pub(super) fn variables(
     // The module may have another variable of the name.
     let without_source = |variable: &Variable| variable.source.is_none();
     for path in files {
-        read_file(path, &scope, &mut variables, without_source)?;
+        read_file(
+            &sources.context,
+            path,
+            &scope,
+            &mut variables,
+            without_source,
+        )?;
     }
     for path in &inputs.files {
-        read_file(path, &scope, &mut variables, |_| true)?;
+        read_file(&sources.context, path, &scope, &mut variables, |_| true)?;
     }
     for (name, text) in &inputs.values {
         let variable = variables.get_mut(name).ok_or_else(|| {
@@ -160,13 +166,14 @@ fn secret_source(
 }
 
 fn read_file(
+    context: &Context,
     path: &Path,
     scope: &Scope,
     variables: &mut Variables,
     takes: impl Fn(&Variable) -> bool,
 ) -> Result<(), ConfigError> {
     let mut sources = Sources::new(shown_text::path(path));
-    let body = Syntax::of(path).parse(sources.add(read(path)?), &VARIABLES_FILE)?;
+    let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
     let evaluator = Evaluator::new(&sources, scope);
     for attribute in &body.attributes {
         // A file may serve several configurations.

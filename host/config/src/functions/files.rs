@@ -1,6 +1,8 @@
 //! Files and their paths.
 
+use std::cell::RefCell;
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 use std::{env, mem};
 
 use base64::Engine;
@@ -9,14 +11,43 @@ use hcl::Value;
 use hcl::eval::FuncArgs;
 
 use super::arguments::texts;
+use crate::watch::WatchList;
 
 /// The largest file that is read, in bytes.
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;
 
+thread_local! {
+    /// HCL functions are plain function pointers, so they cannot capture their configuration.
+    static CURRENT: RefCell<(PathBuf, Arc<WatchList>)> = RefCell::default();
+}
+
+/// Lends a configuration's working directory and watch list to one evaluation.
+pub(crate) struct Access(());
+
+impl Access {
+    pub(crate) fn enter(directory: Option<&Path>, watched: &Arc<WatchList>) -> Self {
+        CURRENT.set((
+            directory.map(Path::to_owned).unwrap_or_default(),
+            Arc::clone(watched),
+        ));
+        Self(())
+    }
+}
+
+impl Drop for Access {
+    fn drop(&mut self) {
+        CURRENT.take();
+    }
+}
+
+fn resolve(path: &str) -> PathBuf {
+    CURRENT.with_borrow(|(directory, _)| directory.join(path))
+}
+
 /// Without `.` and `..`, whatever there is on the disk.
 pub(super) fn abspath(arguments: FuncArgs) -> Result<Value, String> {
     let [path] = texts(arguments)?;
-    let whole = std::path::absolute(if path.is_empty() { "." } else { &path });
+    let whole = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }));
     let whole = whole.map_err(|_| "there is no working directory")?;
     let mut clean = PathBuf::new();
     for part in whole.components() {
@@ -69,12 +100,14 @@ pub(super) fn filebase64(arguments: FuncArgs) -> Result<Value, String> {
 
 pub(super) fn fileexists(arguments: FuncArgs) -> Result<Value, String> {
     let [path] = texts(arguments)?;
-    Ok(Path::new(&path).is_file().into())
+    Ok(resolve(&path).is_file().into())
 }
 
 /// The path is not told: it may be a secret that was meant to be in the file.
 fn read(path: &str) -> Result<Vec<u8>, String> {
-    keyhost_secrets::watched::read(Path::new(path), MAXIMUM_FILE_SIZE)
+    let path = resolve(path);
+    CURRENT.with_borrow(|(_, watched)| watched.add(&path));
+    keyhost_secrets::file::read(&path, MAXIMUM_FILE_SIZE)
         .map(|mut bytes| mem::take(&mut *bytes))
         .map_err(|error| format!("the file cannot be read: {error}"))
 }

@@ -1,0 +1,113 @@
+//! Finds the configuration for a directory: the nearest `keyhost.hcl` in that directory or a
+//! parent, up to the root of the Git repository.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+use keyhost_secrets::shown_text;
+use rustix::process::geteuid;
+
+use super::source::ConfigError;
+
+/// The name of the configuration file.
+pub const FILE_NAME: &str = "keyhost.hcl";
+
+/// Directories of copied or downloaded modules. The directory that contains them chooses the key.
+const CACHES: [&str; 2] = [".terragrunt-cache", ".terraform"];
+
+/// The configuration that applies to `directory`.
+///
+/// # Errors
+/// [`ConfigError`] if the nearest one is in a parent directory and belongs to another user.
+pub fn find(directory: &Path) -> Result<Option<PathBuf>, ConfigError> {
+    let own = directory.join(FILE_NAME);
+    if own.symlink_metadata().is_ok() {
+        return Ok(Some(own));
+    }
+    // JSON has to be named with `--config`, but it must not be passed over for a parent's key.
+    if own.with_extension("json").exists() {
+        return Ok(None);
+    }
+    candidates(directory, None).into_iter().next().transpose()
+}
+
+/// Every configuration in `directory` and its parents, nearest first. One that belongs to
+/// another user is an error.
+///
+/// Outside a repository, parents are searched only if `directory` is inside `boundary`.
+pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathBuf, ConfigError>> {
+    let resolve = |path: &Path| fs::canonicalize(path.join(".")).ok();
+    let Some(directory) = resolve(directory) else {
+        return Vec::new();
+    };
+    let parts = directory.iter();
+    let start: PathBuf = parts
+        .take_while(|part| CACHES.iter().all(|cache| part != cache))
+        .collect();
+    let boundary = boundary
+        .and_then(resolve)
+        .filter(|boundary| start.starts_with(boundary));
+    let repository = start
+        .ancestors()
+        .find(|parent| parent.join(".git").exists());
+    let top = repository.or(boundary.as_deref()).unwrap_or(&start);
+    // The module's owner can already run programs, and containers often mount a checkout under
+    // another user ID.
+    let trusted = [Some(0), Some(geteuid().as_raw()), owner(start.metadata())];
+    start
+        .ancestors()
+        .take_while(|parent| parent.starts_with(top))
+        .map(|parent| relative(&parent.join(FILE_NAME)))
+        .filter(|path| path.symlink_metadata().is_ok())
+        .map(|path| check_owner(path, &trusted))
+        .collect()
+}
+
+fn owner(metadata: io::Result<fs::Metadata>) -> Option<u32> {
+    metadata.ok().map(|file| file.uid())
+}
+
+/// A configuration runs programs and chooses keys, so another user must not be able to supply it.
+fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, ConfigError> {
+    let owners = [owner(path.symlink_metadata()), owner(path.metadata())];
+    if owners
+        .iter()
+        .all(|owner| owner.is_none() || trusted.contains(owner))
+    {
+        return Ok(path);
+    }
+    Err(ConfigError::new(format!(
+        "{} belongs to another user\nhelp: if you trust it, name it with --config or KEYHOST_CONFIG",
+        shown_text::path(&path)
+    )))
+}
+
+/// Expresses an absolute path relative to the working directory, unless they share only `/`.
+pub fn relative(path: &Path) -> PathBuf {
+    let here = env::current_dir().unwrap_or_default();
+    let mut up = PathBuf::new();
+    for parent in here.ancestors().filter(|parent| parent.parent().is_some()) {
+        if let Ok(rest) = path.strip_prefix(parent) {
+            return up.join(rest);
+        }
+        up.push("..");
+    }
+    path.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::{check_owner, owner};
+
+    #[test]
+    fn a_file_of_another_user_is_refused() {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
+        let user = owner(path.metadata()).expect("owner");
+        assert_eq!(check_owner(path.clone(), &[Some(user)]), Ok(path.clone()));
+        let error = check_owner(path, &[Some(user + 1)]).expect_err("untrusted");
+        assert!(error.message().contains("belongs to another user"));
+    }
+}

@@ -1,0 +1,84 @@
+//! What a module's own `encryption` block declares, without evaluating it.
+
+use std::collections::BTreeSet;
+use std::iter;
+use std::path::Path;
+
+use super::document::{Block, Body};
+use super::environment;
+use super::inputs::Inputs;
+use super::layout::MODULE_FILE;
+use super::merge::{normalise, override_with};
+use super::module::ModuleFiles;
+use super::read::read;
+use super::reference;
+use super::syntax::Syntax;
+
+/// The methods and targets that `tofu` finds in a module.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Outline {
+    /// Whether the directory contains module files.
+    pub is_module: bool,
+    /// The declared methods, as `method.TYPE.NAME`.
+    pub methods: BTreeSet<String>,
+    /// The method of the `state` target, followed by its fallbacks.
+    pub state: Vec<String>,
+    /// The same for the `plan` target.
+    pub plan: Vec<String>,
+    /// Whether `remote_state_data_sources` has a `default` block.
+    pub has_remote_default: bool,
+}
+
+impl Outline {
+    /// Reads a module and the `TF_ENCRYPTION` of `inputs`. Invalid files are skipped, because
+    /// `tofu` reports them.
+    pub fn read(directory: &Path, inputs: &Inputs) -> Self {
+        let files = ModuleFiles::find(&directory.join(".")).unwrap_or_default();
+        let bodies = files
+            .primary
+            .iter()
+            .chain(&files.overrides)
+            .filter_map(|path| {
+                let source = read(path)
+                    .ok()
+                    .filter(|source| source.text().contains("encryption"))?;
+                Syntax::of(path).parse(&source, &MODULE_FILE).ok()
+            });
+        let inherited = environment::source(inputs.encryption.as_ref());
+        let inherited = inherited.and_then(|source| environment::parse(&source).ok());
+        let mut merged = Body::default();
+        for mut body in bodies.chain(inherited) {
+            normalise(&mut body);
+            override_with(&mut merged, body);
+        }
+        let mut outline = Self {
+            is_module: !files.primary.is_empty(),
+            ..Self::default()
+        };
+        for block in merged
+            .blocks("encryption")
+            .flat_map(|block| &block.body.blocks)
+        {
+            match block.name.as_str() {
+                "method" => {
+                    _ = outline
+                        .methods
+                        .insert(format!("method.{}", block.labels.join(".")))
+                }
+                "state" => outline.state = methods(block),
+                "plan" => outline.plan = methods(block),
+                _ => outline.has_remote_default |= block.body.blocks("default").next().is_some(),
+            }
+        }
+        outline
+    }
+}
+
+fn methods(target: &Block) -> Vec<String> {
+    iter::successors(Some(target), |block| block.body.blocks("fallback").next())
+        .filter_map(|block| {
+            Some(reference::path(&block.body.attribute("method")?.value)?.join("."))
+        })
+        .collect()
+}
