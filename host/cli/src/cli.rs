@@ -8,9 +8,11 @@ mod values;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use keyhost::tofu::{Callback, OtherMethod};
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::is_name;
 use keyhost_policy::kind::PluginKind;
@@ -44,7 +46,7 @@ pub(crate) struct Cli {
 pub(crate) struct Global {
     /// The configuration: a file in HCL or, where its name ends in .json, in
     /// JSON, or the directory of an OpenTofu module with a keyhost.hcl in it;
-    /// - is standard input [default: keyhost.hcl] [env: KEYHOST_CONFIG]
+    /// - is standard input [default: the nearest keyhost.hcl in the repository] [env: KEYHOST_CONFIG]
     #[arg(long, global = true, value_name = "PATH")]
     pub(crate) config: Option<PathBuf>,
     /// Set a variable. Other users can see the value while keyhost runs: for
@@ -123,12 +125,15 @@ pub(crate) enum Command {
 #[derive(Args)]
 pub(crate) struct Init {
     /// Print the settings that make tofu ask keyhost for keys, and write no files: hcl is a
-    /// terraform block, env the value of TF_ENCRYPTION
+    /// terraform block, env the value of TF_ENCRYPTION, guard the file keyhost_override.tofu
     #[arg(long, value_name = "FORM", conflicts_with = "command")]
     pub(crate) print: Option<InitPrint>,
-    /// Encrypt for people, in place of a passphrase: a file with their SSH or age public keys
+    /// Encrypt to the SSH or age recipients in FILE instead of a passphrase
     #[arg(long, value_name = "FILE", conflicts_with_all = ["command", "print"])]
     pub(crate) recipients: Option<String>,
+    /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
+    #[arg(long, conflicts_with = "print")]
+    pub(crate) no_guard: bool,
     /// The program that prints the passphrase, and its arguments [default: a new
     /// passphrase in a file]
     #[arg(last = true, value_name = "COMMAND")]
@@ -140,6 +145,7 @@ pub(crate) struct Init {
 pub(crate) enum InitPrint {
     Hcl,
     Env,
+    Guard,
 }
 
 #[derive(Args)]
@@ -165,8 +171,14 @@ pub(crate) struct Provide {
 #[derive(Args)]
 pub(crate) struct External {
     /// The key provider: key_provider.TYPE.NAME
-    #[arg(value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
-    pub(crate) address: Address,
+    #[arg(required = true, value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
+    pub(crate) address: Option<Address>,
+    /// Fail with an explanation after this time; tofu stops a key provider after 60s
+    #[arg(long, value_name = "TIME", default_value = "55s", value_parser = values::parse_time)]
+    pub(crate) time_limit: Duration,
+    /// A call from the TF_ENCRYPTION that `keyhost exec` generates
+    #[arg(long, hide = true, conflicts_with = "address")]
+    pub(crate) keyhost_call: Option<Callback>,
 }
 
 #[derive(Args)]
@@ -211,12 +223,13 @@ pub(crate) struct Exec {
     #[arg(long, conflicts_with = "env")]
     pub(crate) file_descriptor: bool,
     /// Have tofu read states that another method encrypted, and encrypt them with the next
-    /// change: unencrypted, or a method of the module, method.TYPE.NAME
+    /// change: unencrypted, a method of the module (method.TYPE.NAME), or opentofu (OpenTofu's
+    /// own key provider with the configured settings; this gives tofu the passphrase)
     #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_to")]
-    pub(crate) migrate_from: Option<String>,
+    pub(crate) migrate_from: Option<OtherMethod>,
     /// The way back: have tofu write states with this method
     #[arg(long, value_name = "METHOD", value_parser = parse_method)]
-    pub(crate) migrate_to: Option<String>,
+    pub(crate) migrate_to: Option<OtherMethod>,
     /// Keep KEYHOST_VAR_NAME and sensitive TF_VAR_NAME in the command's environment
     #[arg(long)]
     pub(crate) keep_env: bool,
@@ -236,12 +249,15 @@ fn parse_resource(text: &str) -> Result<Address, String> {
     address.map_err(|error| format!("{error}; a command comes after --"))
 }
 
-fn parse_method(text: &str) -> Result<String, &'static str> {
+fn parse_method(text: &str) -> Result<OtherMethod, &'static str> {
     let parts: Vec<_> = text.split('.').collect();
     match parts[..] {
-        ["unencrypted"] => Ok(text.to_owned()),
-        ["method", kind, name] if is_name(kind) && is_name(name) => Ok(text.to_owned()),
-        _ => Err("it takes unencrypted, or a method of the module: method.TYPE.NAME"),
+        ["unencrypted"] => Ok(OtherMethod::Unencrypted),
+        ["opentofu"] => Ok(OtherMethod::OpenTofu),
+        ["method", kind, name] if is_name(kind) && is_name(name) => {
+            Ok(OtherMethod::Module(text.to_owned()))
+        }
+        _ => Err("it takes unencrypted, opentofu, or a method of the module: method.TYPE.NAME"),
     }
 }
 

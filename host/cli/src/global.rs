@@ -1,20 +1,22 @@
 //! What commands share: the configuration, the cache, the log.
 
-use std::ffi::OsString;
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
 use anyhow::Context;
 use clap::ValueEnum;
+use keyhost::Callbacks;
+use keyhost::agent::{Client, Options};
 use keyhost::defaults;
 use keyhost::key_provider::KeyProviders;
-use keyhost::run::Run;
 use keyhost::storage;
-use keyhost_config::Config;
-use keyhost_config::inputs::{Inputs, OWN_PREFIX};
+use keyhost::tofu::Encryption;
+use keyhost_config::inputs::Inputs;
 use keyhost_config::source::{ConfigError, Source};
 use keyhost_config::syntax::Syntax;
+use keyhost_config::{Config, lookup, workspace};
 use keyhost_policy::descriptor::is_name;
 use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::cache::Cache;
@@ -32,6 +34,42 @@ impl Global {
     /// The path of the configuration.
     pub(crate) fn config_path(&self) -> PathBuf {
         self.config.clone().unwrap_or_else(defaults::config)
+    }
+
+    /// The configuration that `--config` or `KEYHOST_CONFIG` names. It turns the lookup off.
+    pub(crate) fn named_config(&self) -> Option<PathBuf> {
+        self.config.clone().or_else(defaults::named_config)
+    }
+
+    /// The configuration for a directory.
+    fn find_config(&self, directory: &Path) -> Result<PathBuf, ConfigError> {
+        if let Some(path) = self.named_config() {
+            return Ok(path);
+        }
+        lookup::find(directory)?.ok_or_else(|| {
+            let json = directory.join(defaults::CONFIG).with_extension("json");
+            let example = if json.exists() {
+                &json
+            } else {
+                Path::new("PATH")
+            };
+            ConfigError::new(format!(
+                "there is no {} here: pass --config {} or set KEYHOST_CONFIG",
+                defaults::CONFIG,
+                example.display()
+            ))
+        })
+    }
+
+    /// The workspace of the working directory, or of a named configuration's directory.
+    fn workspace(&self) -> String {
+        match self.named_config() {
+            Some(path) if path.is_dir() => workspace::chosen(&path),
+            Some(path) if workspace::chosen(Path::new("")) == workspace::DEFAULT => {
+                workspace::chosen(files::parent(&path))
+            }
+            _ => workspace::chosen(Path::new("")),
+        }
     }
 
     /// What a command to paste begins with.
@@ -66,32 +104,49 @@ impl Global {
         &self,
         read: Option<Map<String, Value>>,
     ) -> anyhow::Result<Config> {
-        let path = self.config_path();
-        let is_default = path == Path::new(defaults::CONFIG);
-        if is_default && self.config.is_none() && !path.exists() {
-            let json = Path::new(defaults::CONFIG).with_extension("json");
-            let found = if json.exists() {
-                &json
-            } else {
-                Path::new("PATH")
-            };
-            return Err(ConfigError::new(format!(
-                "there is no {} here: pass --config {} or set KEYHOST_CONFIG",
-                defaults::CONFIG,
-                found.display()
-            ))
-            .into());
+        self.load_config_in(
+            &self.workspace(),
+            &Inputs {
+                read,
+                ..self.inputs()?
+            },
+        )
+    }
+
+    /// The variables and `TF_ENCRYPTION`, from the environment and the command line.
+    pub(crate) fn inputs(&self) -> anyhow::Result<Inputs> {
+        Ok(Inputs {
+            files: self.var_file.clone(),
+            values: self
+                .var
+                .iter()
+                .map(|text| variable(text))
+                .collect::<Result<_, _>>()?,
+            ..Inputs::from_environment(std::env::vars_os())?
+        })
+    }
+
+    /// The configuration for a workspace. Its warnings are printed.
+    pub(crate) fn load_config_in(
+        &self,
+        workspace: &str,
+        inputs: &Inputs,
+    ) -> anyhow::Result<Config> {
+        let config = self.read_config(workspace, inputs)?;
+        for warning in config.warnings() {
+            stderr::warning(warning);
         }
-        let mut inputs = Inputs::from_environment(std::env::vars_os())?;
-        inputs.read = read;
-        inputs.files.clone_from(&self.var_file);
-        inputs.values = self
-            .var
-            .iter()
-            .map(|text| variable(text))
-            .collect::<Result<_, _>>()?;
+        Ok(config)
+    }
+
+    fn read_config(&self, workspace: &str, inputs: &Inputs) -> anyhow::Result<Config> {
+        let path = self.find_config(Path::new(""))?;
         if !files::is_standard_stream(&path) {
-            return Ok(Config::load(&path, &inputs)?);
+            let mut context = keyhost_config::Context::default().workspace(workspace);
+            if self.named_config().is_none() {
+                context = context.beside(&path);
+            }
+            return Ok(Config::load_in(&context, &path, inputs)?);
         }
         let text = files::read(&path)?;
         let text = std::str::from_utf8(&text).context("the configuration is not UTF-8")?;
@@ -101,22 +156,24 @@ impl Global {
             false => Syntax::Hcl,
         };
         let source = Source::new(files::name(&path), text.to_owned());
-        Ok(Config::parse(source, syntax, Path::new(""), &inputs)?)
+        Ok(Config::parse(source, syntax, Path::new(""), inputs)?)
     }
 
-    /// The configuration's key providers. Within a run, that makes the keys.
+    /// The key providers. Under `keyhost exec`, they get their keys from its agent.
     pub(crate) fn key_providers<'a>(&self, config: &'a Config) -> KeyProviders<'a> {
-        KeyProviders::new(config, self.cache(), self.log_sink()).within(self.run())
+        KeyProviders::new(config, self.cache(), self.log_sink())
+            .with_agent(self.agent_client())
+            .with_callbacks(Arc::new(Terminal))
     }
 
-    /// What the run that started this process answers. Without one, this process works alone.
+    /// Asks the agent of `keyhost exec`, or does the work here if none serves this process.
     pub(crate) fn answer<T>(
         &self,
-        ask: impl FnOnce(&Run) -> keyhost::error::Result<Option<T>>,
+        ask: impl FnOnce(&Client) -> keyhost::error::Result<Option<T>>,
         alone: impl FnOnce(&Config, KeyProviders<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        if let Some(run) = self.run()
-            && let Some(answer) = ask(&run)?
+        if let Some(agent) = self.agent_client()
+            && let Some(answer) = ask(&agent)?
         {
             return Ok(answer);
         }
@@ -124,17 +181,52 @@ impl Global {
         alone(&config, self.key_providers(&config))
     }
 
-    /// The `keyhost exec` that runs this process. It knows nothing of values that are given
-    /// here.
-    pub(crate) fn run(&self) -> Option<Run> {
-        let is_given = |(name, _): (OsString, OsString)| {
-            let name = name.to_string_lossy().into_owned();
-            name.starts_with(OWN_PREFIX)
-        };
-        if !self.var.is_empty() || std::env::vars_os().any(is_given) {
-            return None;
+    /// A client of the `keyhost exec` that started this process, unless `--var` changes a value.
+    pub(crate) fn agent_client(&self) -> Option<Client> {
+        let client =
+            Client::from_environment(&self.config_path()).filter(|_| self.var.is_empty())?;
+        Some(client.workspace(&self.workspace()))
+    }
+
+    /// The settings for an agent that serves the module in `directory`, among others.
+    pub(crate) fn agent_options(&self, directory: &Path) -> anyhow::Result<Options> {
+        self.agent_options_with(directory, self.inputs()?)
+    }
+
+    /// The same, with other inputs.
+    pub(crate) fn agent_options_with(
+        &self,
+        directory: &Path,
+        inputs: Inputs,
+    ) -> anyhow::Result<Options> {
+        let path = self
+            .find_config(Path::new(""))
+            .or_else(|_| self.find_config(directory))?;
+        Ok(self.with_providers(Options::new(path, inputs).lookup(self.named_config().is_none())))
+    }
+
+    /// Gives an agent this program's cache, log and terminal.
+    pub(crate) fn with_providers(&self, options: Options) -> Options {
+        let (directory, log) = (self.cache_dir.clone(), self.log_sink());
+        let options = options.callbacks(Arc::new(Terminal));
+        options.providers(move |config| {
+            KeyProviders::new(config, cache(directory.clone()), log.clone())
+        })
+    }
+
+    /// The generator of a `TF_ENCRYPTION` that calls this program.
+    pub(crate) fn tofu_encryption(&self) -> anyhow::Result<Encryption> {
+        Ok(Encryption::new(self.program()?))
+    }
+
+    /// This program and its variables files, for use in any directory.
+    pub(crate) fn program(&self) -> anyhow::Result<Vec<String>> {
+        let program = std::env::current_exe().context("keyhost cannot find its own executable")?;
+        let mut words = vec![utf8(&program)?];
+        for file in &self.var_file {
+            words.extend(["--var-file".to_owned(), utf8(&std::path::absolute(file)?)?]);
         }
-        Run::from_environment(&self.config_path())
+        Ok(words)
     }
 
     /// Loads a component for a look at it.
@@ -158,11 +250,33 @@ impl Global {
 
     /// The compile cache: the directory that was asked for, or the user's.
     pub(crate) fn cache(&self) -> Cache {
-        match self.cache_dir.clone().or_else(defaults::cache) {
-            Some(directory) => Cache::new(directory, Box::new(stderr::warning)),
-            None => Cache::none(),
-        }
+        cache(self.cache_dir.clone())
     }
+}
+
+fn cache(directory: Option<PathBuf>) -> Cache {
+    match directory.or_else(defaults::cache) {
+        Some(directory) => Cache::new(directory, Box::new(stderr::warning)),
+        None => Cache::none(),
+    }
+}
+
+struct Terminal;
+
+impl Callbacks for Terminal {
+    fn warn(&self, message: &str) {
+        stderr::warning(message);
+    }
+
+    fn can_prompt(&self) -> bool {
+        io::stdin().is_terminal()
+    }
+}
+
+/// A path for use in HCL.
+pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
+    let text = path.to_str().map(str::to_owned);
+    text.with_context(|| format!("the path {} is not UTF-8", files::shown(path)))
 }
 
 /// Splits `NAME=VALUE`. What is wrong is not shown: it may be a secret.

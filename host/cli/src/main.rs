@@ -10,18 +10,18 @@ mod error;
 mod files;
 mod global;
 mod invocation;
-mod local_state;
 mod project;
 mod side_by_side;
 mod stderr;
 mod time_limit;
-mod tofu;
 
 use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{CommandFactory, Parser};
+
+keyhost_secrets::detect_closed_output!();
 
 fn main() -> ExitCode {
     keyhost_secrets::process::harden();

@@ -12,6 +12,21 @@ use crate::cli::LogLevel;
 
 static COLOURED: AtomicBool = AtomicBool::new(false);
 
+static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
+
+/// Shows warnings on the terminal too, because the parent process hides standard error.
+pub(crate) fn copy_warnings_to_terminal() {
+    COPIES_WARNINGS.store(!std::io::stderr().is_terminal(), Ordering::Relaxed);
+}
+
+fn copy(line: &str) {
+    if COPIES_WARNINGS.load(Ordering::Relaxed) {
+        keyhost_config::program::show_on_terminal(
+            shown_text::lines(&format!("keyhost: {line}\n")).as_bytes(),
+        );
+    }
+}
+
 /// Decides whether messages are coloured.
 pub(crate) fn set_color(choice: clap::ColorChoice) {
     let coloured = match choice {
@@ -30,6 +45,7 @@ pub(crate) fn error(error: &anyhow::Error) {
 /// Shows what does not end a command.
 pub(crate) fn warning(text: &str) {
     say("warning", "33", text);
+    copy(&format!("warning: {text}"));
 }
 
 /// Shows progress or a summary.
@@ -100,5 +116,6 @@ impl LogSink for StderrLog {
             last.clone_from(&text);
         }
         note(&text);
+        copy(&text);
     }
 }

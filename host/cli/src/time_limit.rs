@@ -12,12 +12,18 @@ pub(crate) struct Running(#[allow(dead_code)] Sender<()>);
 /// Ends the process with an error when the limit is over. What is stored is
 /// stored in one step, so that an end at any point loses nothing.
 pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<Running> {
+    start_with_message(
+        limit,
+        format!("{action} timed out after {limit:?} (--time-limit)"),
+    )
+}
+
+/// Like [`start`], with the whole error message.
+pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Result<Running> {
     let (running, ended) = mpsc::channel();
     background::start(move || {
         if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-            stderr::error(&anyhow::anyhow!(
-                "{action} timed out after {limit:?} (--time-limit)"
-            ));
+            stderr::error(&anyhow::Error::msg(message));
             process::exit(1);
         }
     })?;

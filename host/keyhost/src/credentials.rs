@@ -1,22 +1,44 @@
 //! Tokens for hosts. A credentials helper component decides; the host keeps the tokens,
 //! and hands each out for its own host alone.
 
+pub mod action;
 pub mod object;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use keyhost_config::Config;
 use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::host_name::HostName;
+use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_storage::Storage;
+use zeroize::Zeroizing;
 
+use crate::agent::protocol::failure;
 use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::services::Services;
+use action::CredentialsAction;
 use object::CredentialsObject;
+
+/// The helper of the named type, or else the only one. The result is `None` if there are several.
+///
+/// # Errors
+/// [`Error::Config`] if there is none.
+pub fn helper_address(config: &Config, named: Option<&str>) -> Result<Option<Address>> {
+    let plugin = PluginKind::CredentialsHelper;
+    if let Some(kind) = named {
+        return Ok(Some(Address::new(plugin, kind, "")));
+    }
+    let mut addresses = config.addresses(plugin);
+    let missing = || ConfigError::new("the configuration has no credentials_helper block");
+    let first = addresses.next().ok_or_else(missing)?;
+    Ok(addresses.next().is_none().then(|| first.clone()))
+}
 
 /// One configured credentials helper.
 pub struct Credentials<'a> {
@@ -51,6 +73,31 @@ impl<'a> Credentials<'a> {
             true => self.services.sealed().map(drop),
             false => Ok(()),
         }
+    }
+
+    /// Performs an action and returns the output for the client.
+    pub fn perform(&self, action: &CredentialsAction) -> Result<Zeroizing<String>> {
+        let parse = |host: &str| host.parse::<HostName>().map_err(failure);
+        Ok(Zeroizing::new(match action {
+            CredentialsAction::Get(host) => match self.get(&parse(host)?)? {
+                None => "{}\n".to_owned(),
+                Some(object) => [
+                    str::from_utf8(object.secret().expose()).map_err(failure)?,
+                    "\n",
+                ]
+                .concat(),
+            },
+            CredentialsAction::Store(host, object) => {
+                let object = CredentialsObject::parse(object.as_bytes()).map_err(failure)?;
+                self.store(&parse(host)?, &object)?;
+                String::new()
+            }
+            CredentialsAction::Forget(host) => {
+                self.forget(&parse(host)?)?;
+                String::new()
+            }
+            CredentialsAction::List => self.hosts()?.into_iter().map(|host| host + "\n").collect(),
+        }))
     }
 
     /// The credentials of a host, byte for byte as they were stored.

@@ -3,13 +3,22 @@
 use std::env;
 use std::path::PathBuf;
 
-/// The configuration in the working directory.
-pub const CONFIG: &str = "keyhost.hcl";
+use keyhost_config::lookup;
 
-/// The configuration that `KEYHOST_CONFIG` names, or else [`CONFIG`].
+/// The configuration in the working directory.
+pub const CONFIG: &str = lookup::FILE_NAME;
+
+/// The configuration that `KEYHOST_CONFIG` names.
+pub fn named_config() -> Option<PathBuf> {
+    env::var_os("KEYHOST_CONFIG")
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from)
+}
+
+/// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
 pub fn config() -> PathBuf {
-    let path = env::var_os("KEYHOST_CONFIG").filter(|path| !path.is_empty());
-    path.map_or_else(|| CONFIG.into(), PathBuf::from)
+    let found = named_config().or_else(|| lookup::find("".as_ref()).ok()?);
+    found.unwrap_or_else(|| CONFIG.into())
 }
 
 /// The compile cache: `$KEYHOST_CACHE_DIR`, `$XDG_CACHE_HOME/keyhost` or

@@ -20,6 +20,7 @@
 //! Features: `compiler`, on by default, compiles components; `redis` keeps tokens on a
 //! server.
 
+pub mod agent;
 pub mod clock;
 pub mod credentials;
 pub mod defaults;
@@ -32,15 +33,19 @@ pub mod key_provider;
 pub mod log_file;
 pub mod lone_component;
 pub mod readers;
-pub mod run;
 pub mod state;
 pub mod storage;
+pub mod tofu;
 
+mod callbacks;
+mod compat;
 mod configured;
 mod loaded;
 mod method;
 mod services;
 
+pub use callbacks::Callbacks;
+pub use compat::run;
 pub use error::{Error, Result};
 pub use key_provider::KeyProviders;
 pub use keyhost_config::Config;

@@ -56,17 +56,26 @@ pub fn harden() {
 /// Whether standard output was closed when the program started.
 static CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// Runs before Rust's own start, which puts `/dev/null` in the place of closed
-/// streams: what is written would be lost without an error.
-#[used]
-#[allow(unsafe_code)]
-// SAFETY: the loader calls the functions of this section, which have this type.
-#[cfg_attr(target_os = "macos", unsafe(link_section = "__DATA,__mod_init_func"))]
-#[cfg_attr(not(target_os = "macos"), unsafe(link_section = ".init_array"))]
-static AT_START: extern "C" fn() = note_closed;
+/// Makes [`is_output_closed`](crate::process::is_output_closed) work. Invoke it once, at the top
+/// level of a program.
+///
+/// The check has to run before `main`, because Rust's runtime replaces closed standard streams
+/// with `/dev/null`.
+#[macro_export]
+macro_rules! detect_closed_output {
+    () => {
+        #[used]
+        #[allow(unsafe_code)]
+        // SAFETY: the loader calls the functions of this section, which have this type.
+        #[cfg_attr(target_os = "macos", unsafe(link_section = "__DATA,__mod_init_func"))]
+        #[cfg_attr(not(target_os = "macos"), unsafe(link_section = ".init_array"))]
+        static DETECT_CLOSED_OUTPUT: extern "C" fn() = $crate::process::record_closed_output;
+    };
+}
 
+#[doc(hidden)]
 #[allow(unsafe_code)]
-extern "C" fn note_closed() {
+pub extern "C" fn record_closed_output() {
     // SAFETY: the number is not used beyond this call, which a closed one fails.
     let stdout = unsafe { BorrowedFd::borrow_raw(1) };
     let closed = rustix::io::fcntl_getfd(stdout).is_err();
@@ -74,7 +83,7 @@ extern "C" fn note_closed() {
 }
 
 /// Whether standard output was closed when the program started: what is written to it is
-/// lost.
+/// lost. The program has to invoke [`detect_closed_output!`](crate::detect_closed_output).
 pub fn is_output_closed() -> bool {
     CLOSED.load(Ordering::Relaxed)
 }

@@ -13,9 +13,9 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use keyhost::{defaults, log_file};
-use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::source::ConfigError;
+use keyhost_config::{Config, Context, lookup, workspace};
 use keyhost_secrets::process::is_output_closed;
 use keyhost_terraform_plugin::{Options, is_plugin_start, serve};
 
@@ -27,6 +27,8 @@ Terraform starts this plugin. For people:
 
   terraform-provider-keyhost dev-overrides   print how Terraform finds it
   terraform-provider-keyhost docs            print the reference of every type";
+
+keyhost_secrets::detect_closed_output!();
 
 fn main() -> ExitCode {
     keyhost_secrets::process::harden();
@@ -67,10 +69,13 @@ fn for_people(command: Option<&str>) -> Result<(), String> {
 }
 
 fn config() -> Result<Config, ConfigError> {
-    Config::load(
-        &defaults::config(),
-        &Inputs::from_environment(env::vars_os())?,
-    )
+    let inputs = Inputs::from_environment(env::vars_os())?;
+    if let Some(path) = defaults::named_config() {
+        return Config::load(&path, &inputs);
+    }
+    let path = lookup::find("".as_ref())?.unwrap_or_else(|| defaults::CONFIG.into());
+    let context = Context::default().workspace(&workspace::chosen("".as_ref()));
+    Config::load_in(&context.beside(&path), &path, &inputs)
 }
 
 /// Terraform keeps standard error in its own log, if it keeps one.

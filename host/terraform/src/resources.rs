@@ -4,12 +4,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
 use keyhost::Error;
+use keyhost::agent::Client;
 use keyhost::clock::WallClock;
 use keyhost::defaults;
 use keyhost::ephemeral::EphemeralResources as Components;
 use keyhost::ephemeral::renewal::with_margin;
 use keyhost::key_provider::KeyProviders;
-use keyhost::run::Run;
 use keyhost::storage;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -123,8 +123,8 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
     });
     let storage = storage::configured(config);
     let storage = storage.map_err(|error| Diagnostic::error("No storage", format!("{error}.")))?;
-    let run = Run::from_environment(&defaults::config());
-    let providers = KeyProviders::new(config, cache, log).within(run);
+    let agent = Client::from_environment(&defaults::config());
+    let providers = KeyProviders::new(config, cache, log).with_agent(agent);
     Ok(Components::new(providers, storage))
 }
 

@@ -5,14 +5,13 @@ mod install;
 use std::io::{self, IsTerminal, Read};
 
 use anyhow::Context;
-use keyhost::credentials::Credentials;
+use keyhost::credentials::action::CredentialsAction;
 use keyhost::credentials::object::{CredentialsObject, MAXIMUM_SIZE};
+use keyhost::credentials::{Credentials, helper_address};
 use keyhost::key_provider::KeyProviders;
-use keyhost::run::CredentialsAction;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::host_name::{HostName, InvalidHost};
-use keyhost_policy::kind::PluginKind;
 use zeroize::Zeroizing;
 
 use crate::cli::{self, CredentialsCommand, Global};
@@ -60,7 +59,7 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
     };
     let helper = command.helper.as_deref();
     let text = global.answer(
-        |run| run.credentials(helper, &action),
+        |agent| agent.credentials(helper, &action),
         |config, providers| act(global, config, providers, helper, &action),
     )?;
     match text.is_empty() {
@@ -70,7 +69,7 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
 }
 
 /// Does what a client wants of a helper, and gives what the client is told.
-pub(crate) fn act(
+fn act(
     global: &Global,
     config: &Config,
     providers: KeyProviders<'_>,
@@ -79,28 +78,7 @@ pub(crate) fn act(
 ) -> anyhow::Result<Zeroizing<String>> {
     let address = address(config, helper)?;
     let helper = Credentials::new(&address, providers, global.storage(config)?)?;
-    Ok(match action {
-        CredentialsAction::Get(host) => match helper.get(&host.parse()?)? {
-            None => Zeroizing::new("{}\n".to_owned()),
-            Some(object) => {
-                let object = std::str::from_utf8(object.secret().expose())?;
-                Zeroizing::new([object, "\n"].concat())
-            }
-        },
-        CredentialsAction::Store(host, object) => {
-            let object = CredentialsObject::parse(object.as_bytes())?;
-            helper.store(&host.parse()?, &object)?;
-            Zeroizing::default()
-        }
-        CredentialsAction::Forget(host) => {
-            helper.forget(&host.parse()?)?;
-            Zeroizing::default()
-        }
-        CredentialsAction::List => {
-            let hosts = helper.hosts()?.into_iter();
-            Zeroizing::new(hosts.map(|host| host + "\n").collect())
-        }
-    })
+    Ok(helper.perform(action)?)
 }
 
 /// A host in comparison form.
@@ -135,21 +113,7 @@ fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
 
 /// The helper that was asked for, or the only one that there is.
 fn address(config: &Config, named: Option<&str>) -> anyhow::Result<Address> {
-    let plugin = PluginKind::CredentialsHelper;
-    if let Some(kind) = named {
-        return Ok(Address::new(plugin, kind, ""));
-    }
-    let mut addresses = config.addresses(plugin);
-    match (addresses.next(), addresses.next()) {
-        (Some(only), None) => Ok(only.clone()),
-        (None, _) => Err(keyhost_config::source::ConfigError::new(
-            "the configuration has no credentials_helper block",
-        )
-        .into()),
-        (Some(_), Some(_)) => Err(UsageError(
-            "the configuration has several credentials_helper blocks: say which with --helper TYPE"
-                .to_owned(),
-        )
-        .into()),
-    }
+    let message =
+        "the configuration has several credentials_helper blocks: say which with --helper TYPE";
+    helper_address(config, named)?.ok_or_else(|| UsageError(message.to_owned()).into())
 }

@@ -1,16 +1,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use keyhost::agent::Agent;
 use keyhost::credentials::Credentials;
 use keyhost::envelope::{Contents, Kind};
 use keyhost::ephemeral::EphemeralResources;
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::state::{Sealed, StateEncryption};
+use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
 use keyhost_config::program;
@@ -82,7 +85,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     }
     for client in CLIENTS {
         match program::is_installed(client) {
-            true => report.add(client, Ok(version(client))),
+            true => report.add(client, check_version(version(client))),
             false => report.note(client, "not installed"),
         }
     }
@@ -95,7 +98,9 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
 
 fn check(global: &Global, config: &Config, report: &mut Report) {
     // It read the secrets, which are not here.
-    let is_within = global.run().is_some_and(|run| run.is_there());
+    let is_within = global
+        .agent_client()
+        .is_some_and(|agent| agent.is_available());
     let answered = || Ok("provided by the running keyhost exec".to_owned());
     let providers = global.key_providers(config);
     for address in config.addresses(PluginKind::KeyProvider) {
@@ -112,6 +117,9 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     // Without a key, the same would be told again.
     if report.exit_code.is_none() {
         check_methods(global, config, report);
+    }
+    if let Err(error) = check_module(global, config, report) {
+        report.add("module", Err(error));
     }
     let storage = match stored(global, config) {
         Ok(storage) => storage,
@@ -154,6 +162,39 @@ fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
             report.add(&name, unused(global, config, component));
         }
     }
+}
+
+/// Examines the module in the working directory, or the one that `--config` names.
+fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow::Result<()> {
+    let path = global.config_path();
+    if files::is_standard_stream(&path) {
+        return Ok(());
+    }
+    let directory = if path.is_dir() { &path } else { Path::new("") };
+    let (options, owned) = (
+        global
+            .agent_options(directory)?
+            .context(config.context().clone()),
+        global.clone(),
+    );
+    let options = match global
+        .agent_client()
+        .is_some_and(|agent| agent.is_available())
+    {
+        true => options.providers(move |config| owned.key_providers(config)),
+        false => options,
+    };
+    for finding in diagnosis::examine(&Agent::new(options)?, directory) {
+        let message = finding
+            .message(&global.keyhost(), files::in_shell)
+            .replace('\n', "\n         ");
+        match finding {
+            Finding::MissingGuard(_) => report.note("guard", &message),
+            Finding::UnencryptedBackup(_) => report.note("backup", &message),
+            _ => report.add("state", Err(anyhow::Error::msg(message))),
+        }
+    }
+    Ok(())
 }
 
 /// Loads a component that nothing uses yet.
@@ -233,6 +274,15 @@ fn configured(
         _ => drop(EphemeralResources::new(providers, storage).load(address)?),
     }
     Ok("ready".to_owned())
+}
+
+fn check_version(version: String) -> anyhow::Result<String> {
+    let (major, minor) = diagnosis::MINIMUM_VERSION;
+    anyhow::ensure!(
+        !diagnosis::is_too_old(&version),
+        "{version} has no external key providers: install OpenTofu {major}.{minor} or newer"
+    );
+    Ok(version)
 }
 
 fn version(client: &str) -> String {

@@ -7,22 +7,21 @@ mod encryption;
 mod environment;
 mod keeper;
 mod keeping;
-mod keys;
-mod serving;
+mod report;
 mod signals;
 mod witness;
 
 use std::collections::BTreeSet;
-use std::env;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus};
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use anyhow::Context;
-use keyhost_config::Config;
+use keyhost::agent::Server;
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::process::is_output_closed;
@@ -31,13 +30,11 @@ use serde_json::Map;
 
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, NotRun, UsageError};
-use crate::local_state;
-use crate::{background, files, stderr};
-use encryption::Encryption;
+use crate::{background, files};
+use encryption::Setup;
 use environment::{Values, remove_secrets};
 use keeper::Told;
 use keeping::Keeping;
-use serving::Serving;
 use witness::Witness;
 
 /// How often renewals are looked at.
@@ -60,27 +57,30 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         return witness::run(command.command.first().map(PathBuf::from));
     }
     check(global, command)?;
-    // As long as the process: threads that answer do not end before it.
-    let config: &'static Config = Box::leak(Box::new(global.load_config()?));
-    let encryption = Encryption::new(global, config, command)?;
-    // What runs this process has the answers already.
-    let is_within = global.run().is_some_and(|run| run.is_there());
-    // Here a person can still be asked: the keeper is in the background.
-    let variables = match is_within && command.addresses.is_empty() {
-        true => Map::new(),
-        false => config.read_variables()?,
-    };
-    global.key_providers(config).confirm()?;
+    let mut setup = Setup::new(global, command)?;
+    report::before(global, command, &setup);
+    let is_nested = global
+        .agent_client()
+        .is_some_and(|outer| outer.is_available());
+    if !is_nested {
+        setup.unlock(global, command)?;
+    }
+    let config = setup.agent.root().config();
+    let mut variables = Map::new();
+    if !command.addresses.is_empty() {
+        // The keeper runs in the background, where it cannot prompt.
+        variables = config.read_variables()?;
+        setup.agent.root().providers().confirm()?;
+    }
     // From here on no signal ends this process: the command is told, and its end
     // is waited for.
     let (events, received) = mpsc::channel();
     signals::listen(events.clone())?;
-    let serving = match is_within {
-        true => None,
-        false => Some(Serving::start(global, config, command, &encryption)?),
-    };
+    let server = (!is_nested)
+        .then(|| Server::start(Arc::clone(&setup.agent)))
+        .transpose()?;
     // From here on this process can be killed, and the socket has to go.
-    let mut witness = Witness::start(serving.as_ref().map(Serving::socket));
+    let mut witness = Witness::start(server.as_ref().map(Server::socket));
     let mut keeping = Keeping::start(global, config, command, events.clone(), &variables)?;
     let values = match keeping.values(&received) {
         Ok(values) => values,
@@ -90,14 +90,15 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         }
     };
     let surroundings = |child: &mut Command| {
-        if !command.keep_env && !encryption.needs_environment {
+        if !setup.keeps_environment {
             remove_secrets(config, child);
+            remove_secrets(setup.module.config(), child);
         }
-        if let Some(text) = &encryption.text {
-            child.env(TF_ENCRYPTION, text);
+        if let Some(text) = &setup.variable {
+            child.env(TF_ENCRYPTION, text.as_str());
         }
-        if let Some(serving) = &serving {
-            serving.tell(child);
+        if let Some(server) = &server {
+            server.configure(child);
         }
     };
     // Before the command runs: without this thread, nobody would wait for it.
@@ -114,41 +115,16 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     drop(witness);
     drop(values);
     let all_closed = keeping.end(&received);
-    // A plugin of Terraform may have asked, but no state is encrypted.
-    let is_unasked = serving.as_ref().is_some_and(|serving| !serving.is_asked());
-    let is_unused = is_unasked || encryption.is_terraform;
-    // What failed may not have come to that.
-    let is_done = status.as_ref().is_ok_and(ExitStatus::success);
-    if is_done && is_unused && encryption.asks && command.addresses.is_empty() {
-        stderr::warning("nothing in this run asked for a key: only tofu reads TF_ENCRYPTION");
+    drop(server);
+    let code = exit_code(status?);
+    if !is_nested {
+        report::after(global, command, &setup, code);
     }
-    if is_done && command.migrate_from.is_some() {
-        let modules = serving.as_ref().map(Serving::modules).unwrap_or_default();
-        warn_of_backups(global, &modules);
-    }
-    // Nobody can ask any more.
-    drop(serving);
-    match (exit_code(status?), all_closed) {
+    match (code, all_closed) {
         (0, true) => Ok(()),
         // What stayed open was told.
         (0, false) => Err(CommandEnded(1).into()),
         (code, _) => Err(CommandEnded(code).into()),
-    }
-}
-
-/// A migration encrypts what `tofu` writes, and not what it wrote before.
-fn warn_of_backups(global: &Global, modules: &BTreeSet<PathBuf>) {
-    let keyhost = global.keyhost();
-    let here = env::current_dir().unwrap_or_default();
-    for path in modules
-        .iter()
-        .flat_map(|module| local_state::backups_in_the_clear(module))
-    {
-        let path = path.strip_prefix(&here).unwrap_or(&path);
-        let (path, word) = (files::shown(path), files::in_shell(path));
-        stderr::warning(&format!(
-            "{path} is still in the clear: delete it, or run `{keyhost} state encrypt --in-place {word}`"
-        ));
     }
 }
 
@@ -219,7 +195,7 @@ fn wait(
         match received.recv_timeout(TICK) {
             Err(RecvTimeoutError::Timeout) => keeping.renew_due(),
             Err(error) => return Err(error.into()),
-            Ok(Event::Ended(status)) => return status.context("the command's end is unknown"),
+            Ok(Event::Ended(status)) => return status.context("failed to wait for the command"),
             Ok(Event::Signal(signal)) => {
                 if let Some(pid) = pid.filter(|pid| !witness.has_reached(*pid, signal)) {
                     // It may have ended a moment ago.

@@ -1,20 +1,55 @@
+//! The program that `tofu` starts for a key.
+
+use std::io;
+
+use anyhow::Context;
+use keyhost::agent::{Agent, Options};
 use keyhost::external_key_provider::{HEADER, answer, read_request};
+use keyhost::key_provider::metadata::Purpose;
+use keyhost::key_provider::output::Output;
+use keyhost_config::reference::Address;
+use keyhost_config::workspace;
 
 use crate::cli::{External, Global};
-use crate::files;
+use crate::{files, stderr, time_limit};
 
-/// Speaks OpenTofu's protocol. The header comes first whatever follows: only
-/// then does OpenTofu show why a provider failed.
+/// Speaks OpenTofu's protocol.
 pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
+    stderr::copy_warnings_to_terminal();
+    let message = format!(
+        "no key after {:?}, and tofu stops a key provider after 60s\nhelp: unlock the key or password manager first, or start `keyhost exec` in the module's directory, which prompts before tofu starts",
+        command.time_limit
+    );
+    let _limit = time_limit::start_with_message(command.time_limit, message)?;
+    let input = files::standard_input();
+    if let Some(callback) = &command.keyhost_call {
+        let inputs = global.inputs()?;
+        return Ok(callback.respond(input?, io::stdout(), |config| {
+            Agent::new(
+                global.with_providers(Options::new(config, inputs).lookup(callback.uses_lookup())),
+            )
+        })?);
+    }
+    // OpenTofu shows why a provider failed only if it has seen the header.
     files::print(HEADER)?;
-    let purpose = read_request(files::standard_input()?)?;
-    let output = global.answer(
-        |run| run.provide(&command.address, &purpose),
-        |_, providers| {
-            let output = providers.provide(&command.address, &purpose)?;
-            providers.confirm()?;
-            Ok(output)
-        },
-    )?;
-    files::print(&answer(output)?)
+    let address = command
+        .address
+        .as_ref()
+        .context("no key provider was named")?;
+    files::print(&answer(provide(global, address, &read_request(input?)?)?)?)
+}
+
+fn provide(global: &Global, address: &Address, purpose: &Purpose) -> anyhow::Result<Output> {
+    // `tofu` starts this in the module's directory, wherever the configuration is.
+    let workspace = workspace::chosen(".".as_ref());
+    if let Some(agent) = global.agent_client()
+        && let Some(output) = agent.workspace(&workspace).provide(address, purpose)?
+    {
+        return Ok(output);
+    }
+    let config = global.load_config_in(&workspace, &global.inputs()?)?;
+    let providers = global.key_providers(&config);
+    Ok(providers.confirmed(address, |address| {
+        providers.provide_recoverable(address, purpose)
+    })?)
 }

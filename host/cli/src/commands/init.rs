@@ -1,33 +1,25 @@
 pub(super) mod passphrase;
 
+mod guard;
+mod print;
+
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use hcl::{Block, Body};
 use keyhost::defaults;
+use keyhost::tofu::{self, Form};
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::shown_text::is_harmless;
 
-use crate::cli::{Global, Init, InitPrint};
+use crate::cli::{Global, Init};
 use crate::error::UsageError;
 use crate::files;
-use crate::tofu::{self, Migration};
 
 /// Writes what a module needs, and says what it did. What is there stays.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     if let Some(form) = command.print {
-        let config = global.load_config()?;
-        let block = tofu::encryption(global, &config, Migration::None)?;
-        let block = match form {
-            InitPrint::Env => block,
-            InitPrint::Hcl => {
-                let encryption = Block::builder("encryption").add_structures(block);
-                let terraform = Block::builder("terraform").add_block(encryption.build());
-                Body::from([terraform.build()])
-            }
-        };
-        return files::print(hcl::format::to_string(&block)?.as_bytes());
+        return print::run(global, form);
     }
     let spaced = |word: &String| command.command.len() == 1 && word.contains(' ');
     if command
@@ -56,9 +48,9 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             "{name} already exists, and stays as it is: remove it, or change the source in it"
         );
         let found = global.load_config()?;
-        tofu::encryption(global, &found, Migration::None)?;
+        tofu::standalone(&found, files::parent(&config), &[], Form::Environment)?;
         ensure!(
-            !tofu::leaves(&found, &TargetName::State),
+            !tofu::is_unencrypted(&found, &TargetName::State),
             "{name} already exists, and leaves states in the clear: name another method in its `state` block, or remove the file"
         );
         report += &format!(
@@ -108,12 +100,34 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             }
         };
         let text = text.replace("SOURCE", &source);
+        let inherited = global.config_path();
         files::create(&config, text.as_bytes(), 0o644)?;
         report += &format!("wrote {name}\n{kept}");
+        if inherited != config && inherited.is_file() {
+            report += &format!(
+                "it takes the place of {} for this directory\n",
+                files::shown(&inherited)
+            );
+        }
+    }
+    let own_method = guard::own_method(&config);
+    if own_method.is_none() && !command.no_guard {
+        report += &guard::install(&config)?;
     }
     if command.recipients.is_some() {
         report +=
             &format!("\nTo see whether you can read what is encrypted:\n  {keyhost} doctor\n");
+    }
+    if let Some(method) = own_method {
+        report += &format!(
+            "
+This module has its own `encryption` block. To move its state to keyhost, run once:
+  {keyhost} exec --migrate-from {method} -- tofu apply
+Then delete that block, and make tofu fail without `keyhost exec`:
+  {keyhost} init
+"
+        );
+        return files::print(report);
     }
     report += &format!(
         "
@@ -128,7 +142,9 @@ If its state exists already, unencrypted, once:
 
 /// The configuration that is written, or that was.
 pub(super) fn own_config(global: &Global) -> PathBuf {
-    let config = global.config_path();
+    let config = global
+        .named_config()
+        .unwrap_or_else(|| defaults::CONFIG.into());
     match config.is_dir() {
         true => config.join(defaults::CONFIG),
         false => config,

@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use keyhost_secrets::sha256::Digest;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::key_provider::metadata::StoredMetadata;
-use crate::run::is_for_runs;
+use crate::tofu::names::{COMMON_KEY, is_method_key};
 
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
@@ -58,18 +59,26 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
     let mut metadata = StoredMetadata::new();
     let mut inner = StoredMetadata::new();
     let (mut room, most) = MOST_WRAPPED;
+    let mut counted = BTreeSet::new();
     for (key, text) in stored {
         let Ok(Stored { external_data }) = serde_json::from_str::<Stored<&RawValue>>(&text) else {
             wrapping.unwrapped.insert(key.clone());
             metadata.insert(key, text);
             continue;
         };
-        let length = external_data.get().len();
+        // Identical copies count once.
+        let digest = Digest::of(external_data.get().as_bytes());
+        let length = if counted.contains(&digest) {
+            0
+        } else {
+            external_data.get().len()
+        };
         let data = (length <= room && wrapping.keyhost.len() < most)
             .then(|| serde_json::from_str::<ExternalData>(external_data.get()).ok());
         match data.flatten() {
             Some(data) if data.format_version == FORMAT_VERSION => {
                 room -= length;
+                counted.insert(digest);
                 let keys = data.metadata.keys().cloned().collect();
                 wrapping.keyhost.push((key, keys));
                 for (key, text) in data.metadata {
@@ -104,45 +113,29 @@ impl Wrapping {
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == run) {
             return keys.contains(provider) || !is_open;
         }
-        // That of a run stands under the name that the method had.
-        let was_renamed = self.keyhost.iter().any(|(key, _)| is_for_runs(key));
+        // After a rename, the agent finds the metadata only if it is under the common name too.
+        let has_copy = self
+            .keyhost
+            .iter()
+            .any(|(key, keys)| key == COMMON_KEY && !keys.is_empty());
+        let was_renamed = !has_copy && self.keyhost.iter().any(|(key, _)| is_method_key(key));
         let is_replaced = self.others.contains(run) || self.unwrapped.contains(run);
         !(was_renamed || is_open && is_replaced)
     }
 
-    /// Puts new metadata where that of the file stood, and where a run will look for that of
-    /// its method.
-    pub(crate) fn wrap(&self, metadata: StoredMetadata, run: Option<String>) -> StoredMetadata {
-        let run = run.map(|key| (key, wrapped(&metadata).to_string()));
-        let mut stored = StoredMetadata::new();
-        let mut inner = vec![StoredMetadata::new(); self.keyhost.len()];
-        for (key, text) in metadata {
-            if self.others.contains(&key) {
-                stored.insert(key, format!("{{\"external_data\":{text}}}"));
-                continue;
-            }
-            let had = |(_, keys): &(String, BTreeSet<String>)| keys.contains(&key);
-            let (is_open, place) = match self.keyhost.iter().position(had) {
-                // New here: it stands as the others do.
-                None if !self.unwrapped.contains(&key) => (
-                    self.keyhost.is_empty() || !self.unwrapped.is_empty(),
-                    Some(0),
-                ),
-                place => (self.unwrapped.contains(&key), place),
-            };
-            if let Some(inner) = place.and_then(|place| inner.get_mut(place)) {
-                inner.insert(key.clone(), text.clone());
-            }
-            if is_open {
-                stored.insert(key, text);
-            }
+    /// Stores new metadata for every client: as it is for OpenTofu's own providers, and wrapped
+    /// under `run` and under each name that held keyhost's metadata before.
+    pub(crate) fn wrap(&self, mut metadata: StoredMetadata, run: Option<String>) -> StoredMetadata {
+        let copy = wrapped(&metadata).to_string();
+        for (_, text) in metadata
+            .iter_mut()
+            .filter(|(key, _)| self.others.contains(*key))
+        {
+            *text = format!("{{\"external_data\":{text}}}");
         }
-        // Also an empty one: without it, `tofu` would not ask for a decryption key.
-        for ((key, _), metadata) in self.keyhost.iter().zip(inner) {
-            stored.insert(key.clone(), wrapped(&metadata).to_string());
-        }
-        stored.extend(run);
-        stored
+        let names = self.keyhost.iter().map(|(key, _)| key.clone()).chain(run);
+        metadata.extend(names.map(|name| (name, copy.clone())));
+        metadata
     }
 }
 
@@ -175,7 +168,13 @@ mod tests {
             ("g", r#"{"magic":"Hello world!"}"#),
         ]);
         assert_eq!(found, expected);
-        assert_eq!(wrapping.wrap(found, None), stored);
+        let written = wrapping.wrap(found.clone(), None);
+        assert!(stored.keys().all(|key| written.contains_key(key)));
+        assert_eq!([&written["f"], &written["g"]], [&stored["f"], &stored["g"]]);
+        assert_eq!([&written["a"], &written["b"]], [&found["a"], &found["b"]]);
+        for key in ["d", "e", "h"] {
+            assert_eq!(unwrap(metadata([(key, &written[key])])).0, found);
+        }
     }
 
     /// A file that keyhost encrypted opens for OpenTofu's own provider and in a run, also after

@@ -1,93 +1,137 @@
-//! What is encrypted with a mistyped passphrase is lost. So one that differs from the last is
-//! asked for a second time, and one left over from other work is refused.
+//! Data that is encrypted with a mistyped or left-over passphrase is lost. So before a secret
+//! encrypts anything, it is compared with a second reading of its `file` or `command`.
+//!
+//! A command may prompt, so it is not run again if the secret is the one confirmed last time, or
+//! if the secret came from the environment and nobody could answer.
 
-use std::io::{self, IsTerminal};
-use std::path;
-use std::sync::PoisonError;
+mod passphrase;
+mod verifier;
+
+use std::collections::BTreeSet;
 
 use keyhost_config::KeySecret;
-use keyhost_secrets::crypto::pbkdf2::{self, Job};
-use keyhost_secrets::crypto::{HashFunction, random};
-use keyhost_secrets::sha256::Digest;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::threads::side_by_side;
 
-use super::KeyProviders;
-use super::weakness::MINIMUM_ITERATIONS;
+use super::cache::lock;
+use super::chain::Chain;
+use super::providers::KeyProviders;
+use super::resolve::Implementation;
+use crate::agent::client::Client;
 use crate::error::Result;
 
-/// How much is noted of what is derived from a passphrase, in bytes: enough to notice a slip, too
-/// little to find the passphrase by it.
-const NOTED: u32 = 2;
-
-/// The length of the salt, which stands first in a note, in bytes.
-const SALT: usize = 32;
-
 impl KeyProviders<'_> {
-    /// Sees that new keys can be made again, whoever types the secrets. A run has seen to it
-    /// before its command started.
+    /// Runs `generate`, and returns its key only if the secrets behind it may encrypt new data.
     ///
     /// # Errors
-    /// [`Error::Config`](crate::Error::Config) where a secret is another when it is read again.
+    /// Those of `generate`, and [`Error::Config`](crate::Error::Config) for a secret that differs
+    /// from its source or is an unresolved reference to a password manager.
+    pub fn confirmed<T: Send>(
+        &self,
+        address: &Address,
+        generate: impl FnOnce(&Address) -> Result<T> + Send,
+    ) -> Result<T> {
+        if self.agent.as_ref().is_some_and(Client::is_available) {
+            return generate(address);
+        }
+        let chain = self.chain(address)?;
+        self.refuse_references(&chain)?;
+        let (key, confirmed) =
+            side_by_side(|| generate(address), || self.confirm_chain(address, &chain));
+        key.and_then(|key| confirmed.map(|()| key))
+    }
+
+    /// Confirms all secrets that were read so far, for a program that cannot prompt later.
+    ///
+    /// # Errors
+    /// [`Error::Config`](crate::Error::Config) for a secret that differs from its source.
     pub fn confirm(&self) -> Result<()> {
-        if self.run.as_ref().is_some_and(|run| run.is_there()) {
+        if self.config.key_secrets()?.is_empty()
+            || self.agent.as_ref().is_some_and(Client::is_available)
+        {
             return Ok(());
         }
-        // Held while somebody is asked.
-        let mut confirmed = self
-            .confirmed
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        for secret in self.config.key_secrets()? {
-            if confirmed.contains(&secret.variable) {
-                continue;
-            }
-            // Where nobody can answer, what was given has to do.
-            let is_final = secret.is_given && !io::stdin().is_terminal();
-            let is_settled = secret.is_asked && (is_final || self.is_known(&secret));
-            if !is_settled {
-                self.config.confirm(&secret)?;
-                if secret.is_asked {
-                    self.note(&secret);
+        let mut decrypt_only = BTreeSet::new();
+        let mut names: Vec<_> = self.config.targets().collect();
+        names.sort_by_key(|name| *name != TargetName::State);
+        // An invalid block is reported when its key is needed.
+        for target in names
+            .iter()
+            .filter_map(|name| self.config.target(name).ok())
+        {
+            for (position, named) in target.methods.iter().enumerate() {
+                let Some(address) = named.method.key_provider() else {
+                    continue;
+                };
+                if position > 0 || matches!(target.name, TargetName::Remote(_)) {
+                    decrypt_only.insert(address.clone());
+                } else if let Ok(chain) = self.chain(address) {
+                    self.confirm_chain(address, &chain)?;
                 }
             }
-            confirmed.insert(secret.variable);
         }
-        Ok(())
+        let others = self.config.key_secrets_of(|address| {
+            !decrypt_only.contains(address) && self.derives_keys(address)
+        })?;
+        self.confirm_secrets(&others, None)
     }
 
-    /// Whether it is the last one that was confirmed.
-    fn is_known(&self, secret: &KeySecret) -> bool {
-        let note = self.components.cache.note(self.place(secret));
-        let known = note.as_deref().and_then(<[u8]>::split_first_chunk::<SALT>);
-        known.is_some_and(|(salt, noted)| noted == digest(secret, salt))
+    fn confirm_chain(&self, address: &Address, chain: &Chain<'_>) -> Result<()> {
+        let is_input = |address: &Address| {
+            chain.nodes().any(|node| node.address == *address) && self.derives_keys(address)
+        };
+        let secrets = self.config.key_secrets_of(is_input)?;
+        // Checking a verifier must not cost a request to a service.
+        let is_offline = |address: &Address| {
+            self.derives_keys(address)
+                && self
+                    .config
+                    .component(address)
+                    .is_ok_and(|component| component.grants.network.is_empty())
+        };
+        let verifier = chain
+            .nodes()
+            .all(|node| is_offline(&node.address))
+            .then_some(address);
+        self.confirm_secrets(&secrets, verifier)
     }
 
-    fn note(&self, secret: &KeySecret) {
-        // Without a note, it is asked for again the next time.
-        if let Ok(mut note) = random::bytes(SALT) {
-            note.extend(digest(secret, &note));
-            self.components.cache.set_note(self.place(secret), &note);
-        }
+    fn confirm_secrets(&self, secrets: &[KeySecret], provider: Option<&Address>) -> Result<()> {
+        secrets
+            .iter()
+            .try_for_each(|secret| self.confirm_secret(secret, provider))?;
+        // A method's own secrets, such as its `aad`, do not enter the provider's key.
+        self.config
+            .method_secrets()?
+            .iter()
+            .try_for_each(|secret| self.confirm_secret(secret, None))
     }
 
-    /// What the note of a secret stands under.
-    fn place(&self, secret: &KeySecret) -> Digest {
-        let directory = path::absolute(self.config.directory().join("."));
-        let directory = directory.unwrap_or_default();
-        let place = format!("{} in {}", secret.variable, directory.display());
-        Digest::of(place.as_bytes())
+    /// `provider` derives the key for the secret's verifier.
+    fn confirm_secret(&self, secret: &KeySecret, provider: Option<&Address>) -> Result<()> {
+        // The lock is held during a prompt, and a mismatch stays an error.
+        let mut results = lock(&self.confirmations);
+        let result = results.entry(secret.variable.clone()).or_insert_with(|| {
+            if !secret.is_asked {
+                return self.config.confirm(secret);
+            }
+            let verifier = self.read_verifier(secret, provider);
+            let is_unattended = secret.is_given && !self.callbacks.can_prompt();
+            if !(is_unattended || verifier.is_some_and(|verifier| self.matches(&verifier))) {
+                self.config.confirm(secret)?;
+                provider.and_then(|provider| self.write_verifier(secret, provider));
+            }
+            Ok(())
+        });
+        Ok(result.clone()?)
     }
-}
 
-fn digest(secret: &KeySecret, salt: &[u8]) -> Vec<u8> {
-    let job = Job {
-        password: secret.value.clone(),
-        salt: salt.to_owned(),
-        iterations: MINIMUM_ITERATIONS,
-        key_length: NOTED,
-        hash: HashFunction::Sha512,
-    };
-    let derived = pbkdf2::derive(&[job]);
-    derived
-        .first()
-        .map_or_else(Vec::new, |derived| derived.expose().to_owned())
+    /// The secrets of other providers are credentials, which may differ on every reading.
+    fn derives_keys(&self, address: &Address) -> bool {
+        matches!(
+            self.provider_type(address),
+            Ok(Implementation::Component(_))
+        )
+    }
 }

@@ -86,12 +86,13 @@ impl KeyProviders<'_> {
 
     /// The only source of new keys.
     pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
-        if let Some(run) = &self.run
-            && let Some(output) = run.new_key(address)?
+        if let Some(agent) = &self.agent
+            && let Some(output) = agent.new_key(address)?
         {
             return Ok((output, Recovery::Verified));
         }
         let chain = self.chain(address)?;
+        self.warn_about_passphrases(&chain);
         let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, keyring| {
             node.provider
                 .provide(Request::New, inputs, keyring)

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache as CompileCache;
 use keyhost_secrets::sha256::Digest;
@@ -17,9 +18,10 @@ use super::native::NativeProvider;
 use super::output::Output;
 use super::provider::Response;
 use super::registry::Registry;
+use crate::agent::client::Client;
+use crate::callbacks::{Callbacks, Unattended};
 use crate::error::Result;
 use crate::loaded::{Components, Loaded};
-use crate::run::Run;
 
 /// The key providers of one configuration, for any number of threads.
 pub struct KeyProviders<'a> {
@@ -32,12 +34,15 @@ pub struct KeyProviders<'a> {
     /// Responses to requests for stored keys, by fingerprint.
     responses: Cache<Digest, Arc<Response>>,
     pub(super) session_keys: Cache<Address, Output>,
-    pub(super) disclosed: Disclosed,
+    pub(super) disclosed: Arc<Disclosed>,
     /// Why this user cannot recover a provider's new keys.
     pub(super) encrypt_only: Mutex<BTreeMap<Address, String>>,
-    pub(super) run: Option<Run>,
-    /// The variables whose secrets can be read again.
-    pub(super) confirmed: Mutex<BTreeSet<String>>,
+    pub(super) agent: Option<Client>,
+    pub(super) callbacks: Arc<dyn Callbacks>,
+    /// By variable, whether its secret matches its source.
+    pub(super) confirmations: Mutex<BTreeMap<String, std::result::Result<(), ConfigError>>>,
+    /// The passphrase attributes that have caused a warning.
+    pub(super) warned: Mutex<BTreeSet<String>>,
 }
 
 impl<'a> KeyProviders<'a> {
@@ -52,10 +57,12 @@ impl<'a> KeyProviders<'a> {
             accepted: Arc::default(),
             responses: Cache::default(),
             session_keys: Cache::default(),
-            disclosed: Disclosed::default(),
+            disclosed: Arc::default(),
             encrypt_only: Mutex::default(),
-            run: None,
-            confirmed: Mutex::default(),
+            agent: None,
+            callbacks: Arc::new(Unattended),
+            confirmations: Mutex::default(),
+            warned: Mutex::default(),
         }
     }
 
@@ -65,10 +72,24 @@ impl<'a> KeyProviders<'a> {
         Self { registry, ..self }
     }
 
-    /// Has a run make the keys, as long as it is there.
+    /// Gets the keys from an agent for as long as it serves this configuration.
     #[must_use]
-    pub fn within(self, run: Option<Run>) -> Self {
-        Self { run, ..self }
+    pub fn with_agent(self, agent: Option<Client>) -> Self {
+        Self { agent, ..self }
+    }
+
+    /// Sets the user interface.
+    #[must_use]
+    pub fn with_callbacks(self, callbacks: Arc<dyn Callbacks>) -> Self {
+        Self { callbacks, ..self }
+    }
+
+    /// Applies the rule of one iteration count per salt to both, since they may share a passphrase.
+    pub(crate) fn sharing_salts_with(self, other: &KeyProviders<'_>) -> Self {
+        Self {
+            disclosed: Arc::clone(&other.disclosed),
+            ..self
+        }
     }
 
     /// The component of a block, loaded.

@@ -8,8 +8,8 @@ use super::metadata::{MetadataError, StoredMetadata};
 use super::output::DecryptionKey;
 use super::provider::Request;
 use super::providers::KeyProviders;
+use crate::agent::protocol::Operation;
 use crate::error::{Error, Result};
-use crate::run::Wanted;
 
 impl KeyProviders<'_> {
     /// The key of existing data.
@@ -21,7 +21,7 @@ impl KeyProviders<'_> {
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
-        if let Some(key) = self.key_of_agent(Wanted::StoredKey, address, stored)? {
+        if let Some(key) = self.key_of_agent(Operation::StoredKey, address, stored)? {
             return Ok(key);
         }
         self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
@@ -33,7 +33,7 @@ impl KeyProviders<'_> {
     /// # Errors
     /// [`Error::Weak`] and [`Error::PublicKeys`] for such a key.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
-        if let Some(key) = self.key_of_agent(Wanted::LastingKey, address, stored)? {
+        if let Some(key) = self.key_of_agent(Operation::LastingKey, address, stored)? {
             return Ok(key);
         }
         let chain = self.chain(address)?;
@@ -65,14 +65,14 @@ impl KeyProviders<'_> {
 
     fn key_of_agent(
         &self,
-        wanted: fn(String, StoredMetadata) -> Wanted,
+        operation: fn(String, StoredMetadata) -> Operation,
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<Option<DecryptionKey>> {
-        let Some(run) = &self.run else {
+        let Some(agent) = &self.agent else {
             return Ok(None);
         };
-        run.decryption_key(wanted(address.to_string(), stored.clone()))
+        agent.decryption_key(operation(address.to_string(), stored.clone()))
     }
 
     fn evaluate_stored(
@@ -81,6 +81,7 @@ impl KeyProviders<'_> {
         stored: &StoredMetadata,
         strength: Strength,
     ) -> Result<Evaluation> {
+        self.warn_about_passphrases(chain);
         let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
         chain.evaluate(request, strength, |node, inputs, keyring| {
             let provide = || node.provider.provide(request, inputs, keyring);

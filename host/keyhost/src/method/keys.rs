@@ -30,8 +30,8 @@ pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) ->
             metadata: StoredMetadata::new(),
         },
         Some(KeySource::Provider(address)) => {
-            let (output, recovery) = providers.generate(address)?;
-            providers.confirm()?;
+            let (output, recovery) =
+                providers.confirmed(address, |address| providers.generate(address))?;
             let key = output.keys.encryption_key;
             FreshKey {
                 returning: match recovery {

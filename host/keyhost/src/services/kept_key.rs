@@ -30,8 +30,7 @@ pub(super) fn get(
     let (bucket, name) = (storage.bucket(BUCKET), address.to_string());
     let mut kept = bucket.get(&name)?;
     if kept.is_none() {
-        let output = providers.new_key(address)?;
-        providers.confirm()?;
+        let output = providers.confirmed(address, |address| providers.new_key(address))?;
         let key = output.keys.encryption_key;
         let new = Kept {
             metadata: output.metadata,

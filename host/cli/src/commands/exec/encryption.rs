@@ -1,84 +1,161 @@
-//! What `tofu` is told of encryption, in `TF_ENCRYPTION`.
+//! Sets up the agent and `TF_ENCRYPTION` for the command.
 
-use std::env;
-use std::path::Path;
+use std::sync::Arc;
 
-use keyhost_config::Config;
+use keyhost::agent::{Agent, Session};
+use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod};
 use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::threads::side_by_side;
+use zeroize::Zeroizing;
 
 use crate::cli::{Exec, Global};
-use crate::stderr;
-use crate::tofu::{self, Migration};
+use crate::{files, stderr};
 
-/// The variable, and what it asks of the rest of the environment.
-pub(super) struct Encryption {
-    /// Whether the command has to start `tofu`, which then asks for a key. By its name it does:
-    /// with states in the clear it needs none.
-    pub(super) asks: bool,
-    /// Whether it is `terraform`, which encrypts no state.
-    pub(super) is_terraform: bool,
-    /// `None` where the configuration encrypts nothing that `tofu` writes.
-    pub(super) text: Option<String>,
-    /// Whether states change their method.
-    pub(super) migrates: bool,
-    /// Whether a method of the module's takes part, which reads its secrets itself.
-    pub(super) needs_environment: bool,
+/// How the command's states are encrypted.
+pub(super) struct Setup {
+    pub(super) agent: Arc<Agent>,
+    /// The configuration of the module in which the command starts.
+    pub(super) module: Arc<Session>,
+    pub(super) invocation: Invocation,
+    pub(super) migration: Migration,
+    /// Whether the command inherits the variables that hold secrets.
+    pub(super) keeps_environment: bool,
+    /// The value of `TF_ENCRYPTION`.
+    pub(super) variable: Option<Zeroizing<String>>,
 }
 
-impl Encryption {
-    pub(super) fn new(global: &Global, config: &Config, command: &Exec) -> anyhow::Result<Self> {
-        let migration = match (&command.migrate_from, &command.migrate_to) {
-            (Some(method), _) => Migration::From(method),
-            (_, Some(method)) => Migration::To(method),
+impl Setup {
+    pub(super) fn new(global: &Global, command: &Exec) -> anyhow::Result<Self> {
+        let invocation = Invocation::new(&command.command);
+        let mut inputs = global.inputs()?;
+        if invocation.mode == Mode::Stateless {
+            // CI systems set a secret that a job may not read to the empty string.
+            inputs.environment.retain(|(_, value)| !value.is_empty());
+        }
+        let mut migration = match (&command.migrate_from, &command.migrate_to) {
+            (Some(method), _) => Migration::From(method.clone()),
+            (_, Some(method)) => Migration::To(method.clone()),
             (None, None) => Migration::None,
         };
-        let needs_environment = match migration {
-            Migration::None => false,
-            Migration::From(method) | Migration::To(method) => method != tofu::UNENCRYPTED,
+        let keeps_environment = command.keep_env || migration.uses_module_method();
+        let load = |inputs: Inputs| {
+            let options = global.agent_options_with(&invocation.directory, inputs)?;
+            anyhow::Ok(Agent::new(options.shares_environment(keeps_environment))?)
         };
-        let migrates = !matches!(migration, Migration::None);
-        let program = command.command.first().map(Path::new);
-        let is_tofu = program.is_some_and(|program| program.ends_with("tofu"));
-        let is_terraform = program.is_some_and(|program| program.ends_with("terraform"));
-        let may_be_tofu = !is_terraform && (is_tofu || command.addresses.is_empty());
-        let mut words = command.command.iter().map(|word| word.to_string_lossy());
-        let writes_plan = words.any(|word| word.starts_with("-out") || word.starts_with("--out"));
-        for (name, is_written) in [
-            (TargetName::State, command.migrate_to.is_none()),
-            (TargetName::Plan, writes_plan),
-        ] {
-            if may_be_tofu && is_written && tofu::leaves(config, &name) {
-                stderr::warning(&format!("the {name} stays in the clear, as configured"));
+        let mut agent = load(inputs.clone())?;
+        if migration.uses_module_method() && agent.root().config().is_overridden() {
+            // The inherited block is the other side of the migration.
+            agent = load(Inputs {
+                encryption: None,
+                ..inputs.clone()
+            })?;
+        }
+        let module = agent.module(&invocation.directory)?;
+        if let Migration::From(method) | Migration::To(method) = &mut migration
+            && let OtherMethod::Module(address) = &*method
+            && invocation.is_tofu()
+            && module.config().methods().any(|own| own == address)
+            && !Outline::read(&invocation.directory, &inputs)
+                .methods
+                .contains(address)
+        {
+            // The block has moved from the module into keyhost's configuration.
+            *method = OtherMethod::OpenTofu;
+        }
+        let agent = Arc::new(agent);
+        let mut setup = Self {
+            agent,
+            module,
+            invocation,
+            migration,
+            keeps_environment,
+            variable: None,
+        };
+        setup.variable = setup.render(global, command, Access::ReadWrite)?;
+        Ok(setup)
+    }
+
+    /// Does everything that can prompt, while the terminal is still ours.
+    pub(super) fn unlock(&mut self, global: &Global, command: &Exec) -> anyhow::Result<()> {
+        let mode = self.invocation.mode;
+        if mode == Mode::Stateless {
+            return Ok(());
+        }
+        self.module.config().read_variables()?;
+        let (confirmed, unlocked) = side_by_side(
+            || self.module.providers().confirm(),
+            || match self.expects_tofu(command) {
+                true => self.agent.unlock(&self.invocation.directory),
+                false => Ok(()),
+            },
+        );
+        confirmed?;
+        match (unlocked, mode, &self.migration) {
+            (Ok(()), ..) | (_, _, Migration::To(_)) => {}
+            (Err(_), Mode::ReadOnly, _) => {
+                self.variable = self.render(global, command, Access::ReadOnly)?
+            }
+            (Err(error), Mode::ReadWrite, _) => return Err(error.into()),
+            // The command may never need this key. If it does, `tofu` reports the error.
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Whether `TF_ENCRYPTION` has key providers, rather than being absent or a refusal.
+    pub(super) fn provides_keys(&self) -> bool {
+        self.variable
+            .as_ref()
+            .is_some_and(|text| !text.starts_with("keyhost_error"))
+    }
+
+    /// Whether the purpose of the command is to run `tofu` on a state.
+    pub(super) fn expects_tofu(&self, command: &Exec) -> bool {
+        self.invocation.is_tofu()
+            || self.invocation.mode == Mode::Wrapper && command.addresses.is_empty()
+    }
+
+    fn render(
+        &self,
+        global: &Global,
+        command: &Exec,
+        access: Access,
+    ) -> anyhow::Result<Option<Zeroizing<String>>> {
+        let (config, is_tofu) = (self.module.config(), self.invocation.is_tofu());
+        let is_migrating = self.migration != Migration::None;
+        if config.targets().all(|name| name == TargetName::Storage) && !is_migrating {
+            if !is_tofu || !command.addresses.is_empty() {
+                return Ok(None);
+            }
+            if config.has_target(&TargetName::Storage)
+                || config
+                    .addresses(PluginKind::CredentialsHelper)
+                    .next()
+                    .is_some()
+            {
+                let path = files::shown(self.module.path());
+                stderr::warning(&format!(
+                    "{path} has no `state` block, so keyhost does not encrypt the state"
+                ));
+                return Ok(None);
             }
         }
-        let encrypts = config
-            .targets()
-            .any(|name| !matches!(name, TargetName::Storage));
-        let passed = tofu::encryption(global, config, migration);
-        let asks = passed.is_ok() && command.migrate_to.is_none() && !is_tofu;
-        let text = match passed {
-            Ok(body) => Some(hcl::format::to_string(&body)?),
-            // Terraform encrypts nothing, and others want tokens or ephemeral values.
-            Err(_) if is_terraform || !encrypts && (!is_tofu || !command.addresses.is_empty()) => {
-                None
+        let encryption = global
+            .tofu_encryption()?
+            .migration(self.migration.clone())
+            .access(access);
+        Ok(match encryption.render(&self.agent, &self.invocation) {
+            Ok(text) if self.migration.uses_module_method() => {
+                Some(global.inputs()?.encryption_with(&text)?.into())
             }
-            // They may still start `tofu`.
-            Err(error) if !migrates && !is_tofu => Some(tofu::refusal(&error)?),
-            Err(error) => return Err(error),
-        };
-        let text = match text {
-            Some(text) if needs_environment => {
-                Some(Inputs::from_environment(env::vars_os())?.encryption_with(&text)?)
-            }
-            text => text,
-        };
-        Ok(Self {
-            asks,
-            is_terraform,
-            text,
-            migrates,
-            needs_environment,
+            Ok(text) => Some(text),
+            Err(_) if self.invocation.mode == Mode::Terraform => None,
+            Err(error) if is_tofu || is_migrating => return Err(error.into()),
+            // The command may still start `tofu`.
+            Err(error) => Some(tofu::refusal(&error.to_string())?.into()),
         })
     }
 }

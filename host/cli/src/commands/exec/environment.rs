@@ -54,7 +54,10 @@ pub(super) fn remove_secrets(config: &Config, child: &mut Command) {
         let mut sensitive = config.sensitive_variables();
         let variable = text.strip_prefix("TF_VAR_");
         let is_sensitive = variable.is_some_and(|name| sensitive.any(|other| other == name));
-        if is_sensitive || text == TF_ENCRYPTION || text.starts_with(OWN_PREFIX) {
+        if is_sensitive
+            || [TF_ENCRYPTION, "KEYHOST_AGE_IDENTITY"].contains(&&*text)
+            || text.starts_with(OWN_PREFIX)
+        {
             child.env_remove(&name);
         }
     }

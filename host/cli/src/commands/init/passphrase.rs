@@ -91,7 +91,7 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
     let name = files::shown(secret);
     ensure!(
         !is_tracked(secret),
-        "{name} is in the repository: run `git rm --cached {}`, and if others have its commits, take another secret",
+        "{name} is in the repository: run `git rm --cached {}`, and if it was pushed, rotate the passphrase",
         files::in_shell(secret)
     );
     ensure!(
@@ -106,7 +106,7 @@ fn is_tracked(path: &Path) -> bool {
     is_listed(path, &["--cached"])
 }
 
-fn is_listed(path: &Path, which: &[&str]) -> bool {
+pub(super) fn is_listed(path: &Path, which: &[&str]) -> bool {
     let listed = Command::new("git")
         // It would run programs that the repository names: to look for changes, and to fetch.
         .args(["-c", "core.fsmonitor=false", "ls-files"])

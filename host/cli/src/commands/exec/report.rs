@@ -1,0 +1,62 @@
+//! Warnings before and after the command.
+
+use keyhost::tofu::diagnosis::{self, Finding};
+use keyhost::tofu::{self, Migration, Mode};
+use keyhost_config::target::TargetName;
+
+use super::encryption::Setup;
+use crate::cli::{Exec, Global};
+use crate::{files, stderr};
+
+pub(super) fn before(global: &Global, command: &Exec, setup: &Setup) {
+    let config = setup.module.config();
+    for warning in config.warnings() {
+        setup.agent.warn_once(warning);
+    }
+    if !setup.expects_tofu(command) {
+        return;
+    }
+    for (name, is_written) in [
+        (TargetName::State, command.migrate_to.is_none()),
+        (TargetName::Plan, setup.invocation.saves_plan),
+    ] {
+        if is_written && tofu::is_unencrypted(config, &name) {
+            stderr::warning(&format!("the {name} stays in the clear, as configured"));
+        }
+    }
+    if setup.migration == Migration::None {
+        show(
+            global,
+            setup,
+            diagnosis::before_command(&setup.agent, &setup.invocation.directory),
+        );
+    }
+}
+
+pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u8) {
+    let is_unused = match setup.invocation.mode {
+        Mode::Terraform => true,
+        Mode::Wrapper => !setup.agent.was_used(),
+        _ => false,
+    };
+    let is_for_keys =
+        setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
+    if exit_code == 0 && is_unused && is_for_keys {
+        stderr::warning("nothing in this run asked for a key: only tofu reads TF_ENCRYPTION");
+    }
+    // `tofu plan -detailed-exitcode` exits with 2 if there are changes.
+    let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
+    show(
+        global,
+        setup,
+        diagnosis::after_command(&setup.agent, &setup.migration, succeeded),
+    );
+}
+
+fn show(global: &Global, setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+    for finding in findings {
+        setup
+            .agent
+            .warn_once(&finding.message(&global.keyhost(), files::in_shell));
+    }
+}

@@ -1,0 +1,50 @@
+//! `keyhost init --print`.
+
+use std::path::{self, Path};
+
+use anyhow::ensure;
+use keyhost::tofu::{self, Form, guard};
+use keyhost_config::lookup;
+
+use crate::cli::{Global, InitPrint};
+use crate::files;
+use crate::global::utf8;
+
+pub(super) fn run(global: &Global, what: InitPrint) -> anyhow::Result<()> {
+    let (form, keyhost) = match what {
+        InitPrint::Guard => return files::print(guard::CONTENTS),
+        InitPrint::Hcl => (Form::Module, portable_command(global)?),
+        InitPrint::Env => {
+            let mut words = global.program()?;
+            words.extend([
+                "--config".to_owned(),
+                utf8(&path::absolute(global.config_path())?)?,
+            ]);
+            (Form::Environment, words)
+        }
+    };
+    ensure!(
+        !files::is_standard_stream(&global.config_path()),
+        "the configuration is standard input: put it into a file"
+    );
+    files::print(tofu::standalone(
+        &global.load_config()?,
+        Path::new("."),
+        &keyhost,
+        form,
+    )?)
+}
+
+/// A command that works in every checkout, because the block gets committed.
+fn portable_command(global: &Global) -> anyhow::Result<Vec<String>> {
+    let mut words = vec!["keyhost".to_owned()];
+    let config = global.named_config();
+    let config = config.iter().map(|path| ("--config", path));
+    for (option, path) in config.chain(global.var_file.iter().map(|path| ("--var-file", path))) {
+        words.extend([
+            option.to_owned(),
+            utf8(&Path::new(".").join(lookup::relative(path)))?,
+        ]);
+    }
+    Ok(words)
+}

@@ -1,0 +1,36 @@
+# shellcheck shell=bash
+# support.sh, and helpers for the transcripts about `keyhost exec`.
+
+# shellcheck source=/dev/null
+. "$(dirname "${BASH_SOURCE[0]}")/support.sh"
+
+# settings PASSPHRASE [METHOD]: prints the inside of an `encryption` block with the cheapest PBKDF2.
+# PASSPHRASE is an HCL expression.
+settings() {
+    cat <<END
+key_provider "pbkdf2" "main" {
+  passphrase    = $1
+  hash_function = "sha256"
+  iterations    = 200000
+}
+method "aes_gcm" "${2:-main}" { keys = key_provider.pbkdf2.main }
+state { method = method.aes_gcm.${2:-main} }
+END
+}
+
+# block: wraps standard input in a block that both a module and keyhost.hcl accept.
+block() { printf 'terraform {\nencryption {\n%s\n}\n}\n' "$(cat)"; }
+
+# quick_init [ARGUMENT...]: runs `keyhost init`, and selects the cheapest PBKDF2.
+quick_init() {
+    keyhost init "$@" >/dev/null
+    sed -i 's/passphrase = .*/&\n    hash_function = "sha256"\n    iterations = 200000/' keyhost.hcl
+}
+
+# advice COMMAND...: prints only keyhost's own warnings.
+advice() {
+    "$@" 2>&1 >/dev/null | awk '/^warning: / { shown = 1 } /^(Error|$)/ { shown = 0 } shown'
+}
+
+# on_terminal COMMAND: runs a shell command on a pseudo-terminal.
+on_terminal() { NO_COLOR=1 script -qec "$1" /dev/null </dev/null | tr -d '\r'; }

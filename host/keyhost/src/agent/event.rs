@@ -1,0 +1,43 @@
+//! What `tofu` asked of the agent.
+
+use std::path::PathBuf;
+
+use keyhost_config::target::TargetName;
+
+use crate::key_provider::metadata::StoredMetadata;
+
+/// A request from `tofu`. An unencrypted or missing state causes none that concerns decryption.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Event {
+    /// The absolute path of the directory in which `tofu` ran.
+    pub directory: PathBuf,
+    /// Its workspace.
+    pub workspace: String,
+    /// The kind of data.
+    pub target: TargetName,
+    /// What happened.
+    pub kind: EventKind,
+}
+
+/// What happened in an [`Event`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum EventKind {
+    /// `tofu` received the key with this metadata for new data.
+    NewKey(StoredMetadata),
+    /// Existing data has this metadata. It is not authenticated.
+    Stored(StoredMetadata),
+    /// The agent itself decrypted the data.
+    #[non_exhaustive]
+    Decrypted {
+        /// The method that succeeded, as `method.TYPE.NAME`.
+        method: String,
+        /// The configuration that declares it.
+        config: PathBuf,
+        /// Whether that is the primary method of the module's own configuration.
+        is_current: bool,
+    },
+    /// No method decrypts the data, for this reason.
+    Failed(String),
+}

@@ -1,0 +1,84 @@
+//! The settings of an agent.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::{Config, Context};
+use keyhost_policy::log::NoLog;
+use keyhost_sandbox::component::cache::Cache;
+
+use crate::callbacks::{Callbacks, Unattended};
+use crate::key_provider::KeyProviders;
+
+type Factory = dyn Fn(&Config) -> KeyProviders<'_> + Send + Sync;
+
+/// The settings of an [`Agent`](super::Agent).
+pub struct Options {
+    pub(crate) path: PathBuf,
+    pub(crate) inputs: Inputs,
+    pub(crate) lookup: bool,
+    pub(crate) callbacks: Arc<dyn Callbacks>,
+    pub(super) shares_environment: bool,
+    pub(super) context: Context,
+    factory: Box<Factory>,
+}
+
+impl Options {
+    /// Serves the configuration at `path` with the built-in key providers, no compile cache and
+    /// no log.
+    pub fn new(path: impl Into<PathBuf>, inputs: Inputs) -> Self {
+        Self {
+            path: path.into(),
+            inputs,
+            lookup: false,
+            context: Context::default(),
+            callbacks: Arc::new(Unattended),
+            shares_environment: true,
+            factory: Box::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
+        }
+    }
+
+    /// Sets how the key providers of each configuration are created.
+    #[must_use]
+    pub fn providers(
+        mut self,
+        factory: impl Fn(&Config) -> KeyProviders<'_> + Send + Sync + 'static,
+    ) -> Self {
+        self.factory = Box::new(factory);
+        self
+    }
+
+    /// Gives each module the keys of its nearest `keyhost.hcl`; see [`keyhost_config::lookup`].
+    #[must_use]
+    pub fn lookup(mut self, enabled: bool) -> Self {
+        self.lookup = enabled;
+        self
+    }
+
+    /// Reuses the files and secrets that an earlier load of this configuration has read.
+    #[must_use]
+    pub fn context(mut self, context: Context) -> Self {
+        self.context = context;
+        self
+    }
+
+    /// Sets the user interface.
+    #[must_use]
+    pub fn callbacks(mut self, callbacks: Arc<dyn Callbacks>) -> Self {
+        self.callbacks = callbacks;
+        self
+    }
+
+    /// Whether clients inherit this process's `KEYHOST_VAR_` variables, which is the default.
+    /// Turn it off if you remove them, or a client can test guesses of their values.
+    #[must_use]
+    pub fn shares_environment(mut self, enabled: bool) -> Self {
+        self.shares_environment = enabled;
+        self
+    }
+
+    pub(super) fn key_providers<'a>(&self, config: &'a Config) -> KeyProviders<'a> {
+        (self.factory)(config).with_callbacks(Arc::clone(&self.callbacks))
+    }
+}

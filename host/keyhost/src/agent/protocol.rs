@@ -1,0 +1,245 @@
+//! The agent's wire format. A connection carries one request and one response. Each is a line of
+//! JSON, optionally followed by a binary payload.
+
+use std::env;
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Read, Write};
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+use keyhost_secrets::file;
+use keyhost_secrets::secret::Secret;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::credentials::action::CredentialsAction;
+use crate::error::{Blame, Error, Result};
+use crate::key_provider::metadata::StoredMetadata;
+
+/// Requests from keyhost 0.1.0 have no version. They count as version 0, a subset of this one.
+pub(crate) const VERSION: u32 = 1;
+
+/// The limit for the JSON line, which holds the metadata of a whole chain.
+const MAXIMUM_HEADER_SIZE: usize = 8 << 20;
+
+/// The limit for a message with a state or plan.
+pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Request {
+    #[serde(default)]
+    pub(crate) version: u32,
+    /// The [`identity`] of the caller's configuration.
+    pub(crate) config: PathBuf,
+    #[serde(default)]
+    pub(crate) caller: Caller,
+    #[serde(alias = "wanted")]
+    pub(crate) operation: Operation,
+}
+
+/// The process that sent a request.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Caller {
+    /// Unlike a `PathBuf`, this can be serialized when it is not UTF-8.
+    directory: OsString,
+    pub(crate) workspace: Option<String>,
+    /// Its `KEYHOST_VAR_` variables.
+    pub(crate) variables: Vec<(String, Zeroizing<String>)>,
+}
+
+impl Caller {
+    /// A process with this one's environment that runs in `directory`.
+    pub(crate) fn in_directory(directory: &Path) -> Self {
+        Self::in_workspace(directory, &workspace::chosen(directory))
+    }
+
+    pub(crate) fn in_workspace(directory: &Path, workspace: &str) -> Self {
+        let inputs = Inputs::from_environment(env::vars_os()).unwrap_or_default();
+        let variables = inputs.environment.into_iter();
+        let resolved = fs::canonicalize(directory.join("."));
+        Self {
+            directory: resolved.unwrap_or_else(|_| directory.to_owned()).into(),
+            workspace: Some(workspace.to_owned()),
+            variables: variables
+                .map(|(name, value)| (name, value.into()))
+                .collect(),
+        }
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        Path::new(&self.directory)
+    }
+
+    pub(crate) fn workspace(&self) -> &str {
+        self.workspace.as_deref().unwrap_or(workspace::DEFAULT)
+    }
+}
+
+/// The strings are addresses of key providers.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Operation {
+    /// Checks whether the agent serves this caller.
+    Presence,
+    /// The key for everything that `tofu` writes. Only version 0 sets the path.
+    SharedKey(String, PathBuf),
+    /// A new key for a single file.
+    NewKey(String),
+    /// The key of existing data.
+    StoredKey(String, StoredMetadata),
+    /// The key of existing data, if it is strong enough to protect new data too.
+    LastingKey(String, StoredMetadata),
+    Credentials {
+        helper: Option<String>,
+        action: CredentialsAction,
+    },
+    /// A call from the generated `TF_ENCRYPTION`, with the metadata that `tofu` sent.
+    Tofu(Call, Option<StoredMetadata>),
+}
+
+/// Identifies a block of the generated `TF_ENCRYPTION`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Call {
+    /// Whether a `keyhost.hcl` nearer to the caller takes precedence.
+    pub(crate) lookup: bool,
+    #[serde(with = "SerializedTarget")]
+    pub(crate) target: TargetName,
+    pub(crate) role: Role,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "TargetName")]
+enum SerializedTarget {
+    State,
+    Plan,
+    Remote(String),
+    Storage,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Role {
+    /// The key provider of the method that encrypts, which `tofu` uses with `aad`.
+    Write {
+        aad: Vec<u8>,
+        decryption: Decryption,
+    },
+    /// A key provider that stores the same metadata under the common name.
+    Copy,
+    /// The key provider of a method that only decrypts.
+    Read { config: PathBuf, provider: String },
+    /// A key provider that passes stored metadata on for [`Role::Decrypt`].
+    Record,
+    /// The last fallback: an external method that has the agent try every applicable key.
+    Decrypt,
+    /// That method's `encrypt_command`, which always fails.
+    Encrypt,
+}
+
+/// Whether a key provider returns the key of stored data.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Decryption {
+    /// It fails without that key.
+    Required,
+    /// Without that key, a fallback takes over.
+    Optional,
+    /// A fallback always takes over, which makes `tofu` rewrite the state.
+    Never,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Response {
+    /// The caller has another configuration, or other variables, and has to work on its own.
+    Declined,
+    Key(HexKey, StoredMetadata),
+    KeyPair {
+        encryption: HexKey,
+        decryption: Option<HexKey>,
+        metadata: StoredMetadata,
+    },
+    Text(Zeroizing<String>),
+    /// The payload holds the result.
+    Plaintext,
+    Failed(String, Blame),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct HexKey(Zeroizing<String>);
+
+impl HexKey {
+    pub(crate) fn new(key: &Secret) -> Self {
+        Self(hex::encode(key.expose()).into())
+    }
+
+    pub(crate) fn decode(self) -> Result<Secret> {
+        let key = hex::decode(self.0.as_bytes()).map(Secret::new);
+        key.map_err(|_| unexpected_response())
+    }
+}
+
+pub(crate) type Payload = Zeroizing<Vec<u8>>;
+
+pub(crate) fn write(
+    mut stream: impl Write,
+    header: &impl Serialize,
+    payload: &[u8],
+) -> io::Result<()> {
+    stream.write_all(&Zeroizing::new(serde_json::to_vec(header)?))?;
+    stream.write_all(b"\n")?;
+    stream.write_all(payload)
+}
+
+/// Reads a message up to the end of the stream.
+pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Payload)> {
+    #[derive(Deserialize)]
+    struct Versioned {
+        version: u32,
+    }
+
+    let invalid = |message: &str| io::Error::new(io::ErrorKind::InvalidData, message);
+    let mut bytes = file::read_from(stream, MAXIMUM_SIZE)?;
+    let length = memchr::memchr(b'\n', &bytes).map_or(bytes.len(), |end| end + 1);
+    if length > MAXIMUM_HEADER_SIZE {
+        return Err(invalid("the message is too long"));
+    }
+    if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
+        && version > VERSION
+    {
+        return Err(invalid(&format!(
+            "protocol version {version} is newer than {VERSION}\nhelp: use the same version of keyhost inside and outside `keyhost exec`"
+        )));
+    }
+    // The parser's own message could quote a secret.
+    let header =
+        serde_json::from_slice(&bytes[..length]).map_err(|error| match error.is_eof() {
+            true => io::ErrorKind::UnexpectedEof.into(),
+            false => invalid("the message is malformed"),
+        })?;
+    bytes.drain(..length);
+    Ok((header, bytes))
+}
+
+/// The path by which processes agree on a configuration. A symbolic link to a file is a
+/// configuration of its own, because relative paths start beside the link.
+pub(crate) fn identity(config: &Path) -> PathBuf {
+    let resolved = match (config.is_dir(), config.parent(), config.file_name()) {
+        (false, Some(parent), Some(name)) => {
+            fs::canonicalize(parent.join(".")).map(|parent| parent.join(name))
+        }
+        _ => fs::canonicalize(config),
+    };
+    resolved.unwrap_or_else(|_| config.to_owned())
+}
+
+pub(crate) fn failure(message: impl ToString) -> Error {
+    Error::Run {
+        message: message.to_string(),
+        blame: Blame::Other,
+    }
+}
+
+pub(crate) fn unexpected_response() -> Error {
+    failure("unexpected response from `keyhost exec`")
+}

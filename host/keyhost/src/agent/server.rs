@@ -1,0 +1,131 @@
+//! Offers an agent on a Unix socket.
+
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, SystemTime};
+use std::{env, io, thread};
+
+use tempfile::TempDir;
+
+use super::client::SOCKET_VARIABLE;
+use super::protocol::{self, Payload, Response, failure};
+use super::sessions::Agent;
+use crate::error::Result;
+
+const SOCKET_NAME: &str = "run";
+
+/// Serves an [`Agent`] to this user's processes until it is dropped.
+pub struct Server {
+    agent: Arc<Agent>,
+    directory: TempDir,
+    is_stopped: Arc<AtomicBool>,
+}
+
+impl Server {
+    /// Starts listening in a private temporary directory.
+    ///
+    /// # Errors
+    /// If the socket or its thread cannot be created, or the agent has been served before.
+    pub fn start(agent: impl Into<Arc<Agent>>) -> Result<Self> {
+        let failed = |error: io::Error| failure(format!("failed to start the agent: {error}"));
+        let (directory, listener) = listen().map_err(failed)?;
+        let server = Self {
+            agent: agent.into(),
+            directory,
+            is_stopped: Arc::default(),
+        };
+        let serving = server
+            .agent
+            .serving
+            .set((server.socket(), SystemTime::now()));
+        serving.map_err(|_| failure("an agent can have only one server"))?;
+        let (agent, is_stopped) = (Arc::clone(&server.agent), Arc::clone(&server.is_stopped));
+        thread::Builder::new()
+            .spawn(move || accept(&listener, &agent, &is_stopped))
+            .map_err(failed)?;
+        Ok(server)
+    }
+
+    /// The agent.
+    pub fn agent(&self) -> &Agent {
+        &self.agent
+    }
+
+    /// The path of the socket.
+    pub fn socket(&self) -> PathBuf {
+        self.directory.path().join(SOCKET_NAME)
+    }
+
+    /// Lets a command and its descendants find this server.
+    pub fn configure(&self, command: &mut Command) {
+        command.env(SOCKET_VARIABLE, self.socket());
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.is_stopped.store(true, Ordering::SeqCst);
+        // Wakes the listening thread, which then releases the agent and its keys.
+        let _ = UnixStream::connect(self.socket());
+    }
+}
+
+/// Socket paths have a short length limit, so not every directory works.
+fn listen() -> io::Result<(TempDir, UnixListener)> {
+    let listen_in = |parent: &Path| {
+        let directory = tempfile::Builder::new()
+            .prefix("keyhost-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(parent)?;
+        let listener = UnixListener::bind(directory.path().join(SOCKET_NAME))?;
+        Ok((directory, listener))
+    };
+    let runtime = env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);
+    let mut parents = runtime
+        .filter(|path| path.is_absolute())
+        .into_iter()
+        .chain([env::temp_dir()]);
+    let found = parents.find_map(|parent| listen_in(&parent).ok());
+    found.map_or_else(|| listen_in(Path::new("/tmp")), Ok)
+}
+
+fn accept(listener: &UnixListener, agent: &Arc<Agent>, is_stopped: &AtomicBool) {
+    for stream in listener.incoming() {
+        if is_stopped.load(Ordering::SeqCst) {
+            return;
+        }
+        let shared = Arc::clone(agent);
+        let started =
+            stream.and_then(|stream| thread::Builder::new().spawn(move || serve(&shared, &stream)));
+        if let Err(error) = started {
+            agent.warn_once(&format!("the agent failed to accept a request: {error}"));
+            // Running requests will free their files and threads.
+            thread::sleep(Duration::from_millis(50));
+        }
+    }
+}
+
+fn serve(agent: &Agent, stream: &UnixStream) {
+    let respond = || -> Result<(Response, Payload)> {
+        let invalid = |error| failure(format!("invalid request to `keyhost exec`: {error}"));
+        let (request, mut payload) = protocol::read(stream).map_err(invalid)?;
+        Ok((agent.handle(request, &mut payload)?, payload))
+    };
+    // A client that has exited needs no response.
+    let _ = match respond() {
+        Ok((Response::Plaintext, payload)) => {
+            protocol::write(stream, &Response::Plaintext, &payload)
+        }
+        Ok((response, _)) => protocol::write(stream, &response, &[]),
+        Err(error) => protocol::write(
+            stream,
+            &Response::Failed(error.to_string(), error.blame()),
+            &[],
+        ),
+    };
+}

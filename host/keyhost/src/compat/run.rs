@@ -1,0 +1,125 @@
+//! The former names of [`crate::agent`] and [`crate::tofu::names`].
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::reference::Address;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::agent::client::Client;
+pub use crate::agent::client::SOCKET_VARIABLE as VARIABLE;
+use crate::agent::protocol::unexpected_response;
+pub use crate::credentials::action::CredentialsAction;
+use crate::error::{Blame, Result};
+use crate::key_provider::KeyProviders;
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::key_provider::output::Output;
+pub use crate::tofu::names::{is_method_key as is_for_runs, metadata_key, provider_name};
+
+/// What a run is asked, as one JSON value.
+#[derive(Serialize, Deserialize)]
+#[deprecated(note = "use `keyhost::agent::Client`")]
+pub struct Question {
+    /// The configuration that the answer is to be of.
+    pub config: PathBuf,
+    /// What is wanted of it.
+    pub wanted: Wanted,
+}
+
+/// What is wanted of a run.
+#[derive(Serialize, Deserialize)]
+#[deprecated(note = "use `keyhost::agent::Client`")]
+pub enum Wanted {
+    /// Whether it is a run of this configuration.
+    Presence,
+    /// The key provider's key for all states and plans that the run writes, and the directory
+    /// of the module.
+    SharedKey(String, PathBuf),
+    /// A key of its own for new data.
+    NewKey(String),
+    /// The key of existing data.
+    StoredKey(String, StoredMetadata),
+    /// The key of existing data, to encrypt more with what it opens.
+    LastingKey(String, StoredMetadata),
+    /// What a credentials helper does.
+    Credentials {
+        /// Its type, where there are several.
+        helper: Option<String>,
+        /// What it is to do.
+        action: CredentialsAction,
+    },
+}
+
+/// What a run answers, as one JSON value.
+#[derive(Serialize, Deserialize)]
+#[deprecated(note = "use `keyhost::agent::Client`")]
+pub enum Answer {
+    /// It is another configuration's.
+    Declined,
+    /// A key in hexadecimal, and the metadata by which it is made.
+    Key(Zeroizing<String>, StoredMetadata),
+    /// A text for the client.
+    Text(Zeroizing<String>),
+    /// Why there is no answer, and whose fault that is.
+    Failed(String, Blame),
+}
+
+/// See [`Client`].
+#[derive(Clone, Debug)]
+#[deprecated(note = "use `keyhost::agent::Client`")]
+pub struct Run(Client);
+
+impl Run {
+    /// See [`Client::from_environment`].
+    pub fn from_environment(config: &Path) -> Option<Self> {
+        Client::from_environment(config)
+            .filter(|_| config.exists())
+            .map(Self)
+    }
+
+    /// See [`Client::new`].
+    pub fn new(socket: PathBuf, config: &Path) -> Option<Self> {
+        config.exists().then(|| Self(Client::new(socket, config)))
+    }
+
+    /// See [`Client::is_available`].
+    pub fn is_there(&self) -> bool {
+        self.0.is_available()
+    }
+
+    /// Sends a request. The result is `None` if no agent serves this configuration.
+    pub fn ask(&self, wanted: Wanted) -> Result<Option<Answer>> {
+        self.0.send(convert(wanted)?)?.map(convert).transpose()
+    }
+
+    /// See [`Client::provide`].
+    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
+        self.0.provide(address, purpose)
+    }
+
+    /// See [`Client::credentials`].
+    pub fn credentials(
+        &self,
+        helper: Option<&str>,
+        action: &CredentialsAction,
+    ) -> Result<Option<Zeroizing<String>>> {
+        self.0.credentials(helper, action)
+    }
+}
+
+impl KeyProviders<'_> {
+    /// See [`KeyProviders::with_agent`].
+    #[must_use]
+    #[deprecated(note = "use `with_agent`")]
+    pub fn within(self, run: Option<Run>) -> Self {
+        self.with_agent(run.map(|run| run.0))
+    }
+}
+
+/// The old messages have the same JSON form as their successors.
+fn convert<T: DeserializeOwned>(message: impl Serialize) -> Result<T> {
+    let json = serde_json::to_vec(&message).map(Zeroizing::new);
+    json.and_then(|json| serde_json::from_slice(&json))
+        .map_err(|_| unexpected_response())
+}

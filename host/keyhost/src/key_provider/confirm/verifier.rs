@@ -1,0 +1,88 @@
+//! Recognizes the last confirmed secret by 16 bits in the cache.
+//!
+//! The bits come from a key of the configured provider, so testing a guess against them costs as
+//! much as testing it against a state.
+
+use std::path;
+
+use keyhost_config::KeySecret;
+use keyhost_config::reference::Address;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::key_provider::providers::KeyProviders;
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Verifier {
+    provider: String,
+    /// Describes the derivation and its cost.
+    derivation: String,
+    metadata: StoredMetadata,
+    check: [u8; 2],
+}
+
+impl KeyProviders<'_> {
+    /// Erases a verifier of another derivation or an older format, which may be cheaper to attack.
+    pub(super) fn read_verifier(
+        &self,
+        secret: &KeySecret,
+        provider: Option<&Address>,
+    ) -> Option<Verifier> {
+        let (cache, name) = (&self.components.cache, self.verifier_name(secret));
+        let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
+        let derivation = provider.and_then(|provider| self.derivation(provider));
+        let verifier = serde_json::from_slice::<Verifier>(&bytes).ok();
+        let verifier =
+            verifier.filter(|verifier| Some(&verifier.derivation) == derivation.as_ref());
+        if verifier.is_none() {
+            cache.set_note(name, &[]);
+        }
+        verifier
+    }
+
+    pub(super) fn matches(&self, verifier: &Verifier) -> bool {
+        let address = verifier.provider.parse::<Address>().ok();
+        let found =
+            address.and_then(|address| self.decryption_key(&address, &verifier.metadata).ok());
+        found.is_some_and(|found| check(&found.key) == verifier.check)
+    }
+
+    /// If this fails, the next command reads the secret twice again.
+    pub(super) fn write_verifier(&self, secret: &KeySecret, provider: &Address) -> Option<()> {
+        let output = self.session_key(provider).ok()?;
+        let verifier = Verifier {
+            provider: provider.to_string(),
+            derivation: self.derivation(provider)?,
+            check: check(&output.keys.encryption_key),
+            metadata: output.metadata,
+        };
+        let bytes = serde_json::to_vec(&verifier).ok()?;
+        self.components
+            .cache
+            .set_note(self.verifier_name(secret), &bytes);
+        Some(())
+    }
+
+    fn derivation(&self, provider: &Address) -> Option<String> {
+        Some(self.explain(provider, &Purpose::Encrypt).ok()?.0)
+    }
+
+    fn verifier_name(&self, secret: &KeySecret) -> Digest {
+        let directory = self.config.directory().join(".");
+        let directory = directory
+            .canonicalize()
+            .or_else(|_| path::absolute(directory))
+            .unwrap_or_default();
+        Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
+    }
+}
+
+/// Depends on the key alone, so that a process that is given the key learns nothing from it.
+fn check(key: &Secret) -> [u8; 2] {
+    let input = Zeroizing::new([b"keyhost verifier".as_slice(), key.expose()].concat());
+    let [first, second, ..] = *Digest::of(&input).as_bytes();
+    [first, second]
+}

@@ -1,0 +1,160 @@
+//! Builds the HCL of an `encryption` block.
+
+use hcl::expr::{Traversal, Variable};
+use hcl::{Block, Body, Expression, Identifier};
+use keyhost_config::Config;
+use keyhost_config::decode::KeySource;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+
+use crate::agent::protocol::failure;
+use crate::error::{Error, Result};
+
+/// The contents of an `encryption` block. Declaring something returns a reference to it.
+#[derive(Default)]
+pub(super) struct Blocks {
+    declarations: Vec<Block>,
+    targets: Vec<Block>,
+    remote_targets: Vec<Block>,
+}
+
+impl Blocks {
+    /// A name that neither the module nor an earlier declaration uses.
+    pub(super) fn unique_name(&self) -> String {
+        format!("keyhost-{}", self.declarations.len())
+    }
+
+    pub(super) fn declare(
+        &mut self,
+        address: [&str; 3],
+        attributes: Vec<(&str, Expression)>,
+    ) -> Result<Expression> {
+        let [block, kind, name] = address;
+        let block = Block::builder(block)
+            .add_labels([kind, name])
+            .add_attributes(attributes)
+            .build();
+        if !self.declarations.contains(&block) {
+            self.declarations.push(block);
+        }
+        reference(&address.join("."))
+    }
+
+    pub(super) fn aes_gcm(
+        &mut self,
+        name: &str,
+        keys: Expression,
+        aad: &[u8],
+    ) -> Result<Expression> {
+        let mut attributes = vec![("keys", keys)];
+        if !aad.is_empty() {
+            attributes.push(("aad", aad.to_vec().into()));
+        }
+        self.declare(["method", "aes_gcm", name], attributes)
+    }
+
+    pub(super) fn unencrypted(&mut self) -> Result<Expression> {
+        self.declare(["method", "unencrypted", "keyhost"], Vec::new())
+    }
+
+    /// Copies a key provider and its inputs, secrets included, for OpenTofu's built-in providers.
+    pub(super) fn export(&mut self, config: &Config, last: &Address) -> Result<Expression> {
+        let name = |address: &Address| format!("keyhost-{}", address.to_string().replace('.', "-"));
+        let copy = |address: &Address| {
+            reference(&format!(
+                "key_provider.{}.{}",
+                address.kind(),
+                name(address)
+            ))
+        };
+        config.order(last, |address| {
+            let block = config.export(address)?;
+            let mut attributes = vec![(
+                METADATA_ALIAS_ATTRIBUTE,
+                config.metadata_key(address)?.into(),
+            )];
+            for (name, value) in &block.attributes {
+                attributes.push((name, hcl::to_value(value).map_err(failure)?.into()));
+            }
+            let mut inputs = Vec::new();
+            for (name, source) in &block.keys {
+                if let KeySource::Provider(input) = source {
+                    attributes.push((name, copy(input)?));
+                    inputs.push(input.clone());
+                }
+            }
+            self.declare(["key_provider", address.kind(), &name(address)], attributes)?;
+            Ok::<_, Error>(inputs)
+        })?;
+        copy(last)
+    }
+
+    /// Adds a target. The methods after the first become nested fallbacks.
+    pub(super) fn target(
+        &mut self,
+        name: &TargetName,
+        enforced: bool,
+        mut methods: Vec<Expression>,
+    ) {
+        methods.dedup();
+        let (list, block) = match name {
+            TargetName::Remote(label) if label.is_empty() => {
+                (&mut self.remote_targets, Block::builder("default"))
+            }
+            TargetName::Remote(label) => (
+                &mut self.remote_targets,
+                Block::builder("remote_state_data_source").add_label(label.as_str()),
+            ),
+            _ => (&mut self.targets, Block::builder(name.to_string())),
+        };
+        let mut methods = methods.into_iter().map(|method| ("method", method));
+        let block = block
+            .add_attributes(enforced.then_some(("enforced", true)))
+            .add_attributes(methods.next());
+        let fallback = methods.rfold(None::<Block>, |inner, method| {
+            Some(
+                Block::builder("fallback")
+                    .add_attribute(method)
+                    .add_blocks(inner)
+                    .build(),
+            )
+        });
+        list.push(block.add_blocks(fallback).build());
+    }
+
+    pub(super) fn into_body(self) -> Body {
+        let remote = (!self.remote_targets.is_empty()).then(|| {
+            Block::builder("remote_state_data_sources")
+                .add_blocks(self.remote_targets)
+                .build()
+        });
+        self.declarations
+            .into_iter()
+            .chain(self.targets)
+            .chain(remote)
+            .collect()
+    }
+}
+
+/// The keys of the first provider. `tofu` runs the others too, and stores their metadata.
+pub(super) fn first_of(providers: Vec<Expression>) -> Expression {
+    Traversal::builder(Expression::Array(providers))
+        .index(0)
+        .build()
+        .into()
+}
+
+pub(super) fn reference(address: &str) -> Result<Expression> {
+    let mut parts = address.split('.');
+    let mut traversal =
+        Traversal::builder(Variable::new(parts.next().unwrap_or_default()).map_err(failure)?);
+    for part in parts {
+        traversal = traversal.attr(Identifier::new(part).map_err(failure)?);
+    }
+    Ok(traversal.build().into())
+}
+
+pub(super) fn format(body: &Body) -> Result<String> {
+    hcl::format::to_string(body).map_err(failure)
+}

@@ -1,0 +1,262 @@
+//! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::method::Method;
+use keyhost_config::outline::Outline;
+use keyhost_config::target::TargetName;
+use keyhost_config::{lookup, workspace};
+use keyhost_secrets::{file, shown_text};
+
+use super::migration::{Migration, OtherMethod};
+use super::survey::Survey;
+use super::{guard, local_state};
+use crate::agent::sessions::Agent;
+use crate::envelope::Contents;
+use crate::key_provider::cache::lock;
+
+/// The first OpenTofu release with external key providers.
+pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
+
+/// Something that the user should know about a module.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Finding {
+    /// This local state is not encrypted, although the configuration says it should be.
+    UnencryptedState(PathBuf),
+    /// `tofu` failed in this directory without having read an encrypted state from its backend.
+    PossiblyUnencryptedBackend(PathBuf),
+    /// This backup is not encrypted.
+    UnencryptedBackup(PathBuf),
+    /// A state or plan cannot be decrypted, for the given reason.
+    Unreadable(String),
+    /// `tofu` left an encrypted `errored.tfstate` in this directory.
+    ErroredState(PathBuf),
+    /// The module's own `encryption` block has this fallback, which applies under keyhost too.
+    ModuleFallback(String),
+    /// This [guard] file does not exist.
+    MissingGuard(PathBuf),
+    /// This [guard] file still exists after a migration away from keyhost.
+    LeftoverGuard(PathBuf),
+}
+
+impl Finding {
+    /// Describes the finding and its remedy. Suggested commands start with `keyhost`, and `quote`
+    /// turns a path into a shell word.
+    pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
+        let shown = shown_text::path;
+        let tofu = |directory: &Path| match directory.as_os_str().is_empty() {
+            true => "tofu".to_owned(),
+            false => format!("tofu -chdir={}", quote(directory)),
+        };
+        match self {
+            Self::UnencryptedState(path) => {
+                format!(
+                    "{} is not encrypted with keyhost's key yet: run once with --migrate-from unencrypted",
+                    shown(path)
+                )
+            }
+            Self::PossiblyUnencryptedBackend(directory) => format!(
+                "tofu failed without reading an encrypted state from the backend\nhelp: if it reported an \"unencrypted payload\", run `{keyhost} exec --migrate-from unencrypted -- {} init`, then the same with `apply`",
+                tofu(directory)
+            ),
+            Self::UnencryptedBackup(path) => format!(
+                "{} is still in the clear: delete it, or run `{keyhost} state encrypt --in-place {}`",
+                shown(path),
+                quote(path)
+            ),
+            Self::Unreadable(reason) => reason.clone(),
+            Self::ErroredState(directory) => {
+                let (path, change) = (
+                    directory.join(ERRORED_STATE),
+                    format!("cd {} && ", quote(directory)),
+                );
+                // Only a configuration that was looked up depends on the working directory.
+                let (change, file, tofu) = match keyhost == "keyhost"
+                    && !directory.as_os_str().is_empty()
+                    && matches!(lookup::find(directory), Ok(Some(_)))
+                {
+                    true => (change.as_str(), ERRORED_STATE.to_owned(), "tofu".to_owned()),
+                    false => ("", quote(&path), tofu(directory)),
+                };
+                format!(
+                    "{} is encrypted, and `tofu state push` accepts only unencrypted input\nhelp: once the backend works again, run `{change}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`",
+                    shown(&path)
+                )
+            }
+            Self::ModuleFallback(method) => format!(
+                "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`\nhelp: remove the fallback once every workspace is migrated"
+            ),
+            Self::MissingGuard(path) => format!(
+                "tofu writes an unencrypted state here if it runs without `keyhost exec`\nhelp: run `keyhost init --print guard > {}`",
+                quote(path)
+            ),
+            Self::LeftoverGuard(path) => format!(
+                "{} still stops tofu from running without keyhost\nhelp: delete it once every workspace is migrated",
+                shown(path)
+            ),
+        }
+    }
+}
+
+const ERRORED_STATE: &str = "errored.tfstate";
+
+/// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
+pub fn is_too_old(line: &str) -> bool {
+    let mut numbers = line
+        .strip_prefix("OpenTofu v")
+        .unwrap_or_default()
+        .split('.');
+    let mut next = || numbers.next()?.parse::<u32>().ok();
+    next()
+        .zip(next())
+        .is_some_and(|version| version < MINIMUM_VERSION)
+}
+
+/// Checks the current workspace's local state, without using any key.
+pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
+    let finding = unencrypted_state(directory, &workspace::chosen(directory))?;
+    (!reads_unencrypted(agent, directory)).then_some(finding)
+}
+
+/// Checks every module in which `tofu` used the agent.
+pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> Vec<Finding> {
+    let activity = lock(&agent.activity).clone();
+    let mut findings = Vec::new();
+    let mut directories = BTreeSet::new();
+    for ((directory, workspace), activity) in activity {
+        let directory = lookup::relative(&directory);
+        directories.insert(directory.clone());
+        let saw_state = activity
+            .stored
+            .iter()
+            .any(|(target, _)| *target == TargetName::State);
+        if let Some(reason) = activity.failure {
+            findings.push(Finding::Unreadable(reason));
+        } else if succeeded {
+            continue;
+        } else if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
+            findings.push(Finding::ErroredState(directory));
+        } else if !saw_state
+            && migration.method() != Some(&OtherMethod::Unencrypted)
+            && !reads_unencrypted(agent, &directory)
+        {
+            let remote = Survey::of_module(&directory)
+                .has_backend
+                .then(|| Finding::PossiblyUnencryptedBackend(directory.clone()));
+            findings.extend(unencrypted_state(&directory, &workspace).or(remote));
+        }
+    }
+    if succeeded && matches!(migration, Migration::From(_)) {
+        let backups = directories
+            .iter()
+            .flat_map(|directory| local_state::unencrypted_backups(directory));
+        findings.extend(backups.map(Finding::UnencryptedBackup));
+    }
+    if succeeded && matches!(migration, Migration::To(_)) {
+        let guards = directories
+            .iter()
+            .map(|directory| directory.join(guard::FILE_NAME));
+        findings.extend(
+            guards
+                .filter(|path| path.exists())
+                .map(Finding::LeftoverGuard),
+        );
+    }
+    findings
+}
+
+/// Checks a module's files, and decrypts the local states of its workspaces.
+pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
+    let methods = state_methods(agent, directory);
+    if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
+        return Vec::new();
+    }
+    let workspaces = local_state::workspaces(directory);
+    let mut findings: Vec<_> = workspaces
+        .iter()
+        .filter_map(|workspace| examine_state(agent, directory, workspace))
+        .collect();
+    findings.extend(
+        local_state::unencrypted_backups(directory)
+            .into_iter()
+            .map(Finding::UnencryptedBackup),
+    );
+    if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
+        findings.push(Finding::ErroredState(directory.to_owned()));
+    }
+    let module = Outline::read(directory, &Inputs::default());
+    if methods.len() == 1 {
+        findings.extend(
+            module
+                .state
+                .iter()
+                .skip(1)
+                .cloned()
+                .map(Finding::ModuleFallback),
+        );
+    }
+    let path = directory.join(guard::FILE_NAME);
+    if module.is_module && guard::own_method(&module).is_none() && !path.exists() {
+        findings.push(Finding::MissingGuard(path));
+    }
+    findings
+}
+
+fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = local_state::path(directory, workspace)?;
+    // `tofu` leaves an empty file when it moves a state to a backend.
+    let size = usize::try_from(path.metadata().ok()?.len()).ok()?;
+    if !(1..=local_state::MAXIMUM_SIZE).contains(&size) {
+        return None;
+    }
+    let reason = match file::read(&path, local_state::MAXIMUM_SIZE).map(Contents::of) {
+        Ok(Ok(Contents::Plain(..))) => return Some(Finding::UnencryptedState(path)),
+        Ok(Ok(Contents::Encrypted(mut envelope))) => agent
+            .decrypt_local(directory, workspace, &mut envelope.encrypted_data)
+            .err()?
+            .to_string(),
+        Ok(Err(error)) => error.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Some(Finding::Unreadable(format!(
+        "{}: {reason}",
+        shown_text::path(&path)
+    )))
+}
+
+fn unencrypted_state(directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = local_state::path(directory, workspace)?;
+    (!local_state::is_file_encrypted(&path)?).then_some(Finding::UnencryptedState(path))
+}
+
+fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
+    let target = agent
+        .module(directory)
+        .ok()
+        .and_then(|session| session.config().target(&TargetName::State).ok());
+    target
+        .into_iter()
+        .flat_map(|target| target.methods)
+        .map(|named| named.method)
+        .collect()
+}
+
+fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
+    match &state_methods(agent, directory)[..] {
+        [] | [Method::Unencrypted] => true,
+        // `tofu` keeps the module's fallbacks if the configuration has none.
+        [_] => {
+            let methods = Outline::read(directory, &Inputs::default()).state;
+            methods
+                .iter()
+                .skip(1)
+                .any(|method| method.starts_with("method.unencrypted."))
+        }
+        methods => methods
+            .iter()
+            .any(|method| matches!(method, Method::Unencrypted)),
+    }
+}

@@ -1,0 +1,187 @@
+//! Generates the `TF_ENCRYPTION` that connects `tofu` to an agent.
+
+use std::collections::BTreeSet;
+use std::env;
+use std::ffi::OsString;
+use std::process::Command;
+
+use hcl::{Block, Body};
+use keyhost_config::Config;
+use keyhost_config::inputs::TF_ENCRYPTION;
+use keyhost_config::method::Method;
+use keyhost_config::target::TargetName;
+use zeroize::Zeroizing;
+
+use super::blocks::{self, Blocks};
+use super::invocation::{Invocation, Mode};
+use super::migration::{Access, Migration, OtherMethod};
+use super::names::{self, COMMON_KEY};
+use super::survey::Survey;
+use super::targets::{Target, targets};
+use super::writer::Writer;
+use crate::agent::protocol::{Caller, failure};
+use crate::agent::server::Server;
+use crate::agent::sessions::Agent;
+use crate::error::Result;
+
+/// Options for the generated `TF_ENCRYPTION`.
+#[derive(Clone, Debug)]
+pub struct Encryption {
+    program: Vec<String>,
+    migration: Migration,
+    access: Access,
+}
+
+impl Encryption {
+    /// Makes `tofu` call `program`, a command line that receives the arguments of a
+    /// [`Callback`](super::Callback).
+    pub fn new(program: Vec<String>) -> Self {
+        Self {
+            program,
+            migration: Migration::None,
+            access: Access::ReadWrite,
+        }
+    }
+
+    /// Makes `tofu` call the running executable.
+    ///
+    /// # Errors
+    /// If its path is unknown or not UTF-8.
+    pub fn with_current_exe() -> Result<Self> {
+        let path = env::current_exe()
+            .ok()
+            .and_then(|path| path.into_os_string().into_string().ok());
+        Ok(Self::new(vec![path.ok_or_else(|| {
+            failure("failed to find the current executable")
+        })?]))
+    }
+
+    /// Moves states from or to another method.
+    #[must_use]
+    pub fn migration(mut self, migration: Migration) -> Self {
+        self.migration = migration;
+        self
+    }
+
+    /// Sets what `tofu` can do with the state.
+    #[must_use]
+    pub fn access(mut self, access: Access) -> Self {
+        self.access = access;
+        self
+    }
+
+    /// Prepares `tofu` with `arguments`, and unlocks the keys that it will need.
+    ///
+    /// # Errors
+    /// As for [`Encryption::render`] and [`Agent::unlock`].
+    pub fn command(
+        &self,
+        server: &Server,
+        arguments: impl IntoIterator<Item = impl Into<OsString>>,
+    ) -> Result<Command> {
+        let mut words = vec![OsString::from("tofu")];
+        words.extend(arguments.into_iter().map(Into::into));
+        let invocation = Invocation::new(&words);
+        let mut command = Command::new(&words[0]);
+        command
+            .args(&words[1..])
+            .env(TF_ENCRYPTION, &*self.render(server.agent(), &invocation)?);
+        server.configure(&mut command);
+        if invocation.is_tofu()
+            && self.access != Access::ReadOnly
+            && !matches!(self.migration, Migration::To(_))
+        {
+            server.agent().unlock(&invocation.directory)?;
+        }
+        Ok(command)
+    }
+
+    /// The value of `TF_ENCRYPTION` for a command. Only [`OtherMethod::OpenTofu`] adds secrets.
+    ///
+    /// # Errors
+    /// If the configuration has no target, or a method that `tofu` cannot be given, or if the
+    /// migration would leave an enforced target unencrypted.
+    pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
+        let session = agent.module(&invocation.directory)?;
+        let mut survey = Survey::of_module(&invocation.directory);
+        if invocation.mode == Mode::Wrapper {
+            let top = match agent.options.lookup {
+                true => session.config().directory(),
+                false => &invocation.directory,
+            };
+            survey = survey.with_tree(top);
+        }
+        let known_keys = known_keys(agent, invocation);
+        let mut writer = Writer {
+            program: &self.program,
+            access: self.access,
+            agent,
+            session: &session,
+            known_keys,
+            blocks: Blocks::default(),
+        };
+        for target in targets(session.config(), &survey)? {
+            self.check_enforced(&target)?;
+            match (&target.name, &self.migration) {
+                (TargetName::Plan, Migration::To(_)) => {}
+                (TargetName::Plan, _) => {
+                    writer.target(&target, &Migration::None, survey.has_plan_fallback)?
+                }
+                (TargetName::State, migration) => {
+                    writer.target(&target, migration, survey.has_state_fallback)?
+                }
+                (_, migration) => writer.target(&target, migration, false)?,
+            }
+        }
+        blocks::format(&writer.blocks.into_body()).map(Zeroizing::new)
+    }
+
+    fn check_enforced(&self, Target { name, enforced, .. }: &Target) -> Result<()> {
+        let is_unencrypted = match name {
+            TargetName::State => self.migration.method() == Some(&OtherMethod::Unencrypted),
+            _ => matches!(self.migration, Migration::To(_)),
+        };
+        match *enforced && is_unencrypted {
+            true => Err(failure(format!(
+                "the {name} target is enforced, and would be in the clear: remove `enforced` first"
+            ))),
+            false => Ok(()),
+        }
+    }
+}
+
+/// The metadata keys under which keyhost may have written this module's data.
+fn known_keys(agent: &Agent, invocation: &Invocation) -> BTreeSet<String> {
+    // `keyhost init` calls its method `main`.
+    let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);
+    for session in agent.predecessors(
+        &Caller::in_directory(&invocation.directory),
+        agent.options.lookup,
+    ) {
+        keys.extend(session.config().methods().map(names::metadata_key));
+    }
+    keys
+}
+
+/// A `TF_ENCRYPTION` that `tofu` rejects. Use it when [`Encryption::render`] fails but the command
+/// should still run, because without the variable `tofu` would write unencrypted states.
+///
+/// # Errors
+/// If the HCL cannot be formatted.
+pub fn refusal(reason: &str) -> Result<String> {
+    blocks::format(&Body::from([Block::builder("keyhost_error")
+        .add_label(reason)
+        .build()]))
+}
+
+/// Whether a configuration with a `state` or `plan` target leaves the given one unencrypted.
+pub fn is_unencrypted(config: &Config, name: &TargetName) -> bool {
+    match config.has_target(name) {
+        true => config
+            .target(name)
+            .is_ok_and(|target| matches!(target.methods[0].method, Method::Unencrypted)),
+        false => config
+            .targets()
+            .any(|other| matches!(other, TargetName::State | TargetName::Plan)),
+    }
+}

@@ -1,0 +1,30 @@
+//! A module file that makes `tofu` fail, instead of writing an unencrypted state, when it runs
+//! without keyhost.
+
+use keyhost_config::outline::Outline;
+
+/// The file's name. An override file can coexist with the module's own `encryption` block, and
+/// Terraform, which has no such block, ignores the extension.
+pub const FILE_NAME: &str = keyhost_config::module::GUARD_FILE;
+
+/// The method that the file refers to. `TF_ENCRYPTION` replaces the reference.
+pub(super) const METHOD_NAME: &str = "run_with_keyhost_exec";
+
+/// The file's contents.
+pub const CONTENTS: &str = "\
+# Stops tofu from writing an unencrypted state when it runs without keyhost. Commit this file.
+# Delete it if the module gets its own `encryption` block, or after `keyhost exec --migrate-to`.
+terraform {
+  encryption {
+    state {
+      method = method.aes_gcm.run_with_keyhost_exec # Run: keyhost exec -- tofu ...
+    }
+  }
+}
+";
+
+/// The method with which a module encrypts its state by itself. Such a module needs no guard.
+pub fn own_method(module: &Outline) -> Option<&str> {
+    let method = module.state.first()?;
+    (!method.starts_with("method.unencrypted.")).then_some(method.as_str())
+}

@@ -1,0 +1,55 @@
+//! Which methods `tofu` reads and writes states with.
+
+/// What `tofu` can do with the state.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Access {
+    /// Normal operation.
+    #[default]
+    ReadWrite,
+    /// No key for new data is created, and every write fails.
+    ReadOnly,
+    /// Only a fallback decrypts, so `tofu` re-encrypts even an unchanged state.
+    Rewrite,
+}
+
+/// A change of the method that encrypts states.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Migration {
+    /// Only the configured methods are used.
+    #[default]
+    None,
+    /// `tofu` also reads states with this method.
+    From(OtherMethod),
+    /// `tofu` writes states with this method.
+    To(OtherMethod),
+}
+
+/// A method whose key does not come from keyhost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OtherMethod {
+    /// No encryption.
+    Unencrypted,
+    /// The configured methods, run by OpenTofu's built-in key providers. This puts their secrets
+    /// into `TF_ENCRYPTION`.
+    OpenTofu,
+    /// A `method.TYPE.NAME` that the module or an inherited `TF_ENCRYPTION` declares.
+    Module(String),
+}
+
+impl Migration {
+    /// The method on the other side of the migration.
+    pub fn method(&self) -> Option<&OtherMethod> {
+        match self {
+            Self::None => None,
+            Self::From(method) | Self::To(method) => Some(method),
+        }
+    }
+
+    /// Whether `tofu` evaluates a method of the module, which may need secrets from the environment.
+    pub fn uses_module_method(&self) -> bool {
+        matches!(self.method(), Some(OtherMethod::Module(_)))
+    }
+}

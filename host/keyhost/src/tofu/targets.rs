@@ -1,0 +1,88 @@
+//! A configuration's targets, reduced to what `tofu` can be given.
+
+use keyhost_config::Config;
+use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+use keyhost_config::target::{NamedMethod, TargetName};
+
+use super::survey::Survey;
+use crate::agent::protocol::failure;
+use crate::error::Result;
+
+pub(super) struct Target {
+    pub(super) name: TargetName,
+    pub(super) enforced: bool,
+    /// The primary method and its fallbacks. `None` is `unencrypted`.
+    pub(super) methods: Vec<Option<AesGcm>>,
+}
+
+#[derive(Clone, PartialEq)]
+pub(super) struct AesGcm {
+    pub(super) address: String,
+    pub(super) provider: Address,
+    pub(super) aad: Vec<u8>,
+}
+
+/// Returns `state` first, if it is configured.
+pub(super) fn targets(config: &Config, survey: &Survey) -> Result<Vec<Target>> {
+    let mut targets = Vec::new();
+    for name in config.targets().filter(|name| *name != TargetName::Storage) {
+        let target = config.target(&name)?;
+        let mut methods = Vec::new();
+        // An unknown type can only be a fallback, which keyhost skips too.
+        for named in target
+            .methods
+            .iter()
+            .filter(|named| !matches!(named.method, Method::Unknown(_)))
+        {
+            let method = convert(named)?;
+            if !methods.contains(&method) {
+                methods.push(method);
+            }
+        }
+        targets.push(Target {
+            name,
+            enforced: target.enforced,
+            methods,
+        });
+    }
+    if targets
+        .iter()
+        .all(|target| matches!(target.name, TargetName::Remote(_)))
+    {
+        let message = "the configuration encrypts neither states nor plans: add a `state` block to `encryption`, as `keyhost init` writes it";
+        return Err(ConfigError::new(message).into());
+    }
+    targets.sort_by_key(|target| target.name != TargetName::State);
+    // Without a default, `tofu` reads unencrypted remote states, and that has to keep working.
+    // It warns about any `unencrypted` method, so only modules that need the default get it.
+    let name = TargetName::Remote(String::new());
+    let has_default = survey.has_remote_default || config.has_target(&name);
+    if survey.reads_remote_state && !has_default && targets[0].name == TargetName::State {
+        let methods = targets[0].methods.iter().cloned().chain([None]).collect();
+        targets.push(Target {
+            name,
+            enforced: false,
+            methods,
+        });
+    }
+    Ok(targets)
+}
+
+fn convert(NamedMethod { address, method }: &NamedMethod) -> Result<Option<AesGcm>> {
+    match (method, method.key_provider()) {
+        (Method::Unencrypted, _) => Ok(None),
+        (Method::AesGcm { aad, .. }, Some(provider)) => Ok(Some(AesGcm {
+            address: address.clone(),
+            provider: provider.clone(),
+            aad: aad.clone(),
+        })),
+        (Method::AesGcm { .. }, None) => Err(failure(format!(
+            "{address} has a literal key: use a key provider"
+        ))),
+        _ => Err(failure(format!(
+            "{address} cannot be passed on to tofu: write it into the module's own encryption block"
+        ))),
+    }
+}

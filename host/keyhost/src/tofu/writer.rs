@@ -1,0 +1,188 @@
+//! Turns one target into key providers and methods that call the agent.
+
+use std::collections::BTreeSet;
+
+use hcl::Expression;
+use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+
+use super::blocks::{self, Blocks, first_of};
+use super::callback::Callback;
+use super::migration::{Access, Migration, OtherMethod};
+use super::names::{self, COMMON_KEY};
+use super::targets::{AesGcm, Target};
+use crate::agent::protocol::{Call, Decryption, Role, failure};
+use crate::agent::session::Session;
+use crate::agent::sessions::Agent;
+use crate::error::Result;
+
+/// The key providers of OpenTofu 1.11.
+const BUILT_IN: [&str; 6] = [
+    "aws_kms",
+    "azure_vault",
+    "external",
+    "gcp_kms",
+    "openbao",
+    "pbkdf2",
+];
+
+pub(super) struct Writer<'a> {
+    pub(super) program: &'a [String],
+    pub(super) access: Access,
+    pub(super) agent: &'a Agent,
+    pub(super) session: &'a Session,
+    pub(super) known_keys: BTreeSet<String>,
+    pub(super) blocks: Blocks,
+}
+
+impl Writer<'_> {
+    pub(super) fn target(
+        &mut self,
+        target: &Target,
+        migration: &Migration,
+        module_has_fallback: bool,
+    ) -> Result<()> {
+        let (name, is_read_only) = (&target.name, self.access == Access::ReadOnly);
+        let is_leaving = matches!(migration, Migration::To(_));
+        let writes = !(is_read_only || is_leaving || matches!(name, TargetName::Remote(_)));
+        // Any fallback of ours would replace the module's.
+        let has_fallback = !(module_has_fallback
+            && self.access == Access::ReadWrite
+            && target.methods.len() == 1
+            && *migration == Migration::None);
+        // `tofu` accepts each metadata key once per target, and the module may use the common one.
+        let mut free_keys = self.known_keys.clone();
+        if migration.uses_module_method() || !has_fallback {
+            free_keys.remove(COMMON_KEY);
+        }
+        let decryption = match (self.access, has_fallback) {
+            (Access::Rewrite, _) => Decryption::Never,
+            (_, true) => Decryption::Optional,
+            (_, false) => Decryption::Required,
+        };
+        let mut methods = Vec::new();
+        for method in &target.methods {
+            match method {
+                None => methods.push(self.blocks.unencrypted()?),
+                Some(_)
+                    if is_read_only || self.access == Access::Rewrite && !methods.is_empty() => {}
+                Some(method) => {
+                    let role = match writes && methods.is_empty() {
+                        true => Role::Write {
+                            aad: method.aad.clone(),
+                            decryption,
+                        },
+                        false => Role::Read {
+                            config: self.session.identity.clone(),
+                            provider: method.provider.to_string(),
+                        },
+                    };
+                    methods.push(self.aes_gcm(name, method, role, &mut free_keys)?);
+                }
+            }
+        }
+        let position = if is_leaving { 0 } else { methods.len() };
+        methods.splice(position..position, self.other_methods(target, migration)?);
+        if is_read_only {
+            methods.insert(0, self.agent_method(name, free_keys)?);
+        } else if has_fallback {
+            methods.push(self.agent_method(name, free_keys)?);
+        }
+        self.blocks.target(
+            name,
+            target.enforced && *migration == Migration::None,
+            methods,
+        );
+        Ok(())
+    }
+
+    fn aes_gcm(
+        &mut self,
+        target: &TargetName,
+        method: &AesGcm,
+        role: Role,
+        free_keys: &mut BTreeSet<String>,
+    ) -> Result<Expression> {
+        let writes = matches!(role, Role::Write { .. });
+        let key = names::metadata_key(&method.address);
+        free_keys.remove(&key);
+        let mut keys = self.provider(target, role, &key)?;
+        if writes && free_keys.remove(COMMON_KEY) {
+            keys = first_of(vec![keys, self.provider(target, Role::Copy, COMMON_KEY)?]);
+        }
+        // A module can refer to the state's method by name, but never to one that cannot encrypt.
+        let name = match writes && *target == TargetName::State {
+            true => names::provider_name(&method.address),
+            false => self.blocks.unique_name(),
+        };
+        self.blocks.aes_gcm(&name, keys, &method.aad)
+    }
+
+    /// The external method with which the agent decrypts. Its providers collect the metadata.
+    fn agent_method(&mut self, target: &TargetName, keys: BTreeSet<String>) -> Result<Expression> {
+        let mut attributes = vec![
+            ("encrypt_command", self.command(target, Role::Encrypt)?),
+            ("decrypt_command", self.command(target, Role::Decrypt)?),
+        ];
+        if !keys.is_empty() {
+            let providers = keys
+                .iter()
+                .map(|key| self.provider(target, Role::Record, key));
+            attributes.push(("keys", first_of(providers.collect::<Result<_>>()?)));
+        }
+        let name = self.blocks.unique_name();
+        self.blocks
+            .declare(["method", "external", &name], attributes)
+    }
+
+    fn other_methods(&mut self, target: &Target, migration: &Migration) -> Result<Vec<Expression>> {
+        match migration.method() {
+            None => Ok(Vec::new()),
+            Some(OtherMethod::Unencrypted) => Ok(vec![self.blocks.unencrypted()?]),
+            Some(OtherMethod::Module(address)) => Ok(vec![blocks::reference(address)?]),
+            Some(OtherMethod::OpenTofu) => {
+                // OpenTofu has no `age` provider, for one. A fallback may still be its own.
+                let methods = target.methods.iter().flatten();
+                let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
+                let mut copies = Vec::new();
+                for method in methods {
+                    let keys = self
+                        .blocks
+                        .export(self.session.config(), &method.provider)?;
+                    let name = self.blocks.unique_name();
+                    copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
+                }
+                if copies.is_empty() && target.name == TargetName::State {
+                    return Err(failure(format!(
+                        "the state uses none of OpenTofu's key providers: {}",
+                        BUILT_IN.join(", ")
+                    )));
+                }
+                Ok(copies)
+            }
+        }
+    }
+
+    fn provider(&mut self, target: &TargetName, role: Role, key: &str) -> Result<Expression> {
+        let attributes = vec![
+            (METADATA_ALIAS_ATTRIBUTE, key.into()),
+            ("command", self.command(target, role)?),
+        ];
+        let name = self.blocks.unique_name();
+        self.blocks
+            .declare(["key_provider", "external", &name], attributes)
+    }
+
+    fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
+        let call = Call {
+            lookup: self.agent.options.lookup,
+            target: target.clone(),
+            role,
+        };
+        let callback = Callback {
+            config: self.agent.root().identity.clone(),
+            call,
+        };
+        Ok([self.program, &callback.to_arguments()?].concat().into())
+    }
+}

@@ -1,0 +1,142 @@
+//! The agent, used as a library.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use keyhost::Inputs;
+use keyhost::agent::{Agent, Client, Options, Server};
+use keyhost_test_support::{self as support, eventually};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const KEY: &str = "00112233445566778899aabbccddeeff";
+
+fn start() -> (TempDir, PathBuf, Arc<Agent>, Server) {
+    let directory = tempfile::tempdir().expect("directory");
+    let path = directory
+        .path()
+        .canonicalize()
+        .expect("path")
+        .join("keyhost.hcl");
+    let config = format!("encryption {{\nkey_provider \"static\" \"a\" {{ key = \"{KEY}\" }}\n}}");
+    fs::write(&path, config).expect("configuration");
+    let agent = Arc::new(Agent::new(Options::new(&path, Inputs::default())).expect("agent"));
+    let server = Server::start(Arc::clone(&agent)).expect("server");
+    (directory, path, agent, server)
+}
+
+fn exchange(server: &Server, request: &[u8]) -> Value {
+    let mut stream = UnixStream::connect(server.socket()).expect("connection");
+    stream.write_all(request).expect("request");
+    stream.shutdown(Shutdown::Write).expect("shutdown");
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).expect("response");
+    serde_json::from_slice(&response).expect("JSON")
+}
+
+#[test]
+fn the_example_runs_tofu_with_its_own_provider() {
+    assert!(
+        include_str!("../examples/custom_provider.rs")
+            .lines()
+            .count()
+            < 50
+    );
+    let tofu = support::Client::tofu();
+    tofu.write("main.tf", "output \"secret\" { value = \"swordfish\" }");
+    tofu.write(
+        "keyhost.hcl",
+        r#"encryption {
+          key_provider "environment" "main" {}
+          method "aes_gcm" "main" { keys = key_provider.environment.main }
+          state { method = method.aes_gcm.main }
+        }"#,
+    );
+    let run = |key: &str, arguments: &[&str]| {
+        let mut command = tofu.command(support::example("custom_provider"));
+        command.env("PATH", tofu.program().parent().expect("directory"));
+        command
+            .env("STATE_KEY", key)
+            .args(arguments)
+            .output()
+            .expect("example")
+    };
+    let applied = run(KEY, &["apply", "-auto-approve"]);
+    assert!(applied.status.success(), "{applied:?}");
+    assert!(!tofu.read("terraform.tfstate").contains("swordfish"));
+    assert_eq!(run(KEY, &["output", "-raw", "secret"]).stdout, b"swordfish");
+    assert_eq!(
+        run(&KEY.replace('0', "1"), &["output"]).status.code(),
+        Some(1)
+    );
+}
+
+#[test]
+fn a_request_without_a_version_is_served_and_a_newer_one_is_refused() {
+    let (_directory, path, _, server) = start();
+    let mut request = json!({"config": path, "wanted": {"NewKey": "key_provider.static.a"}});
+    assert_eq!(
+        exchange(&server, request.to_string().as_bytes())["Key"][0],
+        KEY
+    );
+    request["version"] = 2.into();
+    let response = exchange(&server, request.to_string().as_bytes());
+    assert!(
+        response["Failed"][0]
+            .to_string()
+            .contains("protocol version 2"),
+        "{response}"
+    );
+}
+
+#[test]
+fn every_truncated_or_damaged_request_gets_an_error() {
+    let (_directory, path, _, server) = start();
+    let request = json!({"version": 1, "config": path, "operation": {"NewKey": "hunter2"}})
+        .to_string()
+        .into_bytes();
+    for position in 0..request.len() {
+        let mut damaged = request.clone();
+        damaged[position] = 0;
+        for input in [&request[..position], &damaged] {
+            let response = exchange(&server, input);
+            let message = response["Failed"][0].as_str().expect("an error");
+            assert!(!message.contains("hunter"), "{message}");
+        }
+    }
+}
+
+#[test]
+fn dropping_the_server_releases_the_agent() {
+    let (_directory, path, agent, server) = start();
+    let client = Client::new(server.socket(), &path);
+    assert!(client.is_available());
+    drop(server);
+    assert!(!client.is_available());
+    assert!(eventually(|| Arc::strong_count(&agent) == 1));
+}
+
+#[test]
+fn a_changed_configuration_affects_only_its_own_agent() {
+    let agents = [start(), start()];
+    fs::write(&agents[0].1, "").expect("configuration");
+    let available = agents
+        .each_ref()
+        .map(|(_, path, _, server)| Client::new(server.socket(), path).is_available());
+    assert_eq!(available, [false, true]);
+}
+
+#[test]
+#[allow(deprecated)]
+fn the_former_client_still_works() {
+    use keyhost::run::{Answer, Run, Wanted};
+
+    let (_directory, path, _, server) = start();
+    let run = Run::new(server.socket(), &path).expect("client");
+    let answer = run.ask(Wanted::SharedKey("key_provider.static.a".to_owned(), path));
+    assert!(matches!(answer, Ok(Some(Answer::Key(key, _))) if *key == KEY));
+}
