@@ -2,18 +2,25 @@
 
 use serde_json::{Value, json};
 
+use super::details::Details;
 use super::verdict::Verdict;
 use crate::check::{Finding, Judgement, Outcome};
 
 /// The report as JSON: `{"version": 1, "components": […]}`.
 pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
-    render_with_flags(verdicts, strict, &[])
+    render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], with `flags` added to each command that reruns a check.
-pub fn render_with_flags(verdicts: &[Verdict], strict: bool, flags: &[String]) -> Value {
-    let component = |verdict: &Verdict| component(verdict, strict, flags);
-    let components: Vec<_> = verdicts.iter().map(component).collect();
+/// Like [`render`], with digests and rerun flags.
+pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Value {
+    let component = |(index, verdict)| {
+        let mut component = component(verdict, strict, &details.flags);
+        if let Some(digest) = details.digest(index) {
+            component["sha256"] = digest.into();
+        }
+        component
+    };
+    let components: Vec<_> = verdicts.iter().enumerate().map(component).collect();
     json!({ "version": 1, "components": components })
 }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Report, SerializeError, TestCase, TestCaseStatus, TestSuite};
 
+use super::details::Details;
 use super::verdict::Verdict;
 use crate::check::{Finding, Judgement, Outcome};
 
@@ -12,18 +13,21 @@ use crate::check::{Finding, Judgement, Outcome};
 /// # Errors
 /// [`SerializeError`] where the XML cannot be written.
 pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeError> {
-    render_with_flags(verdicts, strict, &[])
+    render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], with `flags` added to each command that reruns a check.
-pub fn render_with_flags(
+/// Like [`render`], with digests and rerun flags.
+pub fn render_with(
     verdicts: &[Verdict],
     strict: bool,
-    flags: &[String],
+    details: &Details,
 ) -> Result<String, SerializeError> {
     let mut report = Report::new("keyhost compliance");
-    for verdict in verdicts {
+    for (index, verdict) in verdicts.iter().enumerate() {
         let mut suite = TestSuite::new(verdict.component.as_str());
+        if let Some(digest) = details.digest(index) {
+            suite.add_property(("sha256", digest));
+        }
         match &verdict.result {
             Err(reason) => {
                 let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
@@ -32,7 +36,7 @@ pub fn render_with_flags(
             }
             Ok(judgements) => {
                 for judgement in judgements {
-                    suite.add_test_case(test_case(verdict, judgement, strict, flags));
+                    suite.add_test_case(test_case(verdict, judgement, strict, &details.flags));
                 }
             }
         }

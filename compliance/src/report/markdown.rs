@@ -1,5 +1,6 @@
 //! For the summary page of a CI job.
 
+use super::details::Details;
 use super::text;
 use super::verdict::{Verdict, suites};
 
@@ -9,11 +10,11 @@ const LONGEST_FINDINGS: usize = 200_000;
 /// The report as Markdown: a table of components by suites, then what failed. Texts of
 /// components and cases stand in code alone, where Markdown has neither HTML nor links.
 pub fn render(verdicts: &[Verdict], strict: bool) -> String {
-    render_with_flags(verdicts, strict, &[])
+    render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], with `flags` added to each command that reruns a check.
-pub fn render_with_flags(verdicts: &[Verdict], strict: bool, flags: &[String]) -> String {
+/// Like [`render`], with digests and rerun flags.
+pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
     let mut suites = suites(verdicts);
     if suites.is_empty() {
         suites.push("result");
@@ -42,7 +43,12 @@ pub fn render_with_flags(verdicts: &[Verdict], strict: bool, flags: &[String]) -
         }
         markdown.push('\n');
     }
-    let findings = text::findings(verdicts, flags, |_, label| label.to_owned());
+    for (index, verdict) in verdicts.iter().enumerate() {
+        if let Some(digest) = details.digest(index) {
+            markdown += &format!("\n- {}: `sha256:{digest}`\n", code(&verdict.component));
+        }
+    }
+    let findings = text::findings(verdicts, &details.flags, |_, label| label.to_owned());
     if !findings.is_empty() {
         let (text, more) = match findings.char_indices().nth(LONGEST_FINDINGS) {
             Some((end, _)) => (

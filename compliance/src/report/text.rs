@@ -1,5 +1,6 @@
 //! For people.
 
+use super::details::Details;
 use super::verdict::{Verdict, suites};
 use crate::check::{Finding, Outcome};
 
@@ -9,15 +10,15 @@ const YELLOW: &str = "1;33";
 
 /// The report as a text; coloured for a terminal.
 pub fn render(verdicts: &[Verdict], strict: bool, coloured: bool) -> String {
-    render_with_flags(verdicts, strict, coloured, &[])
+    render_with(verdicts, strict, coloured, &Details::default())
 }
 
-/// Like [`render`], with `flags` added to each command that reruns a check.
-pub fn render_with_flags(
+/// Like [`render`], with digests and rerun flags.
+pub fn render_with(
     verdicts: &[Verdict],
     strict: bool,
     coloured: bool,
-    flags: &[String],
+    details: &Details,
 ) -> String {
     let paint = |colour: &str, text: &str| match coloured {
         true => format!("\u{1b}[{colour}m{text}\u{1b}[0m"),
@@ -27,9 +28,15 @@ pub fn render_with_flags(
         true => GREEN,
         false => RED,
     };
+    let mut digests = String::new();
+    for (index, verdict) in verdicts.iter().enumerate() {
+        if let Some(digest) = details.digest(index) {
+            digests += &format!("sha256:{digest}  {}\n", verdict.component);
+        }
+    }
     format!(
-        "{}{}\n{}\n",
-        findings(verdicts, flags, paint),
+        "{}{}\n{digests}{}\n",
+        findings(verdicts, &details.flags, paint),
         table(verdicts),
         paint(colour, &summary(verdicts, strict)),
     )

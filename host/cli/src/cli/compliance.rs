@@ -19,7 +19,7 @@ pub(crate) struct Compliance {
     /// Run these suites and checks alone, such as provide or provide/round-trip
     #[arg(long, value_name = "NAME")]
     pub(crate) suite: Vec<String>,
-    /// Output format
+    /// Output format; in-toto is a test-result predicate for `cosign attest`
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: ReportFormat,
     /// Where to write the report [default: standard output]
@@ -54,6 +54,15 @@ pub(crate) struct Compliance {
     pub(crate) schema: bool,
 }
 
+#[cfg(feature = "oci")]
+impl Compliance {
+    /// The options of `keyhost compliance COMPONENT`.
+    pub(crate) fn with_defaults(component: &std::path::Path) -> Result<Self, clap::Error> {
+        let parser = Self::augment_args(clap::Command::new("compliance").no_binary_name(true));
+        clap::FromArgMatches::from_arg_matches(&parser.try_get_matches_from([component])?)
+    }
+}
+
 /// A form of report.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ReportFormat {
@@ -61,6 +70,7 @@ pub(crate) enum ReportFormat {
     Json,
     Junit,
     Markdown,
+    InToto,
 }
 
 fn parse_shard(text: &str) -> Result<(usize, usize), &'static str> {

@@ -1,19 +1,20 @@
 mod grants;
+mod report;
 mod subject;
 
-use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use keyhost_compliance::case::Cases;
+use keyhost_compliance::case::{CaseFile, Cases};
 use keyhost_compliance::check::{Check, Judgement, Outcome};
 use keyhost_compliance::mock::{self, Mock};
-use keyhost_compliance::report::{Verdict, json, junit, markdown, text};
+use keyhost_compliance::report::Verdict;
 use keyhost_compliance::runner::{self, Options};
 use keyhost_config::source::ConfigError;
 use keyhost_policy::grants::Grants;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
+use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
@@ -21,6 +22,7 @@ use crate::error::{NotCompliant, UsageError};
 use crate::files;
 use crate::side_by_side;
 use crate::stderr::{self, StderrLog};
+use report::{Digests, Tested};
 
 /// The longest case file, in bytes.
 const LONGEST_CASES: usize = 1 << 20;
@@ -31,6 +33,27 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         return files::print_json(&Cases::schema());
     }
     keeps_what_is_judged(command)?;
+    if command.format == ReportFormat::InToto
+        && shard(&command.components, command.shard).len() != 1
+    {
+        return Err(UsageError("--format in-toto takes exactly one component".to_owned()).into());
+    }
+    let results = test(global, command)?;
+    report::write(command, &results)?;
+    if results.iter().any(|tested| tested.verdict.result.is_err()) {
+        return Err(NotCompliant::Refused.into());
+    }
+    if !results
+        .iter()
+        .all(|tested| tested.verdict.passed(command.strict))
+    {
+        return Err(NotCompliant::Failed.into());
+    }
+    Ok(())
+}
+
+/// Runs the selected checks on each component.
+pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<Tested>> {
     let named_cases = |path| named_cases(path, command.mock.as_ref());
     let judge = Judge {
         engine: Engine::pooling()?,
@@ -49,18 +72,9 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
         },
     };
     let components = shard(&command.components, command.shard);
-    let verdicts = side_by_side::map(&components, command.jobs, |path| judge.one(path));
-    report(command, &verdicts)?;
-    if verdicts.iter().any(|verdict| verdict.result.is_err()) {
-        return Err(NotCompliant::Refused.into());
-    }
-    if !verdicts
-        .iter()
-        .all(|verdict| verdict.passed(command.strict))
-    {
-        return Err(NotCompliant::Failed.into());
-    }
-    Ok(())
+    Ok(side_by_side::map(&components, command.jobs, |path| {
+        judge.one(path)
+    }))
 }
 
 /// A report is written over a file that exists, but not over a component or its cases.
@@ -96,22 +110,6 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
     sorted.into_iter().skip(part - 1).step_by(parts).collect()
 }
 
-fn report(command: &Compliance, verdicts: &[Verdict]) -> anyhow::Result<()> {
-    let coloured =
-        command.output.is_none() && std::io::stdout().is_terminal() && !stderr::is_colourless();
-    let (strict, flags) = (command.strict, &grants::rerun_flags(command));
-    let report = match command.format {
-        ReportFormat::Text => text::render_with_flags(verdicts, strict, coloured, flags),
-        ReportFormat::Json => {
-            serde_json::to_string_pretty(&json::render_with_flags(verdicts, strict, flags))? + "\n"
-        }
-        ReportFormat::Junit => junit::render_with_flags(verdicts, strict, flags)?,
-        ReportFormat::Markdown => markdown::render_with_flags(verdicts, strict, flags),
-    };
-    let path = command.output.as_deref().unwrap_or(Path::new("-"));
-    files::publish(path, report.as_bytes())
-}
-
 /// Nobody has vetted the component or its case file: their texts decide neither what a
 /// terminal shows nor whether a report can be read.
 fn fit(outcome: &mut Outcome) {
@@ -135,7 +133,7 @@ struct Judge {
     engine: Engine,
     cache: Cache,
     /// Those that the operator named, and the name.
-    cases: Option<(String, Cases)>,
+    cases: Option<(String, LoadedCases)>,
     shown: Option<Arc<StderrLog>>,
     grants: Grants,
     mock: Option<Mock>,
@@ -144,18 +142,19 @@ struct Judge {
 }
 
 impl Judge {
-    fn one(&self, path: &Path) -> Verdict {
-        Verdict {
+    fn one(&self, path: &Path) -> Tested {
+        let mut digests = Digests::default();
+        let result = self.judge(path, &mut digests);
+        let verdict = Verdict {
             component: files::shown(path),
             cases: self.cases.as_ref().map(|(name, _)| name.clone()),
-            result: self
-                .judge(path)
-                .map_err(|refused| shown_text::fit(&refused)),
-        }
+            result: result.map_err(|refused| shown_text::fit(&refused)),
+        };
+        Tested { verdict, digests }
     }
 
     /// The error says why there is nothing to judge.
-    fn judge(&self, path: &Path) -> Result<Vec<Judgement>, String> {
+    fn judge(&self, path: &Path, digests: &mut Digests) -> Result<Vec<Judgement>, String> {
         let beside = beside(path);
         let beside = match self.cases {
             // It came with the component, and could lead anywhere.
@@ -168,10 +167,17 @@ impl Judge {
             None if beside.exists() => Some(cases(&beside, self.mock.as_ref())?),
             _ => None,
         };
-        let cases = self.cases.as_ref().map(|(_, cases)| cases);
+        let cases = self
+            .cases
+            .as_ref()
+            .map(|(_, cases)| cases)
+            .or(beside.as_ref());
+        digests.cases = cases.map(|loaded| loaded.digest);
         let (grants, shown) = (self.grants.clone(), self.shown.clone());
         let subject = subject::load(&self.engine, &self.cache, path, grants, shown);
         let subject = subject.map_err(|refused| grants::explain(&refused))?;
+        let subject = subject.with_exchanges(cases.map_or(&[], |loaded| &loaded.file.exchanges));
+        digests.component = Some(subject.digest());
         if subject.uses_network() && self.mock.is_none() {
             stderr::warning(&format!(
                 "{} makes HTTP requests, which fail without `--mock http://127.0.0.1:PORT`",
@@ -180,7 +186,7 @@ impl Judge {
         }
         let mut judgements = runner::judge(
             &subject,
-            cases.or(beside.as_ref()),
+            cases.map(|loaded| &loaded.file.cases),
             &self.checks,
             self.options,
         );
@@ -191,7 +197,12 @@ impl Judge {
     }
 }
 
-fn named_cases(path: &Path, mock: Option<&Mock>) -> anyhow::Result<(String, Cases)> {
+struct LoadedCases {
+    file: CaseFile,
+    digest: Digest,
+}
+
+fn named_cases(path: &Path, mock: Option<&Mock>) -> anyhow::Result<(String, LoadedCases)> {
     Ok((
         files::shown(path),
         cases(path, mock).map_err(ConfigError::new)?,
@@ -199,11 +210,15 @@ fn named_cases(path: &Path, mock: Option<&Mock>) -> anyhow::Result<(String, Case
 }
 
 /// Reads a case file, which nobody has vetted.
-fn cases(path: &Path, mock: Option<&Mock>) -> Result<Cases, String> {
+fn cases(path: &Path, mock: Option<&Mock>) -> Result<LoadedCases, String> {
     let name = files::shown(path);
     let bytes = file::read(path, LONGEST_CASES);
     let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
     let text = std::str::from_utf8(&bytes).map_err(|_| format!("{name} is not UTF-8"))?;
     let text = &mock::expand(text, mock);
-    Cases::parse(&name, text).map_err(|error| shown_text::fit(&error.to_string()))
+    let file = CaseFile::parse(&name, text).map_err(|error| shown_text::fit(&error.to_string()))?;
+    Ok(LoadedCases {
+        file,
+        digest: Digest::of(&bytes),
+    })
 }

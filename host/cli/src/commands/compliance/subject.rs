@@ -28,6 +28,7 @@ use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change as HostChange};
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::sha256::Digest;
 
 use crate::files;
 use crate::stderr::StderrLog;
@@ -85,6 +86,10 @@ fn seed() -> u64 {
 }
 
 impl HostedComponent {
+    pub(crate) fn digest(&self) -> Digest {
+        self.component.contents().digest
+    }
+
     /// Connects a KMS component to a service that replays `exchanges`.
     pub(crate) fn with_exchanges(mut self, exchanges: &[Exchange]) -> Self {
         if let (true, Ok(descriptor)) = (self.component.is_kms(), &mut self.descriptor) {

@@ -1,0 +1,54 @@
+//! The in-toto test-result predicate, for `cosign attest`.
+
+use serde_json::{Value, json};
+
+use super::verdict::Verdict;
+use crate::check::Outcome;
+
+/// The predicate type, which `cosign attest` takes as `--type`.
+pub const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.1";
+
+/// Renders the predicate for one component.
+///
+/// `inputs` lists the name and hexadecimal SHA-256 digest of each file that was tested, and
+/// `settings` describes the run, such as its grants and seed.
+pub fn render(
+    verdict: &Verdict,
+    strict: bool,
+    inputs: &[(String, String)],
+    settings: &Value,
+) -> Value {
+    let (mut passed, mut warned, mut failed, mut skipped) = (vec![], vec![], vec![], vec![]);
+    if verdict.result.is_err() {
+        failed.push("load");
+    }
+    for judgement in verdict.result.iter().flatten() {
+        let list = match judgement.outcome {
+            Outcome::Passed(_) => &mut passed,
+            Outcome::Warned(_) if !strict => &mut warned,
+            Outcome::Warned(_) | Outcome::Failed(_) => &mut failed,
+            Outcome::Skipped(_) => &mut skipped,
+        };
+        list.push(judgement.check.id);
+    }
+    let result = match verdict.passed(strict) {
+        true if warned.is_empty() => "PASSED",
+        true => "WARNED",
+        false => "FAILED",
+    };
+    let mut configuration = vec![json!({
+        "name": "keyhost compliance",
+        "uri": concat!("pkg:cargo/keyhost-compliance@", env!("CARGO_PKG_VERSION")),
+        "annotations": { "strict": strict, "settings": settings, "skippedTests": skipped },
+    })];
+    for (name, digest) in inputs {
+        configuration.push(json!({ "name": name, "digest": { "sha256": digest } }));
+    }
+    json!({
+        "result": result,
+        "configuration": configuration,
+        "passedTests": passed,
+        "warnedTests": warned,
+        "failedTests": failed,
+    })
+}
