@@ -3,6 +3,8 @@
 mod authors;
 mod compliance;
 mod credentials;
+#[cfg(feature = "oci")]
+pub(crate) mod oci;
 mod state;
 mod values;
 
@@ -94,6 +96,9 @@ pub(crate) enum Command {
     Components,
     /// Write the digests of components into the configuration
     Pin(Pin),
+    #[cfg(feature = "oci")]
+    #[command(flatten)]
+    Oci(oci::Oci),
     /// Compile components into the cache, before they are first needed
     #[cfg(feature = "compiler")]
     Precompile(Precompile),

@@ -14,6 +14,8 @@ mod init;
 mod inspect;
 mod man;
 mod new;
+#[cfg(feature = "oci")]
+mod oci;
 mod pin;
 #[cfg(feature = "compiler")]
 mod precompile;
@@ -34,6 +36,8 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
         Command::External(command) => external::run(global, command),
         Command::Inspect(command) => inspect::run(global, command),
         Command::Components => components::run(global),
+        #[cfg(feature = "oci")]
+        Command::Oci(command) => oci::run(global, command),
         Command::Pin(command) => pin::run(global, command),
         #[cfg(feature = "compiler")]
         Command::Precompile(command) => precompile::run(global, command),

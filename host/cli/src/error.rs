@@ -80,6 +80,14 @@ const REFUSED: u8 = 4;
 
 /// The exit code of an error, as the help documents it.
 pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
+    #[cfg(feature = "oci")]
+    if let Some(error) = error.downcast_ref::<keyhost_oci::Error>() {
+        return match error.kind() {
+            keyhost_oci::ErrorKind::InvalidInput => USAGE,
+            kind if kind.is_refusal() => REFUSED,
+            _ => FAILED,
+        };
+    }
     if let Some(CommandEnded(code)) = error.downcast_ref() {
         *code
     } else if let Some(SeveralFailed { exit_code, .. }) = error.downcast_ref() {

@@ -60,6 +60,15 @@ pub enum Refused {
     /// It does not compile, or imports a function that the host does not have.
     #[error("{path} cannot be used: {1}", path = shown_text::path(.0))]
     Invalid(PathBuf, String),
+    /// The component store does not have the pinned component.
+    #[error("the component has not been downloaded\nhelp: run `keyhost pull`")]
+    NotDownloaded,
+    /// The file in the component store does not have the pinned digest.
+    #[error(
+        "the downloaded component {path} does not match its pinned digest\nhelp: run `keyhost pull` to restore it",
+        path = shown_text::path(.0)
+    )]
+    DamagedDownload(PathBuf),
 }
 
 /// How to load one component.
@@ -117,9 +126,15 @@ impl<'a> Request<'a> {
 
     /// Reads the file, and refuses one that may not run.
     fn vet(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
+        if self.is_content_addressed() && matches!(self.path.try_exists(), Ok(false)) {
+            return Err(Refused::NotDownloaded);
+        }
         let bytes = self.read()?;
         let digest = Digest::of(&bytes);
         if let Some(expected) = self.sha256.filter(|expected| *expected != digest) {
+            if self.is_content_addressed() {
+                return Err(Refused::DamagedDownload(self.path.to_owned()));
+            }
             return Err(Refused::Pin {
                 path: self.path.to_owned(),
                 expected,
@@ -138,6 +153,12 @@ impl<'a> Request<'a> {
             kind,
         };
         Ok((bytes, contents))
+    }
+
+    /// Whether the file is named after its pin, as files in the component store are.
+    fn is_content_addressed(&self) -> bool {
+        self.sha256
+            .is_some_and(|pin| self.path.ends_with(format!("sha256/{pin}.wasm")))
     }
 
     fn refused(&self, error: InterfaceError) -> Refused {

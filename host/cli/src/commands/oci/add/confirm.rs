@@ -1,0 +1,56 @@
+//! Asks the operator for the grants that were not given as flags.
+
+use std::io::{self, IsTerminal, Write};
+
+use anyhow::ensure;
+use keyhost_oci::GrantPlan;
+
+use crate::error::UsageError;
+use crate::files;
+
+/// Returns only if every grant in the plan is confirmed.
+pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
+    let unconfirmed = plan.unconfirmed();
+    let mut missing: Vec<_> = unconfirmed.iter().map(ToString::to_string).collect();
+    missing.extend(plan.needs_host().then(|| "network=HOST".to_owned()));
+    let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
+    if !missing.is_empty() && !is_interactive {
+        return Err(UsageError(format!(
+            "the grants for \"{name}\" need confirmation\nhelp: run in a terminal, or pass --grant {}",
+            missing.join(" --grant ")
+        ))
+        .into());
+    }
+    for grant in unconfirmed {
+        let reply = ask(&format!("Grant {grant} to \"{name}\"? [y/N] "))?;
+        ensure!(
+            matches!(&*reply, "y" | "yes"),
+            "the grant {grant} was declined, so nothing was added"
+        );
+        plan.confirm(&grant)?;
+    }
+    if plan.needs_host() {
+        let reply = ask(&format!(
+            "Hosts that \"{name}\" may contact, separated by spaces: "
+        ))?;
+        for host in reply.split_whitespace() {
+            plan.confirm(&format!("network={host}").parse()?)?;
+        }
+        ensure!(
+            !plan.needs_host(),
+            "no host was granted, so nothing was added"
+        );
+    }
+    let granted: Vec<_> = plan.all().map(ToString::to_string).collect();
+    match granted.is_empty() {
+        true => Ok(()),
+        false => files::print(format!("Granted: {}\n", granted.join(", "))),
+    }
+}
+
+fn ask(question: &str) -> io::Result<String> {
+    io::stderr().write_all(question.as_bytes())?;
+    let mut reply = String::new();
+    io::stdin().read_line(&mut reply)?;
+    Ok(reply.trim().to_lowercase())
+}

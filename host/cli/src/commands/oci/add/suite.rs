@@ -1,0 +1,92 @@
+//! Runs the compliance suite on a downloaded component.
+
+use std::fs;
+
+use anyhow::{Context, anyhow, ensure};
+use keyhost_compliance::check::Outcome;
+use keyhost_compliance::report::Verdict;
+use keyhost_oci::{Artifact, Grant, GrantPlan};
+
+use crate::cli::oci::Add;
+use crate::cli::{Compliance, Global};
+use crate::commands::compliance;
+use crate::commands::oci::described::{Described, Staged};
+use crate::files;
+
+/// The suite uses test secrets and no real host, so it may run before grants are confirmed.
+pub(super) fn run(
+    global: &Global,
+    command: &Add,
+    artifact: &mut Artifact,
+    staged: &Staged,
+    component: &Described,
+    grants: &GrantPlan,
+) -> anyhow::Result<()> {
+    if command.cases.is_none() {
+        let cases = artifact.cases()?.context(
+            "the component was published without a compliance case file\nhelp: pass --cases FILE, or --skip-compliance to add it untested",
+        )?;
+        fs::write(staged.path.with_extension("compliance.toml"), cases)
+            .context("cannot write a temporary file")?;
+    }
+    let mut options = Compliance::with_defaults(&staged.path)?;
+    options.cases.clone_from(&command.cases);
+    options.mock.clone_from(&command.mock);
+    let relevant = grants
+        .all()
+        .filter(|grant| matches!(grant, Grant::Secrets | Grant::ChooseKeys));
+    options.grant = relevant.map(ToString::to_string).collect();
+    let mut help = "report this to the publisher; --skip-compliance adds it untested";
+    let interface = &component.contents.interface;
+    if interface.may_choose_keys(component.contents.kind)
+        && !grants.all().any(|grant| *grant == Grant::ChooseKeys)
+    {
+        help = "if you trust it to supply its own encryption keys, pass --grant choose_keys";
+    }
+    if interface.imports_network() && command.mock.is_none() {
+        options.grant.push("network".to_owned());
+        help = "pass --mock URL to test it against a local server, or --skip-compliance to add it untested";
+    }
+    for tested in compliance::test(global, &options)? {
+        files::print(report(&tested.verdict)?)?;
+        ensure!(
+            tested.verdict.passed(false),
+            "the component failed the compliance suite\nhelp: {help}"
+        );
+    }
+    Ok(())
+}
+
+fn report(verdict: &Verdict) -> anyhow::Result<String> {
+    let judgements = verdict
+        .result
+        .as_ref()
+        .map_err(|cause| anyhow!("cannot run the compliance suite: {cause}"))?;
+    let mut counts = [("passed", 0), ("warned", 0), ("failed", 0), ("skipped", 0)];
+    let mut details = String::new();
+    for judgement in judgements {
+        let (index, finding) = match &judgement.outcome {
+            Outcome::Passed(_) => (0, None),
+            Outcome::Warned(findings) => (1, findings.first()),
+            Outcome::Failed(findings) => (2, findings.first()),
+            Outcome::Skipped(_) => (3, None),
+        };
+        let (label, count) = &mut counts[index];
+        *count += 1;
+        if let Some(finding) = finding {
+            let (check, case) = (judgement.check.id, &finding.case);
+            details += &format!(
+                "  {check} {label} for {case}: expected {}, got {}\n",
+                finding.expected, finding.actual
+            );
+        }
+    }
+    let counts = counts.iter().filter(|(_, count)| *count > 0);
+    let counts: Vec<_> = counts
+        .map(|(label, count)| format!("{count} {label}"))
+        .collect();
+    Ok(format!(
+        "Compliance checks: {}\n{details}",
+        counts.join(", ")
+    ))
+}

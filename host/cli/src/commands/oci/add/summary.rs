@@ -1,0 +1,140 @@
+//! Shows a component, and how it differs from the one that it replaces.
+
+use keyhost_config::components::ComponentSource;
+use keyhost_oci::Policy;
+use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::shown_text;
+
+use crate::commands::oci::described::Described;
+
+/// Labelled lines, one for each fact.
+pub(super) struct Summary {
+    origin: Vec<String>,
+    /// Empty if the component could not be loaded.
+    details: Vec<String>,
+}
+
+impl Summary {
+    pub(super) fn new(
+        source: Option<&ComponentSource>,
+        sha256: Option<Digest>,
+        component: Option<&Described>,
+    ) -> Self {
+        let mut origin = Vec::new();
+        origin.extend(source.map(|source| line("source", &source.reference)));
+        origin.extend(sha256.map(|digest| line("sha256", &digest.to_string())));
+        origin
+            .extend(source.map(|source| line("signer", &Policy::describe(source.signer.as_ref()))));
+        Self {
+            origin,
+            details: component.map(details).unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn render(&self, name: &str) -> String {
+        let lines = [&self.origin[..], &self.details].concat();
+        format!("Component \"{name}\":\n  {}\n", lines.join("\n  "))
+    }
+
+    pub(super) fn changes_since(&self, old: &Self) -> String {
+        let details = match old.details.is_empty() {
+            true => "  (no earlier version is available to compare attributes and grants with)\n"
+                .to_owned(),
+            false => diff(&old.details, &self.details),
+        };
+        match diff(&old.origin, &self.origin) + &details {
+            changes if changes.is_empty() => "Changes: none\n".to_owned(),
+            changes => format!("Changes:\n{changes}"),
+        }
+    }
+}
+
+fn diff(old: &[String], new: &[String]) -> String {
+    let removed = old
+        .iter()
+        .filter(|line| !new.contains(line))
+        .map(|line| format!("- {line}\n"));
+    let added = new
+        .iter()
+        .filter(|line| !old.contains(line))
+        .map(|line| format!("+ {line}\n"));
+    removed.chain(added).collect()
+}
+
+fn line(label: &str, value: &str) -> String {
+    format!("{label:<11}{}", shown_text::fit(value.trim_end()))
+}
+
+fn details(
+    Described {
+        contents,
+        descriptor,
+    }: &Described,
+) -> Vec<String> {
+    let mut lines = vec![
+        line("type", &format!("{} {}", contents.kind, descriptor.id)),
+        line("version", &descriptor.version),
+    ];
+    for attribute in &descriptor.attributes {
+        let (name, kind) = (&attribute.name, attribute.kind);
+        let requirement = if attribute.required {
+            "required"
+        } else {
+            "optional"
+        };
+        let default = attribute
+            .default
+            .iter()
+            .map(|value| format!(", default {value}"));
+        let default: String = default.collect();
+        let visibility = if kind.is_hidden() { ", secret" } else { "" };
+        lines.push(line(
+            "attribute",
+            &format!(
+                "{name} ({kind}, {requirement}{default}{visibility}): {}",
+                attribute.description
+            ),
+        ));
+    }
+    for output in &descriptor.outputs {
+        let visibility = if output.is_secret { ", secret" } else { "" };
+        lines.push(line(
+            "output",
+            &format!(
+                "{} ({}{visibility}): {}",
+                output.name, output.kind, output.description
+            ),
+        ));
+    }
+    let interface = &contents.interface;
+    let grants = [
+        interface
+            .imports_secrets()
+            .then_some("secrets: it sees the secret attributes of its blocks"),
+        interface
+            .imports_storage()
+            .then_some("storage: it stores values between calls"),
+        interface
+            .imports_network()
+            .then_some("network: it sends requests to the hosts that you name"),
+        interface
+            .is_kms()
+            .then_some("kms: keyhost sends keys to the KMS endpoint that you pin"),
+    ];
+    if grants.iter().all(Option::is_none) {
+        lines.push(line("needs", "no grants"));
+    }
+    lines.extend(
+        grants
+            .into_iter()
+            .flatten()
+            .map(|grant| line("needs", grant)),
+    );
+    if interface.may_choose_keys(contents.kind) {
+        lines.push(line(
+            "may need",
+            "choose_keys: it can supply its own keys, which encrypt only with this grant",
+        ));
+    }
+    lines
+}

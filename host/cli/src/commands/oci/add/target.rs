@@ -1,0 +1,117 @@
+//! The configuration file that a component is added to.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use keyhost_config::Config;
+use keyhost_config::components::{ComponentConfig, ComponentEditor};
+use keyhost_config::module::own_file;
+use keyhost_oci::Reference;
+use zeroize::Zeroizing;
+
+use crate::cli::Global;
+use crate::error::UsageError;
+use crate::files::{self, Access};
+
+pub(super) struct Target {
+    pub(super) path: PathBuf,
+    /// `None` if the file does not exist yet.
+    config: Option<Config>,
+    text: Zeroizing<String>,
+}
+
+impl Target {
+    pub(super) fn open(global: &Global) -> anyhow::Result<Self> {
+        let path = own_file(&global.config_path())?;
+        if files::is_standard_stream(&path) || path.exists() && !path.is_file() {
+            return Err(UsageError(
+                "`add` edits the configuration, so it must be a regular file".to_owned(),
+            )
+            .into());
+        }
+        if !path.exists() && !path.with_extension("json").exists() {
+            return Ok(Self {
+                path,
+                config: None,
+                text: Zeroizing::default(),
+            });
+        }
+        let config = Some(global.load_config()?);
+        let bytes = files::read(&path)?;
+        let text = str::from_utf8(&bytes).context("the configuration is not UTF-8")?;
+        Ok(Self {
+            path,
+            config,
+            text: text.to_owned().into(),
+        })
+    }
+
+    pub(super) fn directory(&self) -> &Path {
+        self.path.parent().unwrap_or(Path::new(""))
+    }
+
+    fn components(&self) -> impl Iterator<Item = &ComponentConfig> {
+        self.config.iter().flat_map(Config::components)
+    }
+
+    /// Finds the component to replace: the named one, or else the one from the same repository.
+    pub(super) fn previous(
+        &self,
+        name: Option<&str>,
+        reference: &Reference,
+    ) -> Result<Option<&ComponentConfig>, UsageError> {
+        let mut found = self
+            .components()
+            .filter(|component| match (name, &component.source) {
+                (Some(name), _) => component.name == name,
+                (None, Some(source)) => source
+                    .reference
+                    .parse()
+                    .is_ok_and(|old: Reference| old.name() == reference.name()),
+                (None, None) => false,
+            });
+        match (found.next(), found.next()) {
+            (Some(first), Some(second)) => Err(UsageError(format!(
+                "the components \"{}\" and \"{}\" both come from this repository\nhelp: choose one with --name",
+                first.name, second.name
+            ))),
+            (only, _) => Ok(only),
+        }
+    }
+
+    /// A component chooses its own ID, and must not take over another one's blocks that way.
+    pub(super) fn unused_name<'a>(&self, id: &'a str) -> Result<&'a str, UsageError> {
+        let is_built_in = keyhost_components::named(id).is_some()
+            || keyhost_native::named(id).is_some()
+            || id == "external";
+        let owner = match is_built_in {
+            true => "a built-in provider",
+            false if self.components().any(|component| component.name == id) => {
+                "another component block"
+            }
+            false => return Ok(id),
+        };
+        Err(UsageError(format!(
+            "the component's type \"{id}\" is already used by {owner}\nhelp: choose another type with --name, or pass --name {id} to replace it"
+        )))
+    }
+
+    pub(super) fn editor(&self, name: &str) -> ComponentEditor {
+        ComponentEditor::new(&self.text, &self.path, name)
+    }
+
+    pub(super) fn save(&self, text: &str) -> anyhow::Result<()> {
+        if self.config.is_none() {
+            return files::create(&self.path, text.as_bytes(), 0o644);
+        }
+        ensure!(
+            *files::read(&self.path)? == self.text.as_bytes(),
+            "{} changed while the component was being checked\nhelp: run the command again",
+            files::shown(&self.path)
+        );
+        if text == *self.text {
+            return Ok(());
+        }
+        files::replace(&self.path, text.as_bytes(), Access::Kept(0o600))
+    }
+}

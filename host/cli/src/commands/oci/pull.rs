@@ -1,0 +1,72 @@
+//! `keyhost pull`.
+
+use keyhost_config::components::store_directory;
+use keyhost_config::source::ConfigError;
+use keyhost_oci::{Credentials, ErrorKind, Policy, Store};
+use keyhost_policy::limits::Limit;
+use keyhost_secrets::shown_text;
+
+use super::progress;
+use crate::cli::Global;
+use crate::cli::oci::Pull;
+use crate::error::UsageError;
+use crate::files;
+
+pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
+    if command.components.iter().any(|name| name.contains('/')) {
+        let message = "`pull` takes the types of configured components\nhelp: use `keyhost add` for a new reference";
+        return Err(UsageError(message.to_owned()).into());
+    }
+    let config = global.load_config()?;
+    let (store, credentials) = (
+        Store::new(store_directory()?),
+        Credentials::from_environment(),
+    );
+    let (mut downloads, mut report) = (Vec::new(), String::new());
+    for component in config.chosen_components(&command.components)? {
+        let name = &component.name;
+        let limit = component.limits.get(Limit::ComponentSize);
+        let status = match &component.source {
+            None if command.components.is_empty() => continue,
+            None => "has no source".to_owned(),
+            Some(_)
+                if component
+                    .sha256
+                    .is_some_and(|digest| store.contains(digest, limit)) =>
+            {
+                "already downloaded".to_owned()
+            }
+            Some(source) => {
+                let pulled = keyhost_oci::pull(
+                    component,
+                    config.directory(),
+                    &credentials,
+                    progress::bar(name),
+                );
+                downloads.push(pulled.map_err(|error| {
+                    let error = match error.kind() {
+                        ErrorKind::InvalidInput => ConfigError::new(error.to_string()).into(),
+                        _ => anyhow::Error::from(error),
+                    };
+                    error.context(format!(
+                        "{}: cannot pull \"{name}\"",
+                        config.place(component)
+                    ))
+                })?);
+                format!(
+                    "downloaded; signer: {}",
+                    Policy::describe(source.signer.as_ref())
+                )
+            }
+        };
+        report += &format!("{name}: {}\n", shown_text::fit(&status));
+    }
+    // Nothing is stored unless every download succeeded.
+    downloads
+        .iter()
+        .try_for_each(|component| store.insert(component))?;
+    if report.is_empty() {
+        report += "nothing to pull: no component block has a source\n";
+    }
+    files::print(report)
+}

@@ -1,0 +1,83 @@
+//! `keyhost push`.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::{env, fs};
+
+use anyhow::{Context, ensure};
+use keyhost_compliance::case::CaseFile;
+use keyhost_compliance::mock;
+use keyhost_oci::{Credentials, MAX_CASES_SIZE, Package, Reference};
+use keyhost_policy::limits::Limits;
+use keyhost_secrets::file;
+use keyhost_secrets::sha256::Digest;
+
+use super::described::Described;
+use crate::cli::Global;
+use crate::cli::oci::Push;
+use crate::error::UsageError;
+use crate::{files, stderr};
+
+pub(super) fn run(global: &Global, command: &Push) -> anyhow::Result<()> {
+    let reference: Reference = command.reference.parse()?;
+    let name = files::shown(&command.path);
+    let Described {
+        contents,
+        descriptor,
+    } = Described::load(global, &command.path, &name, &Limits::default())?;
+    let component =
+        file::read(&command.path, contents.size).with_context(|| format!("cannot read {name}"))?;
+    ensure!(
+        Digest::of(&component) == contents.digest,
+        "{name} changed while it was being read"
+    );
+    let cases = cases(command)?;
+
+    let mut package = Package::new(&descriptor.id, &component);
+    package.imports = &contents.interface.imports;
+    package.exports = &contents.interface.exports;
+    package.cases = cases.as_deref();
+    package.created = created(&command.path)?;
+    let version = (
+        "org.opencontainers.image.version".to_owned(),
+        descriptor.version.clone(),
+    );
+    package
+        .annotations
+        .extend([version].into_iter().chain(command.annotation.clone()));
+    let digest = package.push(&reference, &Credentials::from_environment())?;
+    stderr::note(&format!(
+        "Pushed {name} to {reference}. Sign this digest with `cosign sign`:"
+    ));
+    files::print(format!("{}@sha256:{digest}\n", reference.name()))
+}
+
+/// Reads and validates the case file, so that no other kind of file is published by mistake.
+fn cases(command: &Push) -> anyhow::Result<Option<Vec<u8>>> {
+    let beside = command.path.with_extension("compliance.toml");
+    let path = command.cases.as_ref().unwrap_or(&beside);
+    let name = files::shown(path);
+    if command.cases.is_none() && !path.exists() {
+        stderr::warning(&format!(
+            "{name} does not exist, so `keyhost add` will have no cases to test"
+        ));
+        return Ok(None);
+    }
+    let bytes = file::read(path, MAX_CASES_SIZE).with_context(|| format!("cannot read {name}"))?;
+    let text = str::from_utf8(&bytes).with_context(|| format!("{name} is not UTF-8"))?;
+    CaseFile::parse(&name, &mock::expand(text, None))?;
+    Ok(Some(bytes.to_vec()))
+}
+
+/// The current time would give every push a new digest, without the earlier one's signatures.
+fn created(path: &Path) -> anyhow::Result<i64> {
+    match env::var("SOURCE_DATE_EPOCH")
+        .ok()
+        .filter(|seconds| !seconds.is_empty())
+    {
+        Some(seconds) => seconds.parse().map_err(|_| {
+            UsageError("SOURCE_DATE_EPOCH must be a number of seconds since 1970".to_owned()).into()
+        }),
+        None => Ok(fs::metadata(path)?.mtime()),
+    }
+}
