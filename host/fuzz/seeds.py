@@ -99,6 +99,25 @@ seed(
     '{"keys":{"encryption_key":"AAAA","decryption_key":[0,0,0]},"meta":{"external_data":{"n":1}}}',
 )
 seed("external_request", "null")
+blob = {"mediaType": "application/wasm", "digest": "sha256:" + "0" * 64, "size": 1}
+statement = {
+    "_type": "https://in-toto.io/Statement/v1",
+    "subject": [{"digest": {"sha256": hashlib.sha256().hexdigest()}}],
+    "predicateType": "https://sigstore.dev/cosign/sign/v1",
+}
+bundle = {
+    "mediaType": "application/vnd.dev.sigstore.bundle.v0.3+json",
+    "verificationMaterial": {"certificate": {"rawBytes": "MAA="}},
+    "dsseEnvelope": {
+        "payload": base64.b64encode(json.dumps(statement).encode()).decode(),
+        "payloadType": "application/vnd.in-toto+json",
+        "signatures": [{"sig": "MAA="}],
+    },
+}
+seed("oci", json.dumps(bundle))
+seed("oci", json.dumps({"schemaVersion": 2, "config": blob, "layers": [blob]}))
+seed("oci", '{"auths":{"registry.example/a":{"auth":"YTpi"}},"credHelpers":{"https://registry.example":"a"}}')
+seed("oci", f"oci://registry.example:5000/a/b:1@{blob['digest']}")
 seed("storage_entry", "value")
 # Message 1 of protocol 6's DynamicValue: MessagePack.
 seed("terraform_message", b"\x0a\x13\x85\xa1a\xa1x\xa1b\x01\xa1c\xc3\xa1d\x91\xa1y\xa1e\x80")

@@ -210,6 +210,11 @@ pub fn storage_entry(data: &[u8]) {
     assert_eq!(back.expose(), data);
 }
 
+/// OCI references and manifests, Sigstore bundles, and registry credential files.
+pub fn oci(data: &[u8]) {
+    keyhost_oci::fuzzing::parse(data);
+}
+
 /// Configurations as Terraform sends them.
 pub fn terraform_message(data: &[u8]) {
     const TYPES: [terraform::AttributeType; 5] = [

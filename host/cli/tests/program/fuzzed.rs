@@ -11,7 +11,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 13] = [
+const TARGETS: [(&str, Target); 14] = [
     ("age_keys", fuzz::age_keys),
     ("cases", fuzz::cases),
     ("component", fuzz::component),
@@ -22,6 +22,7 @@ const TARGETS: [(&str, Target); 13] = [
     ("external_answer", fuzz::external_answer),
     ("external_request", fuzz::external_request),
     ("metadata", fuzz::metadata),
+    ("oci", fuzz::oci),
     ("storage_entry", fuzz::storage_entry),
     ("terraform_message", fuzz::terraform_message),
     ("tf_encryption", fuzz::tf_encryption),
