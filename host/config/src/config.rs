@@ -20,7 +20,7 @@ use super::module::ModuleFiles;
 use super::names::Known;
 use super::source::{ConfigError, Source};
 use super::sources::Sources;
-use super::storage::{StorageConfig, storage};
+use super::storage::{ClientCertificate, StorageConfig, storage};
 use super::syntax::Syntax;
 use super::variables::variables;
 
@@ -31,7 +31,7 @@ pub struct Config {
     pub(super) components: BTreeMap<String, ComponentConfig>,
     pub(super) blocks: ComponentBlocks,
     pub(super) encryption: Encryption,
-    storage: StorageConfig,
+    storage: (StorageConfig, Option<ClientCertificate>),
     directory: PathBuf,
     is_overridden: bool,
 }
@@ -229,7 +229,12 @@ impl Config {
 
     /// Where tokens and components' values are kept.
     pub fn storage(&self) -> &StorageConfig {
-        &self.storage
+        &self.storage.0
+    }
+
+    /// The TLS client certificate of a Redis storage.
+    pub fn storage_client_certificate(&self) -> Option<&ClientCertificate> {
+        self.storage.1.as_ref()
     }
 
     /// Reads every variable, also from programs and files: another process can have them as

@@ -31,10 +31,29 @@ pub enum StorageConfig {
     },
 }
 
+/// The files with which keyhost authenticates to Redis over TLS.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClientCertificate {
+    /// A PEM certificate chain.
+    pub certificate: PathBuf,
+    /// Its PEM private key.
+    pub key: PathBuf,
+}
+
 /// The attributes of each type, beside `method`. The first of redis is required.
 const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ("file", &["method", "path"]),
-    ("redis", &["method", "url", "ca_certificate"]),
+    (
+        "redis",
+        &[
+            "method",
+            "url",
+            "ca_certificate",
+            "client_certificate",
+            "client_key",
+        ],
+    ),
 ];
 
 /// Reads the block.
@@ -42,7 +61,7 @@ pub(super) fn storage(
     evaluator: Evaluator<'_>,
     block: &Block,
     directory: &Path,
-) -> Result<StorageConfig, ConfigError> {
+) -> Result<(StorageConfig, Option<ClientCertificate>), ConfigError> {
     let kind = block.labels.concat();
     let Some((_, known)) = ATTRIBUTES.iter().find(|(known, _)| *known == kind) else {
         let message = format!("there is no storage \"{kind}\", only file and redis");
@@ -67,11 +86,21 @@ pub(super) fn storage(
         Ok(path.map(|path| directory.join(path)))
     };
     if kind == "redis" {
-        return Ok(StorageConfig::Redis {
+        let redis = StorageConfig::Redis {
             url: Secret::from(text(decoder.required("url")?)?),
             ca_certificate: path("ca_certificate")?,
-        });
+        };
+        return match (path("client_certificate")?, path("client_key")?) {
+            (Some(certificate), Some(key)) => {
+                Ok((redis, Some(ClientCertificate { certificate, key })))
+            }
+            (None, None) => Ok((redis, None)),
+            _ => {
+                let message = "client_certificate and client_key must be set together";
+                Err(evaluator.error(&block.span, message.to_owned()))
+            }
+        };
     }
-    let path = path("path")?;
-    Ok(path.map_or(StorageConfig::Default, |path| StorageConfig::File { path }))
+    let file = path("path")?.map(|path| StorageConfig::File { path });
+    Ok((file.unwrap_or_default(), None))
 }

@@ -70,7 +70,7 @@ impl<'a> Credentials<'a> {
     pub fn check(&self) -> Result<()> {
         self.services.load(self.address)?;
         match self.services.config().has_target(&TargetName::Storage) {
-            true => self.services.sealed().map(drop),
+            true => self.services.sealed_for_reading(&self.bucket).map(drop),
             false => Ok(()),
         }
     }
@@ -113,8 +113,8 @@ impl<'a> Credentials<'a> {
             Answer::Unknown => return Ok(None),
             Answer::Stored if !self.has_token(host)? => return Ok(None),
             Answer::Stored => {
-                let tokens = self.services.sealed()?.bucket(&self.bucket);
-                let stored = tokens.get(host.as_str())?;
+                let tokens = self.services.sealed_for_reading(&self.bucket)?;
+                let stored = tokens.bucket(&self.bucket).get(host.as_str())?;
                 stored.map(|object| CredentialsObject::parse(object.expose()))
             }
             Answer::Configured => {

@@ -36,12 +36,22 @@ impl<'a> Services<'a> {
         storage_key::open(&self.providers, &self.storage)
     }
 
+    /// Like [`Self::sealed`], but never creates a key while `bucket` has entries.
+    pub(crate) fn sealed_for_reading(&self, bucket: &str) -> Result<SealedStorage> {
+        storage_key::require_for(&*self.storage, bucket)?;
+        self.sealed()
+    }
+
     /// The key of a key provider, the same at every call.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
         if self.providers.registered(address).is_none() {
             self.config().component(address)?;
         }
-        kept_key::get(&self.providers, &self.sealed()?, address)
+        kept_key::get(
+            &self.providers,
+            &self.sealed_for_reading(kept_key::BUCKET)?,
+            address,
+        )
     }
 
     /// Loads the component of a block, and reads the block.

@@ -30,7 +30,12 @@ pub fn configured(config: &Config) -> Result<Arc<dyn Storage>, ConfigError> {
         } => {
             let wrong = |error: StorageError| ConfigError::new(error.to_string());
             let url = String::from_utf8_lossy(url.expose());
-            let redis = RedisStorage::new(&url).map_err(wrong)?;
+            let mut redis = RedisStorage::new(&url).map_err(wrong)?;
+            if let Some(client) = config.storage_client_certificate() {
+                redis = redis
+                    .with_client_certificate(&client.certificate, &client.key)
+                    .map_err(wrong)?;
+            }
             Arc::new(match ca_certificate {
                 Some(path) => redis.with_ca(path).map_err(wrong)?,
                 None => redis,

@@ -63,6 +63,13 @@ pub enum StorageError {
     /// Reading or writing failed, and why.
     #[error("the storage at {0} failed: {1}")]
     Failed(String, String),
+    /// There are encrypted entries, but the key for them is gone.
+    #[error(
+        "the store has entries, but its encryption key is missing\n\
+         help: restore it from a backup, or store the tokens again; \
+         on Redis, set maxmemory-policy to noeviction"
+    )]
+    MissingKey,
 }
 
 /// Refuses a value that is longer.

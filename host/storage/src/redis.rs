@@ -5,20 +5,20 @@ mod failure;
 mod name;
 #[cfg(test)]
 mod tests;
+mod tls;
 
 use keyhost_secrets::shown_text;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use redis::{
-    Client, Cmd, Connection, ConnectionLike, FromRedisValue, RedisError, TlsCertificates, cmd,
+    Client, ClientTlsConfig, Cmd, Connection, ConnectionLike, FromRedisValue, RedisError,
+    TlsCertificates, cmd,
 };
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::error::{LONGEST_VALUE, StorageError, check_length};
 use crate::storage::Storage;
@@ -36,6 +36,7 @@ const SCAN_STEP: usize = 1000;
 /// password of the address stay in memory as long as this does.
 pub struct RedisStorage {
     client: Client,
+    certificates: TlsCertificates,
     /// `HOST:PORT`
     place: String,
     timeout: Duration,
@@ -55,6 +56,10 @@ impl RedisStorage {
         }
         Ok(Self {
             client,
+            certificates: TlsCertificates {
+                client_tls: None,
+                root_cert: None,
+            },
             place,
             timeout: TIMEOUT,
             idle: Mutex::new(None),
@@ -67,22 +72,50 @@ impl RedisStorage {
     /// # Errors
     /// [`StorageError::Authority`]: the file holds no certificates;
     /// [`StorageError::Address`]: the storage uses no TLS
-    pub fn with_ca(self, path: &Path) -> Result<Self, StorageError> {
+    pub fn with_ca(mut self, path: &Path) -> Result<Self, StorageError> {
         let unusable = |reason: String| StorageError::Authority(shown_text::path(path), reason);
-        let info = self.client.get_connection_info().clone();
-        if !address::is_tls(info.addr()) {
-            return Err(address::wrong("a certificate file needs rediss://"));
-        }
-        let pem = fs::read(path).map_err(|error| unusable(error.to_string()))?;
-        if CertificateDer::pem_slice_iter(&pem).next().is_none() {
-            return Err(unusable("it holds no certificate".to_owned()));
-        }
-        let certificates = TlsCertificates {
-            client_tls: None,
-            root_cert: Some(pem),
+        self.require_tls()?;
+        let pem = tls::read_pem::<CertificateDer<'_>>(path, "certificate").map_err(unusable)?;
+        self.certificates.root_cert = Some(pem);
+        self.rebuild_client()
+            .map_err(|_| unusable("a certificate in it is damaged".to_owned()))
+    }
+
+    /// Authenticates with a PEM certificate chain and its PEM private key.
+    ///
+    /// # Errors
+    /// If a file is unreadable or invalid, or the storage does not use TLS.
+    pub fn with_client_certificate(
+        mut self,
+        certificate: &Path,
+        key: &Path,
+    ) -> Result<Self, StorageError> {
+        self.require_tls()?;
+        let place = self.place.clone();
+        let unusable = |path, reason: String| {
+            let reason = format!("cannot use {}: {reason}", shown_text::path(path));
+            StorageError::Unavailable(place.clone(), reason)
         };
-        let client = Client::build_with_tls(info, certificates)
-            .map_err(|_| unusable("a certificate in it is damaged".to_owned()))?;
+        self.certificates.client_tls = Some(ClientTlsConfig {
+            client_cert: tls::read_pem::<CertificateDer<'_>>(certificate, "certificate")
+                .map_err(|reason| unusable(certificate, reason))?,
+            client_key: tls::read_pem::<PrivateKeyDer<'_>>(key, "unencrypted private key")
+                .map_err(|reason| unusable(key, reason))?,
+        });
+        self.rebuild_client()
+            .map_err(|_| unusable(certificate, "invalid PEM".to_owned()))
+    }
+
+    fn require_tls(&self) -> Result<(), StorageError> {
+        match address::is_tls(self.client.get_connection_info().addr()) {
+            true => Ok(()),
+            false => Err(address::wrong("a certificate file needs rediss://")),
+        }
+    }
+
+    fn rebuild_client(self) -> Result<Self, RedisError> {
+        let info = self.client.get_connection_info().clone();
+        let client = Client::build_with_tls(info, self.certificates.clone())?;
         Ok(Self { client, ..self })
     }
 

@@ -13,7 +13,7 @@ use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::StoredMetadata;
 
 /// Where the storage has them, by address.
-const BUCKET: &str = "keys";
+pub(super) const BUCKET: &str = "keys";
 
 #[derive(Serialize, Deserialize)]
 struct Kept {

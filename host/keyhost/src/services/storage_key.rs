@@ -52,7 +52,8 @@ pub(super) fn open(
             (key, true)
         }
         Ok(opened) => {
-            if !has_fallback {
+            // Deleting a missing entry is still a write, which a read-only user may not do.
+            if !has_fallback && storage.exists(bucket, BEFORE)? {
                 storage.delete(bucket, BEFORE)?;
             }
             opened
@@ -67,6 +68,16 @@ pub(super) fn open(
         storage.set(bucket, name, &seal(&encryption, &key)?)?;
     }
     Ok(SealedStorage::new(Arc::clone(storage), key))
+}
+
+/// Fails if `bucket` has entries but the key is gone. A new key would make them look corrupt.
+pub(super) fn require_for(storage: &dyn Storage, bucket: &str) -> Result<()> {
+    let has_key = || storage.exists(PLACE.0, PLACE.1);
+    // The second look covers another process that has just stored the first entry.
+    if has_key()? || storage.keys(bucket)?.is_empty() || has_key()? {
+        return Ok(());
+    }
+    Err(StorageError::MissingKey.into())
 }
 
 /// The key, and whether a fallback opened it.

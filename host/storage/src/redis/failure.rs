@@ -16,6 +16,16 @@ pub(super) fn explain(place: &str, timeout: Duration, error: &RedisError) -> Sto
     if error.kind() == ErrorKind::Io {
         return unavailable(connection_reason(timeout, error));
     }
+    // The client reports a failed SELECT and an unusable key only in its message.
+    let message = error.to_string();
+    if message.contains("refused to switch database")
+        && !message.contains("Authentication required")
+    {
+        return unavailable(SELECT_FAILED.to_owned());
+    }
+    if message.contains("KeyMismatch") {
+        return unavailable("client_key does not belong to client_certificate".to_owned());
+    }
     match error.code() {
         Some("NOAUTH" | "WRONGPASS") => unavailable(REFUSED.to_owned()),
         Some("LOADING") => unavailable("it is still loading its data; try again soon".to_owned()),
@@ -25,6 +35,12 @@ pub(super) fn explain(place: &str, timeout: Duration, error: &RedisError) -> Sto
         }
     }
 }
+
+const SELECT_FAILED: &str = "cannot select the database\n\
+    help: check the database number in the URL, and that the user may run SELECT";
+
+const CLIENT_CERTIFICATE: &str = "the server requires a client certificate that it trusts\n\
+    help: set client_certificate and client_key in the storage block";
 
 const REFUSED: &str =
     "it refuses the user name or the password; check both in the address of the storage";
@@ -40,11 +56,15 @@ fn connection_reason(timeout: Duration, error: &RedisError) -> String {
         );
     }
     if error.is_connection_dropped() {
-        return "it closed the connection; a server with TLS needs rediss://, one without redis://"
+        return "it closed the connection; a server with TLS needs rediss://, one without redis://\n\
+            help: with TLS, the server may also require client_certificate and client_key"
             .to_owned();
     }
     // Of the operating system or of TLS, so that it holds nothing of ours.
     let text = error.to_string();
+    if text.contains("CertificateRequired") || text.contains("UnknownCA") {
+        return CLIENT_CERTIFICATE.to_owned();
+    }
     if text.contains("certificate") {
         return format!(
             "its certificate is refused ({text}); \
