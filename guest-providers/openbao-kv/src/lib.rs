@@ -1,7 +1,7 @@
 //! The `openbao-kv` credentials helper: read-only, with tokens from the key-value store
 //! (version 2) of an OpenBao or HashiCorp Vault server.
 
-mod request;
+mod server;
 
 use keyhost_guest::secrets::{conceal_text, reveal};
 use keyhost_guest::{
@@ -9,7 +9,7 @@ use keyhost_guest::{
 };
 use serde::Deserialize;
 
-use request::Address;
+use server::Server;
 
 struct OpenBao;
 
@@ -18,11 +18,13 @@ struct Attributes {
     address: String,
     mount: String,
     path: String,
+    #[serde(default)]
+    namespace: String,
 }
 
-/// An answer of the store: <https://openbao.org/api-docs/secret/kv/kv-v2/#read-secret-version>
+/// A response: <https://openbao.org/api-docs/secret/kv/kv-v2/#read-secret-version>
 #[derive(Deserialize)]
-struct Answered {
+struct Secret {
     data: Version,
 }
 
@@ -53,12 +55,13 @@ impl Plugin for OpenBao {
                 Attribute::passphrase("token", "What the server knows this helper by.").required(),
                 text("mount", "Where the key-value store is mounted.").with_default("secret"),
                 text("path", "Where in the store the hosts are.").with_default("terraform"),
+                text("namespace", "The namespace that contains the mount."),
             ],
         }
     }
 
     fn check(attributes: &Attributes) -> Result<(), String> {
-        Address::of(&attributes.address).map(drop)
+        server::check_address(&attributes.address)
     }
 }
 
@@ -68,29 +71,51 @@ impl CredentialsHelper for OpenBao {
             address,
             mount,
             path,
+            namespace,
         } = attributes;
-        let entry = format!("{mount}/data/{path}/{host}");
         let token = reveal(&keys.take("token")?);
-        let (status, body) = Address::of(&address)?.get(&format!("/v1/{entry}"), &token)?;
-        match status {
-            200 => {
-                let read: Answered = serde_json::from_slice(&body)
-                    .map_err(|_| format!("{entry} has no field \"token\" with a text"))?;
-                Ok(Answer::Fetched(conceal_text(&read.data.data.token)))
+        let server = Server {
+            address: &address,
+            namespace: &namespace,
+            token: &token,
+        };
+        let entry = join(&[&mount, "data", &path, host]);
+        let response = server.get(&entry)?;
+        match (response.status, server::errors(&response)) {
+            (200, _) => {
+                let secret: Secret = response
+                    .json()
+                    .map_err(|_| format!("{entry} has no string field \"token\""))?;
+                Ok(Answer::Fetched(conceal_text(&secret.data.data.token)))
             }
-            404 => Ok(Answer::Unknown),
-            403 => Err(format!("{address} does not let this token read {entry}")),
-            300..400 => Err(format!("{address} leads to another server: name that one")),
-            _ => Err(format!("{address} answered with the status {status}")),
+            (404, None) if server.is_kv_version_1(&join(&[&mount])) => Err(format!(
+                "{mount} is a version 1 key-value store; version 2 is required"
+            )),
+            // A missing mount comes with an error message, and a missing secret without.
+            (404, None) => Ok(Answer::Unknown),
+            (403, _) => Err(format!("{address} does not let this token read {entry}")),
+            (300..400, _) => Err(format!("{address} leads to another server: name that one")),
+            (status, Some(errors)) => Err(format!("{address} returned status {status}: {errors}")),
+            (status, None) => Err(format!("{address} returned status {status}")),
         }
     }
 
     fn may_change(attributes: Attributes, host: &str) -> Result<(), String> {
         let Attributes { mount, path, .. } = attributes;
+        let entry = join(&[&path, host]);
         Err(format!(
-            "tokens are read from OpenBao: change this one with `bao kv put -mount={mount} {path}/{host} token=…`"
+            "tokens are read from OpenBao: change this one with `bao kv put -mount={mount} {entry} token=…`"
         ))
     }
+}
+
+/// Joins paths without empty segments, which Vault rejects.
+fn join(paths: &[&str]) -> String {
+    let segments = paths.iter().flat_map(|path| path.split('/'));
+    segments
+        .filter(|segment| !segment.is_empty())
+        .collect::<Vec<_>>()
+        .join("/")
 }
 
 #[cfg(target_arch = "wasm32")]
