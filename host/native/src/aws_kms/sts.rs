@@ -7,7 +7,7 @@ use aws_credential_types::provider::error::CredentialsError;
 use aws_credential_types::provider::{ProvideCredentials, SharedCredentialsProvider};
 use aws_sdk_sts::Client;
 use aws_sdk_sts::config::Builder;
-use aws_sdk_sts::error::ProvideErrorMetadata;
+use aws_sdk_sts::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_sts::types::{self, PolicyDescriptorType, Tag};
 use keyhost_secrets::shown_text;
 
@@ -142,14 +142,15 @@ fn credentials(given: Option<types::Credentials>) -> Result<Credentials> {
     Ok(Credentials::new(id, secret, token, end, "role"))
 }
 
-fn refused(
-    who: &str,
-    arn: &str,
-    error: &(impl ProvideErrorMetadata + std::error::Error + 'static),
-) -> Error {
-    let reason = match (error.message(), error.code()) {
-        (Some(message), Some(code)) => format!("{message} ({code})"),
-        (_, code) => code.map_or_else(|| causes(error).join(": "), ToOwned::to_owned),
+fn refused<E>(who: &str, arn: &str, error: &SdkError<E>) -> Error
+where
+    E: ProvideErrorMetadata + std::error::Error + 'static,
+{
+    let reason = match (error.message(), error.code(), error.raw_response()) {
+        (Some(message), Some(code), _) => format!("{message} ({code})"),
+        (_, Some(code), _) => code.to_owned(),
+        (_, _, Some(response)) => format!("status {}", response.status().as_u16()),
+        _ => causes(error).pop().unwrap_or_default(),
     };
     let reason = shown_text::fit(&reason);
     Error::Failed(format!("{who} cannot assume {arn}: {reason}"))
