@@ -27,16 +27,37 @@ macro_rules! official {
     };
 }
 
-/// All of them, by name.
+const SESSION: Official = Official {
+    storage: true,
+    ..official!("session")
+};
+
+/// Every bundled component, ordered by name.
+pub static BUNDLED: &[Official] = &[
+    official!("argon2id"),
+    official!("azure_vault"),
+    official!("derived-key"),
+    official!("env"),
+    official!("gcp_kms"),
+    official!("hkdf"),
+    official!("openbao-kv"),
+    official!("ovh_kms"),
+    official!("pbkdf2"),
+    official!("scaleway_kms"),
+    SESSION,
+    official!("static"),
+    official!("storage"),
+    official!("xor"),
+];
+
+/// Eight of the bundled components. The length is part of the type, so the list cannot grow.
+#[deprecated(note = "use `BUNDLED`")]
 pub static ALL: [Official; 8] = [
     official!("derived-key"),
     official!("env"),
     official!("openbao-kv"),
     official!("pbkdf2"),
-    Official {
-        storage: true,
-        ..official!("session")
-    },
+    SESSION,
     official!("static"),
     official!("storage"),
     official!("xor"),
@@ -44,7 +65,7 @@ pub static ALL: [Official; 8] = [
 
 /// The component of a type.
 pub fn named(name: &str) -> Option<&'static Official> {
-    ALL.iter().find(|official| official.name == name)
+    BUNDLED.iter().find(|official| official.name == name)
 }
 
 impl Official {

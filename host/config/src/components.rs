@@ -78,7 +78,7 @@ pub(super) fn components(
     body: &Body,
     directory: &Path,
 ) -> Result<BTreeMap<String, ComponentConfig>, ConfigError> {
-    let official = keyhost_components::ALL.iter();
+    let official = keyhost_components::BUNDLED.iter();
     let mut components: BTreeMap<_, _> = official
         .map(|official| {
             (

@@ -10,7 +10,7 @@ use crate::files;
 /// Lists the components and the native key providers that come with keyhost.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut text = String::new();
-    for official in &keyhost_components::ALL {
+    for official in keyhost_components::BUNDLED {
         let facts = Facts::of(global, Path::new(official.name), Some(official))?;
         let secrets = match facts.interface.imports_secrets() {
             true => "sees secrets if you grant it",
@@ -19,7 +19,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         // Writing to a text cannot fail.
         let _ = writeln!(
             text,
-            "{:<11}  {:<18}  {}  {secrets:<28}  {}",
+            "{:<12}  {:<18}  {}  {secrets:<28}  {}",
             official.name,
             facts.kind.to_string(),
             facts.descriptor.version,
@@ -30,7 +30,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         let version = &native.version;
         let _ = writeln!(
             text,
-            "{:<11}  {:<18}  {version}  uses your credentials         built into keyhost",
+            "{:<12}  {:<18}  {version}  uses your credentials         built into keyhost",
             native.id, "key provider",
         );
     }

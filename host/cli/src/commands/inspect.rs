@@ -1,9 +1,11 @@
 mod attribute;
+mod kms;
 mod native;
 
 use std::path::Path;
 
 use anyhow::Context;
+use keyhost::key_provider::kms::KmsComponent;
 use keyhost_components::Official;
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor, Output, is_name};
 use keyhost_policy::grants::Grants;
@@ -18,6 +20,7 @@ use crate::cli::{Format, Global, Inspect};
 use crate::error::UsageError;
 use crate::files;
 use attribute::requirement;
+use kms::KmsFacts;
 
 /// What a component is, wants and declares.
 pub(super) struct Facts {
@@ -26,6 +29,7 @@ pub(super) struct Facts {
     pub(super) digest: Digest,
     pub(super) interface: Interface,
     pub(super) descriptor: Descriptor,
+    kms: Option<KmsFacts>,
 }
 
 /// Shows what a component is: a file, or else one that comes with keyhost.
@@ -50,7 +54,10 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         );
         return Err(UsageError(message).into());
     }
-    let facts = Facts::of(global, &command.path, official)?;
+    let mut facts = Facts::of(global, &command.path, official)?;
+    if let Some(kms) = &mut facts.kms {
+        kms.find_destinations(global, facts.digest);
+    }
     match command.format {
         Format::Text => files::print(facts.text()),
         Format::Json => files::print_json(&facts.json()),
@@ -72,42 +79,56 @@ impl Facts {
         };
         let name = files::shown(path);
         let component = global.load_component(&name, &request)?;
-        let described = component.describe();
+        let unusable = || format!("{name} cannot be used");
+        let declared = component.describe().with_context(unusable)?;
+        let kms = component
+            .is_kms()
+            .then(|| KmsComponent::new(&component, &declared));
+        let kms = kms.transpose().with_context(unusable)?;
         let contents = component.contents();
         Ok(Self {
             kind: contents.kind,
             size: contents.size,
             digest: contents.digest,
             interface: contents.interface.clone(),
-            descriptor: described.with_context(|| format!("{name} cannot be used"))?,
+            descriptor: kms.as_ref().map_or(declared, KmsComponent::descriptor),
+            kms: kms.map(KmsFacts::new),
         })
     }
 
     /// What an operator has to grant, and what that means.
     fn grants(&self) -> String {
         let interface = &self.interface;
-        let secrets = "secrets (it sees those of its block)";
-        let storage = "storage (it keeps values)";
-        let network = "network (it reaches the hosts that are named)";
+        let secrets = "secrets (to read the secret attributes of its block)";
+        let storage = "storage (to store values)";
+        let network = "network (to send requests to the listed hosts)";
+        let choose_keys = "choose_keys (only to encrypt with a key that it supplies)";
+        let kms = self.kms.as_ref().filter(|kms| !kms.component.is_bundled());
         let wanted = [
+            kms.map(|_| "kms (one per key, written by `keyhost pin`)"),
             interface.imports_secrets().then_some(secrets),
             interface.imports_storage().then_some(storage),
             interface.imports_network().then_some(network),
+            interface.may_choose_keys(self.kind).then_some(choose_keys),
         ];
         let wanted: Vec<_> = wanted.into_iter().flatten().collect();
         match wanted.is_empty() {
             true => "none needed".to_owned(),
-            false => wanted.join(", ") + ", or it is refused",
+            false => wanted.join(", "),
         }
     }
 
     /// What becomes of a secret attribute.
     fn fate(&self, attribute: &Attribute) -> &'static str {
+        let kms = self.kms.as_ref();
         match attribute.kind {
+            _ if kms.is_some_and(|kms| !kms.component.sees(&attribute.name)) => {
+                ", seen only by the host"
+            }
             _ if !attribute.kind.is_hidden() => "",
             _ if self.interface.imports_secrets() => ", seen by the component",
-            AttributeType::Passphrase => ", seen by the host alone, which derives keys from it",
-            _ => ", seen by the host alone",
+            AttributeType::Passphrase => ", seen only by the host, which derives keys from it",
+            _ => ", seen only by the host",
         }
     }
 
@@ -132,6 +153,7 @@ impl Facts {
         ] {
             text += &format!("{what:<11}  {found}\n");
         }
+        text.extend(self.kms.as_ref().map(KmsFacts::text));
         let names = attributes.iter().map(|attribute| &attribute.name);
         let names = names.chain(outputs.iter().map(|output| &output.name));
         let width = names.map(String::len).max().unwrap_or(0);
@@ -174,7 +196,7 @@ impl Facts {
                 "description": output.description,
             })
         });
-        json!({
+        let mut json = json!({
             "kind": self.kind.to_string().replace(' ', "_"),
             "id": self.descriptor.id,
             "version": self.descriptor.version,
@@ -188,6 +210,10 @@ impl Facts {
             "exports": self.interface.exports,
             "attributes": attribute::json(&self.descriptor),
             "outputs": outputs.collect::<Value>(),
-        })
+        });
+        if let Some(kms) = &self.kms {
+            json["kms"] = kms.json();
+        }
+        json
     }
 }

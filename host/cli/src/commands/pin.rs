@@ -1,15 +1,17 @@
 use anyhow::Context;
-use keyhost_config::components::ComponentConfig;
+use keyhost::key_provider::kms::Review;
+use keyhost_config::Config;
+use keyhost_config::components::{ComponentConfig, ComponentEditor};
 use keyhost_config::module::own_file;
 use keyhost_config::pin::pinned;
-use keyhost_sandbox::component::Request;
-use keyhost_secrets::sha256::Digest;
+use keyhost_policy::grants::Grants;
+use keyhost_sandbox::plugins::component::Component;
 
 use crate::cli::{Global, Pin};
 use crate::error::UsageError;
 use crate::files::{self, Access};
 
-/// Writes digests into the configuration, and says which changed.
+/// Writes digests and `kms` grants into the configuration, and reports what changed.
 pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     let path = global.config_path();
     if files::is_standard_stream(&path) {
@@ -18,45 +20,59 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     }
     let path = own_file(&path)?;
     let config = global.load_config()?;
-    let mut digests = Vec::new();
-    let mut report = String::new();
-    for component in config.chosen_components(&command.components)? {
-        let digest = match component.official {
-            Some(_) if component.sha256.is_none() => {
-                if !command.components.is_empty() {
-                    report.push_str(&format!("{} comes with keyhost\n", component.name));
-                }
-                continue;
+    let old = files::read(&path)?;
+    let old = std::str::from_utf8(&old).context("the configuration is not UTF-8")?;
+    let (mut text, mut report) = (old.to_owned(), String::new());
+    for configured in config.chosen_components(&command.components)? {
+        let name = &configured.name;
+        let needs_pin = configured.official.is_none() || configured.sha256.is_some();
+        if !needs_pin && command.components.is_empty() {
+            continue;
+        }
+        let component = load(global, &config, configured)?;
+        let digest = component.contents().digest;
+        report += &match configured.sha256 {
+            _ if !needs_pin => format!("{name} comes with keyhost\n"),
+            None => format!("{name} {digest} pinned\n"),
+            Some(old) if old == digest => format!("{name} {digest} unchanged\n"),
+            Some(old) => format!("{name} {digest} changed, was {old}\n"),
+        };
+        if needs_pin {
+            text = pinned(&text, &path, &[(name.clone(), digest)])?;
+        }
+        if component.is_kms() {
+            let review = Review::new(&config, configured, &component, &component.describe()?)?;
+            report += &review.summary;
+            if let Some(grant) = review.grant {
+                let mut editor = ComponentEditor::new(&text, &path, name);
+                editor.set(Some("grants"), "kms", &grant)?;
+                text = editor.finish();
             }
-            Some(official) => Digest::of(official.bytes),
-            None => digest(global, component)?,
-        };
-        let change = match component.sha256 {
-            None => "pinned".to_owned(),
-            Some(old) if old == digest => "unchanged".to_owned(),
-            Some(old) => format!("changed, was {old}"),
-        };
-        report.push_str(&format!("{} {digest} {change}\n", component.name));
-        digests.push((component.name.clone(), digest));
+        }
     }
     if report.is_empty() {
         report.push_str("nothing to pin: no component block names a file\n");
     }
-    let text = files::read(&path)?;
-    let text = std::str::from_utf8(&text).context("the configuration is not UTF-8")?;
-    let new = pinned(text, &path, &digests)?;
-    if new != text {
-        files::replace(&path, new.as_bytes(), Access::Kept(0o600))?;
+    if text != old {
+        files::replace(&path, text.as_bytes(), Access::Kept(0o600))?;
     }
     files::print(report)
 }
 
-/// Only what can run is worth a pin.
-fn digest(global: &Global, component: &ComponentConfig) -> anyhow::Result<Digest> {
-    let request = Request {
-        sha256: None,
-        ..keyhost::request(component)
-    };
-    let component = global.load_component(&component.name, &request)?;
-    Ok(component.contents().digest)
+/// Loads the component, so that a file that cannot run is never pinned.
+fn load(
+    global: &Global,
+    config: &Config,
+    configured: &ComponentConfig,
+) -> anyhow::Result<Component> {
+    let mut request = keyhost::request(configured);
+    match configured.source {
+        // Only `keyhost add`, which verifies the signature, changes this digest.
+        Some(_) => config.require_pin(configured)?,
+        None => request.sha256 = None,
+    }
+    if configured.official.is_some() {
+        request.grants = Grants::to_look_at();
+    }
+    global.load_component(&configured.name, &request)
 }

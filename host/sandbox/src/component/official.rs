@@ -23,7 +23,7 @@ mod tests {
     /// `UPDATE=1` writes them anew.
     #[test]
     fn the_bytecode_is_that_of_the_component() {
-        for official in &keyhost_components::ALL {
+        for official in keyhost_components::BUNDLED {
             let bytecode = Engine::bytecode(official.bytes).expect("compiles");
             if std::env::var_os("UPDATE").is_some() {
                 let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../components");

@@ -1,0 +1,67 @@
+//! What `inspect` adds for a KMS component.
+
+use keyhost::key_provider::kms::KmsComponent;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::sha256::Digest;
+use serde_json::{Map, Value, json};
+
+use crate::cli::Global;
+
+pub(super) struct KmsFacts {
+    pub(super) component: KmsComponent,
+    /// Wrap URLs by block.
+    destinations: Map<String, Value>,
+}
+
+impl KmsFacts {
+    pub(super) fn new(component: KmsComponent) -> Self {
+        Self {
+            component,
+            destinations: Map::new(),
+        }
+    }
+
+    /// Looks for blocks that use the component. `inspect` needs no configuration, so
+    /// reporting a missing or invalid one is left to `doctor`.
+    pub(super) fn find_destinations(&mut self, global: &Global, digest: Digest) {
+        let Ok(config) = global.load_config() else {
+            return;
+        };
+        let destination = |address| {
+            let configured = config.component(address).ok()?;
+            let bundled = configured.official.map(|bundled| Digest::of(bundled.bytes));
+            bundled
+                .or(configured.sha256)
+                .filter(|used| *used == digest)?;
+            let attributes = config
+                .decode_plain(address, &self.component.descriptor())
+                .ok()?;
+            let protocol = self.component.configure(&attributes).ok()?;
+            Some((address.to_string(), protocol.destination().into()))
+        };
+        self.destinations = config
+            .addresses(PluginKind::KeyProvider)
+            .filter_map(destination)
+            .collect();
+    }
+
+    pub(super) fn text(&self) -> String {
+        let scheme = self.component.authentication();
+        let mut text =
+            format!("kms          the host sends data keys, with `{scheme}` authentication, to");
+        if self.destinations.is_empty() {
+            text += " a URL that depends on the block; `keyhost pin NAME` shows it";
+        }
+        for (address, url) in &self.destinations {
+            text += &format!(
+                "\n             {} for {address}",
+                url.as_str().unwrap_or_default()
+            );
+        }
+        text + "\n"
+    }
+
+    pub(super) fn json(&self) -> Value {
+        json!({ "authentication": self.component.authentication(), "destinations": self.destinations })
+    }
+}
