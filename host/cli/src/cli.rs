@@ -3,6 +3,7 @@
 mod authors;
 mod compliance;
 mod credentials;
+mod modules;
 #[cfg(feature = "oci")]
 pub(crate) mod oci;
 mod state;
@@ -12,22 +13,25 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
+use keyhost::recovery::RecoveryIdentity;
 use keyhost::tofu::{Callback, OtherMethod};
 use keyhost_config::reference::Address;
-use keyhost_policy::descriptor::is_name;
 use keyhost_policy::kind::PluginKind;
 
 use crate::error::EXIT_CODES;
 pub(crate) use authors::{Bindings, Componentize, New};
 pub(crate) use compliance::{Compliance, ReportFormat};
 pub(crate) use credentials::{Credentials, CredentialsCommand, Install};
+pub(crate) use modules::{Modules, Rekey, Status};
 pub(crate) use state::{
     Destination, State, StateDecrypt, StateEncrypt, StateFiles, StateInspect, StateRotate,
     StateTextconv, StateVerify,
 };
 pub(crate) use values::Format;
+use values::parse_method;
 
 /// Has the program complete a command line, for a shell.
 pub(crate) const COMPLETION_VARIABLE: &str = "_KEYHOST_COMPLETE";
@@ -58,6 +62,10 @@ pub(crate) struct Global {
     /// A file of variables' values, in HCL or JSON
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) var_file: Vec<PathBuf>,
+    /// Decrypt with the private key of a recipient in the `recovery` block
+    #[arg(long, global = true, value_name = "FILE")]
+    #[arg(value_parser = PathBufValueParser::new().map(RecoveryIdentity::from_file))]
+    pub(crate) recovery_identity: Option<RecoveryIdentity>,
     /// The lowest level of component messages to show
     #[arg(long, global = true, value_name = "LEVEL", default_value = "warn")]
     pub(crate) log: LogLevel,
@@ -105,6 +113,10 @@ pub(crate) enum Command {
     /// Work with encrypted states and plans
     #[command(subcommand)]
     State(State),
+    /// Show how the states of modules are encrypted, and who can read them
+    Status(Status),
+    /// Re-encrypt the states of modules in their backends, with a new key
+    Rekey(Rekey),
     /// Keep tokens for hosts, by Terraform's and OpenTofu's credentials helper
     /// protocol
     Credentials(Credentials),
@@ -252,18 +264,6 @@ pub(crate) struct Exec {
 fn parse_resource(text: &str) -> Result<Address, String> {
     let address = Address::parse(PluginKind::EphemeralResource, text);
     address.map_err(|error| format!("{error}; a command comes after --"))
-}
-
-fn parse_method(text: &str) -> Result<OtherMethod, &'static str> {
-    let parts: Vec<_> = text.split('.').collect();
-    match parts[..] {
-        ["unencrypted"] => Ok(OtherMethod::Unencrypted),
-        ["opentofu"] => Ok(OtherMethod::OpenTofu),
-        ["method", kind, name] if is_name(kind) && is_name(name) => {
-            Ok(OtherMethod::Module(text.to_owned()))
-        }
-        _ => Err("it takes unencrypted, opentofu, or a method of the module: method.TYPE.NAME"),
-    }
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {

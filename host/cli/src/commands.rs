@@ -20,7 +20,9 @@ mod pin;
 #[cfg(feature = "compiler")]
 mod precompile;
 mod provide;
+mod rekey;
 mod state;
+mod status;
 
 use crate::cli::{Cli, Command};
 use crate::stderr;
@@ -42,6 +44,8 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
         #[cfg(feature = "compiler")]
         Command::Precompile(command) => precompile::run(global, command),
         Command::State(command) => state::run(global, command),
+        Command::Status(command) => status::run(global, command),
+        Command::Rekey(command) => rekey::run(global, command),
         Command::Credentials(command) => credentials::run(global, command),
         Command::Exec(command) => exec::run(global, command),
         Command::Compliance(command) => compliance::run(global, command),

@@ -64,6 +64,14 @@ impl SeveralFailed {
     }
 }
 
+/// Ends a command with the exit code of errors that it has already printed.
+pub(crate) fn fail_if_any(errors: &[anyhow::Error]) -> anyhow::Result<()> {
+    match errors {
+        [] => Ok(()),
+        _ => Err(CommandEnded(SeveralFailed::of(errors, errors.len()).exit_code).into()),
+    }
+}
+
 /// What the exit codes mean, at the end of the help.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:

@@ -162,6 +162,7 @@ impl Global {
     /// The key providers. Under `keyhost exec`, they get their keys from its agent.
     pub(crate) fn key_providers<'a>(&self, config: &'a Config) -> KeyProviders<'a> {
         KeyProviders::new(config, self.cache(), self.log_sink())
+            .with_recovery_identity(self.recovery_identity.clone())
             .with_agent(self.agent_client())
             .with_callbacks(Arc::new(Terminal))
     }
@@ -181,10 +182,10 @@ impl Global {
         alone(&config, self.key_providers(&config))
     }
 
-    /// A client of the `keyhost exec` that started this process, unless `--var` changes a value.
+    /// A client of the `keyhost exec` that started this process, unless an option changes the keys.
     pub(crate) fn agent_client(&self) -> Option<Client> {
-        let client =
-            Client::from_environment(&self.config_path()).filter(|_| self.var.is_empty())?;
+        let client = Client::from_environment(&self.config_path())
+            .filter(|_| self.var.is_empty() && self.recovery_identity.is_none())?;
         Some(client.workspace(&self.workspace()))
     }
 
@@ -199,18 +200,27 @@ impl Global {
         directory: &Path,
         inputs: Inputs,
     ) -> anyhow::Result<Options> {
-        let path = self
-            .find_config(Path::new(""))
-            .or_else(|_| self.find_config(directory))?;
+        let path = self.agent_config(directory)?;
+        if let Some(identity) = &self.recovery_identity {
+            identity.load()?;
+        }
         Ok(self.with_providers(Options::new(path, inputs).lookup(self.named_config().is_none())))
+    }
+
+    /// The configuration that such an agent starts with.
+    pub(crate) fn agent_config(&self, directory: &Path) -> Result<PathBuf, ConfigError> {
+        self.find_config(Path::new(""))
+            .or_else(|_| self.find_config(directory))
     }
 
     /// Gives an agent this program's cache, log and terminal.
     pub(crate) fn with_providers(&self, options: Options) -> Options {
         let (directory, log) = (self.cache_dir.clone(), self.log_sink());
         let options = options.callbacks(Arc::new(Terminal));
+        let identity = self.recovery_identity.clone();
         options.providers(move |config| {
             KeyProviders::new(config, cache(directory.clone()), log.clone())
+                .with_recovery_identity(identity.clone())
         })
     }
 

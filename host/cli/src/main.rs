@@ -10,6 +10,7 @@ mod error;
 mod files;
 mod global;
 mod invocation;
+mod modules;
 mod project;
 mod side_by_side;
 mod stderr;

@@ -31,6 +31,7 @@ pub struct Config {
     pub(super) components: BTreeMap<String, ComponentConfig>,
     pub(super) blocks: ComponentBlocks,
     pub(super) encryption: Encryption,
+    pub(super) recovery: Option<Block>,
     storage: (StorageConfig, Option<ClientCertificate>),
     directory: PathBuf,
     is_overridden: bool,
@@ -105,6 +106,7 @@ impl Config {
         Ok(Self {
             components,
             blocks: component_blocks(&sources, &body)?,
+            recovery: body.blocks("recovery").next().cloned(),
             encryption: encryption(&sources, &body)?,
             storage: storage.transpose()?.unwrap_or_default(),
             scope,

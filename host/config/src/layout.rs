@@ -56,6 +56,7 @@ pub(super) static FILE: Layout = Layout {
         block("credentials_helper", &["type"], false, &ATTRIBUTES),
         block("ephemeral_resource", &["type", "name"], false, &ATTRIBUTES),
         block("encryption", &[], true, &ENCRYPTION),
+        block("recovery", &[], true, &RECOVERY),
         block("terraform", &[], false, &TERRAFORM),
     ],
 };
@@ -106,6 +107,11 @@ static COMPONENT: Layout = Layout {
 
 static SIGNER: Layout = Layout {
     attributes: Attributes::Known(&["public_key", "identity", "issuer", "trusted_root"]),
+    blocks: &[],
+};
+
+static RECOVERY: Layout = Layout {
+    attributes: Attributes::Known(&["recipients", "recipients_file"]),
     blocks: &[],
 };
 

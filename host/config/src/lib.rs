@@ -10,6 +10,7 @@ pub mod module;
 pub mod outline;
 pub mod pin;
 pub mod program;
+pub mod recovery;
 pub mod reference;
 pub mod source;
 pub mod storage;

@@ -19,6 +19,6 @@ mod provide;
 pub use client::{Client, SOCKET_VARIABLE};
 pub use event::{Event, EventKind};
 pub use options::Options;
-pub use server::Server;
+pub use server::{Server, remove_secrets};
 pub use session::Session;
 pub use sessions::Agent;

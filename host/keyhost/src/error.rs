@@ -209,6 +209,9 @@ pub enum Error {
         "refusing to encrypt with a key that you cannot recover\n  {0}\nhelp: check that you may decrypt with this key provider, and that it supports all of its settings"
     )]
     Unrecoverable(Box<Error>),
+    /// The recovery identity cannot decrypt the data key.
+    #[error("recovery failed: {0}")]
+    Recovery(String),
 }
 
 impl Error {

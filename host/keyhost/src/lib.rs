@@ -33,6 +33,7 @@ pub mod key_provider;
 pub mod log_file;
 pub mod lone_component;
 pub mod readers;
+pub mod recovery;
 pub mod state;
 pub mod storage;
 pub mod tofu;

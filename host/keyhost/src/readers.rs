@@ -5,6 +5,8 @@
 pub use keyhost_native::Recipient;
 use serde::Serialize;
 
+use crate::envelope::Envelope;
+use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::metadata::StoredMetadata;
 
 /// The metadata key under which the data key is wrapped to the recovery recipients.
@@ -12,6 +14,7 @@ pub const RECOVERY_KEY: &str = "keyhost.recovery";
 
 /// Bounds the work and output that untrusted metadata can cause.
 const MAXIMUM_ENTRIES: usize = 16;
+const MAXIMUM_SIZE: usize = 4 << 20;
 
 /// The age recipients of one data key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -39,6 +42,14 @@ impl Readers {
         readers
     }
 
+    /// Collects the recipients from an encrypted file.
+    pub fn of_envelope(envelope: &Envelope) -> Self {
+        if envelope.metadata.values().map(String::len).sum::<usize>() > MAXIMUM_SIZE {
+            return Self::default();
+        }
+        Self::of(&unwrap(envelope.metadata.clone()).0)
+    }
+
     /// Those who are not known to be among `other`.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
@@ -62,8 +73,27 @@ impl Readers {
         recipients.chain(recovery).collect()
     }
 
+    /// Whether `new` is known to have other readers. Older metadata gives only the number of its
+    /// age keys.
+    pub fn differs_from(&self, new: &Self) -> bool {
+        let (removed, added) = (self.without(new), new.without(self));
+        let may_be_same = removed.recipients.len() == added.recipients.len()
+            && removed
+                .recipients
+                .iter()
+                .all(|one| one.fingerprint.is_none())
+            && added
+                .recipients
+                .iter()
+                .all(|one| !one.key.starts_with("ssh-"));
+        !(may_be_same && removed.recovery.is_empty() && added.recovery.is_empty())
+    }
+
     /// One line for each reader that `new` adds or removes.
     pub fn changes(&self, new: &Self) -> Vec<String> {
+        if !self.differs_from(new) {
+            return Vec::new();
+        }
         let added = new
             .without(self)
             .labels()

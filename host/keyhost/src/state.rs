@@ -1,6 +1,7 @@
 //! Opening and sealing states and plans as OpenTofu does: by a target's first
 //! method, and for opening also by its fallbacks.
 
+pub(crate) mod drift;
 pub mod indent;
 pub mod inspection;
 
@@ -17,7 +18,8 @@ use crate::error::{Error, Result};
 use crate::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::key_provider::KeyProviders;
 use crate::method::{self, FreshKey};
-use crate::run;
+use crate::readers::{RECOVERY_KEY, Readers};
+use crate::tofu::names;
 
 /// How the key of a storage begins. A storage's method may be that of states, and who
 /// writes a state could put this in its place.
@@ -110,6 +112,18 @@ impl<'a> StateEncryption<'a> {
         })
     }
 
+    /// Whether a new key would have other readers than a file that the primary method decrypts.
+    ///
+    /// # Errors
+    /// If the key provider or the `recovery` block cannot be used.
+    pub fn changes_readers(&self, stored: Readers) -> Result<bool> {
+        let Some(address) = self.target.methods[0].method.key_provider() else {
+            return Ok(false);
+        };
+        let drift = drift::Drift::compare(self.providers, address, stored, &[])?;
+        Ok(drift.stored.differs_from(&drift.configured))
+    }
+
     /// Opens, and tells how the metadata was wrapped.
     fn open_wrapped(&self, contents: Contents, kind: Kind) -> Result<(Opened, Wrapping)> {
         let mut envelope = match contents {
@@ -164,7 +178,7 @@ impl<'a> StateEncryption<'a> {
     fn is_for_all(&self, address: &str, method: &Method, wrapping: &Wrapping) -> bool {
         let provider = method.key_provider();
         let key = provider.and_then(|provider| self.providers.config.metadata_key(provider).ok());
-        key.is_none_or(|key| wrapping.is_whole(&run::metadata_key(address), key))
+        key.is_none_or(|key| wrapping.is_whole(&names::metadata_key(address), key))
     }
 
     /// A storage may have the same method. Its key is no state, and a state must not become
@@ -208,7 +222,7 @@ impl<'a> StateEncryption<'a> {
         &self,
         plaintext: Secret,
         kind: Kind,
-        fresh: FreshKey,
+        mut fresh: FreshKey,
         wrapping: &Wrapping,
     ) -> Result<Sealed> {
         let identity = match kind {
@@ -222,12 +236,16 @@ impl<'a> StateEncryption<'a> {
         if let Method::Unencrypted = method {
             return Ok(Sealed::Unencrypted(plaintext));
         }
+        if self.target.name == TargetName::Storage {
+            // Recovery never opens the token store, so the copy would only expose it.
+            fresh.metadata.remove(RECOVERY_KEY);
+        }
         let encrypted_data = method::seal(named, plaintext, &fresh)?;
         // A run has `tofu` ask for the keys of such methods.
         let is_for_runs = matches!(method, Method::AesGcm { .. })
             && method.key_provider().is_some()
             && self.target.name != TargetName::Storage;
-        let run = is_for_runs.then(|| run::metadata_key(address));
+        let run = is_for_runs.then(|| names::metadata_key(address));
         Ok(Sealed::Envelope(Envelope {
             identity,
             metadata: wrapping.wrap(fresh.metadata, run),

@@ -15,16 +15,26 @@ pub(crate) mod local_state;
 
 mod blocks;
 mod callback;
+mod discovery;
 mod encryption;
 mod invocation;
 mod migration;
+mod module;
+mod process;
+mod rekey;
 mod standalone;
+mod status;
 mod survey;
 mod targets;
+mod terragrunt;
 mod writer;
 
 pub use callback::Callback;
+pub use discovery::find_modules;
 pub use encryption::{Encryption, is_unencrypted, refusal};
 pub use invocation::{Invocation, Mode};
 pub use migration::{Access, Migration, OtherMethod};
+pub use module::Module;
+pub use rekey::Rekeyed;
 pub use standalone::{Form, standalone};
+pub use status::Status;

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use clap::ValueEnum;
+use keyhost::tofu::OtherMethod;
+use keyhost_policy::descriptor::is_name;
 use keyhost_policy::limits::Unit;
 
 /// A form of output.
@@ -18,6 +20,18 @@ pub(super) fn parse_bytes(text: &str) -> Result<u64, String> {
 
 pub(super) fn parse_time(text: &str) -> Result<Duration, String> {
     parse(Unit::Milliseconds, text).map(Duration::from_millis)
+}
+
+pub(super) fn parse_method(text: &str) -> Result<OtherMethod, &'static str> {
+    let parts: Vec<_> = text.split('.').collect();
+    match parts[..] {
+        ["unencrypted"] => Ok(OtherMethod::Unencrypted),
+        ["opentofu"] => Ok(OtherMethod::OpenTofu),
+        ["method", kind, name] if is_name(kind) && is_name(name) => {
+            Ok(OtherMethod::Module(text.to_owned()))
+        }
+        _ => Err("it takes unencrypted, opentofu, or a method of the module: method.TYPE.NAME"),
+    }
 }
 
 fn parse(unit: Unit, text: &str) -> Result<u64, String> {

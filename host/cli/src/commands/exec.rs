@@ -21,7 +21,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use anyhow::Context;
-use keyhost::agent::Server;
+use keyhost::agent::{Server, remove_secrets};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::process::is_output_closed;
@@ -32,7 +32,7 @@ use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, NotRun, UsageError};
 use crate::{background, files};
 use encryption::Setup;
-use environment::{Values, remove_secrets};
+use environment::Values;
 use keeper::Told;
 use keeping::Keeping;
 use witness::Witness;

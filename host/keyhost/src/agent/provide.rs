@@ -1,7 +1,8 @@
 //! Answers the external key providers of the generated `TF_ENCRYPTION`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -18,6 +19,7 @@ use crate::error::Result;
 use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::{DecryptionKey, Output};
+use crate::readers::Readers;
 use crate::tofu::local_state;
 
 /// How many sets of stored metadata are kept per module. `tofu` reads remote states in parallel.
@@ -76,6 +78,13 @@ impl Agent {
         // `tofu` requires an encryption key even from a provider that never encrypts.
         let unused = Secret::new(random::bytes(32).map_err(failure)?);
         let (encryption, decryption, metadata) = match &call.role {
+            // This process lacks the variables of the stopped agent, so its key could differ.
+            Role::Write {
+                decryption: Decryption::Never,
+                ..
+            } if !is_serving => {
+                return Err(failure("the agent has stopped"));
+            }
             Role::Write { aad, decryption } => {
                 let address = writer(session, &call.target, Some(aad))?;
                 let (new, old) = side_by_side(
@@ -83,6 +92,11 @@ impl Agent {
                     || decryption_key(&address, *decryption),
                 );
                 let (old, new) = (old?, new?);
+                if let (Some(stored), TargetName::State) = (&stored, &call.target)
+                    && !matches!(decryption, Decryption::Never)
+                {
+                    self.warn_about_readers(caller, stored, &new.metadata);
+                }
                 self.emit(
                     caller,
                     &call.target,
@@ -112,6 +126,27 @@ impl Agent {
             decryption: decryption.as_ref().map(HexKey::new),
             metadata,
         })
+    }
+
+    /// Either the state or the checkout is out of date, and only the user knows which.
+    fn warn_about_readers(&self, caller: &Caller, stored: &StoredMetadata, new: &StoredMetadata) {
+        let changes = Readers::of(stored).changes(&Readers::of(new));
+        if changes.is_empty() {
+            return;
+        }
+        let directory = lookup::relative(caller.directory());
+        let unit: PathBuf = directory
+            .iter()
+            .take_while(|part| *part != ".terragrunt-cache")
+            .collect();
+        let place = match unit.as_os_str().is_empty() {
+            true => String::new(),
+            false => format!(" of {}", shown_text::path(&unit)),
+        };
+        self.warn_once(&format!(
+            "the next write changes who can read the state{place}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
+            changes.join("\n  ")
+        ));
     }
 
     pub(super) fn remember(&self, caller: &Caller, call: &Call, stored: Option<&StoredMetadata>) {

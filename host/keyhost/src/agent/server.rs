@@ -10,6 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 use std::{env, io, thread};
 
+use keyhost_config::Config;
+use keyhost_config::inputs::{OWN_PREFIX, TF_ENCRYPTION};
 use tempfile::TempDir;
 
 use super::client::SOCKET_VARIABLE;
@@ -72,6 +74,22 @@ impl Drop for Server {
         self.is_stopped.store(true, Ordering::SeqCst);
         // Wakes the listening thread, which then releases the agent and its keys.
         let _ = UnixStream::connect(self.socket());
+    }
+}
+
+/// Removes the variables that hold keyhost's secrets from a command's environment.
+pub fn remove_secrets(config: &Config, child: &mut Command) {
+    for (name, _) in env::vars_os() {
+        let text = name.to_string_lossy();
+        let mut sensitive = config.sensitive_variables();
+        let variable = text.strip_prefix("TF_VAR_");
+        let is_sensitive = variable.is_some_and(|name| sensitive.any(|other| other == name));
+        if is_sensitive
+            || [TF_ENCRYPTION, "KEYHOST_AGE_IDENTITY"].contains(&&*text)
+            || text.starts_with(OWN_PREFIX)
+        {
+            child.env_remove(&name);
+        }
     }
 }
 

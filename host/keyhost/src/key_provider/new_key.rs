@@ -105,13 +105,14 @@ impl KeyProviders<'_> {
         }
         // Only recorded: no caller chooses the parameters of a new key.
         let _ = self.disclosed.admit(&new.keyring.derivations(new.key()));
-        let output = Output {
+        let mut output = Output {
             keys: KeyPair {
                 encryption_key: key,
                 decryption_key: None,
             },
             metadata: new.metadata,
         };
+        crate::recovery::wrap(self.config, &mut output)?;
         Ok((output, recovery))
     }
 

@@ -22,6 +22,7 @@ use crate::agent::client::Client;
 use crate::callbacks::{Callbacks, Unattended};
 use crate::error::Result;
 use crate::loaded::{Components, Loaded};
+use crate::recovery::RecoveryIdentity;
 
 /// The key providers of one configuration, for any number of threads.
 pub struct KeyProviders<'a> {
@@ -37,6 +38,7 @@ pub struct KeyProviders<'a> {
     pub(super) disclosed: Arc<Disclosed>,
     /// Why this user cannot recover a provider's new keys.
     pub(super) encrypt_only: Mutex<BTreeMap<Address, String>>,
+    pub(super) recovery_identity: Option<RecoveryIdentity>,
     pub(super) agent: Option<Client>,
     pub(super) callbacks: Arc<dyn Callbacks>,
     /// By variable, whether its secret matches its source.
@@ -59,6 +61,7 @@ impl<'a> KeyProviders<'a> {
             session_keys: Cache::default(),
             disclosed: Arc::default(),
             encrypt_only: Mutex::default(),
+            recovery_identity: None,
             agent: None,
             callbacks: Arc::new(Unattended),
             confirmations: Mutex::default(),
@@ -70,6 +73,16 @@ impl<'a> KeyProviders<'a> {
     #[must_use]
     pub fn with_registry(self, registry: Registry) -> Self {
         Self { registry, ..self }
+    }
+
+    /// Decrypts states and plans with a [recovery](crate::recovery) identity. New keys still come
+    /// from the key providers.
+    #[must_use]
+    pub fn with_recovery_identity(self, recovery_identity: Option<RecoveryIdentity>) -> Self {
+        Self {
+            recovery_identity,
+            ..self
+        }
     }
 
     /// Gets the keys from an agent for as long as it serves this configuration.

@@ -21,6 +21,9 @@ impl KeyProviders<'_> {
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
+        if let Some(identity) = &self.recovery_identity {
+            return identity.unwrap_key(stored).map_err(Error::Recovery);
+        }
         if let Some(key) = self.key_of_agent(Operation::StoredKey, address, stored)? {
             return Ok(key);
         }
@@ -52,6 +55,21 @@ impl KeyProviders<'_> {
     /// # Errors
     /// [`Error::Metadata`] for such a key.
     pub fn shared_decryption_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        let Some(identity) = &self.recovery_identity else {
+            return self.shared_provider_key(address, stored);
+        };
+        // `tofu` also reads states that have already moved to another recovery key.
+        identity.unwrap_key(stored).or_else(|reason| {
+            self.shared_provider_key(address, stored)
+                .map_err(|_| Error::Recovery(reason))
+        })
+    }
+
+    fn shared_provider_key(
         &self,
         address: &Address,
         stored: &StoredMetadata,

@@ -8,8 +8,8 @@ use serde_json::{Map, Value};
 use crate::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind};
 use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::metadata;
-use crate::readers;
-use crate::run::is_for_runs;
+use crate::readers::{self, Readers};
+use crate::tofu::names::{COMMON_KEY, is_method_key};
 
 /// The most metadata entries that are shown.
 const MAXIMUM_ENTRIES: usize = 100;
@@ -91,7 +91,12 @@ impl Inspection {
         // What somebody else put under such a name is no copy.
         let is_foreign =
             |key: &str| (unwrapped.as_ref()).is_some_and(|(all, _)| all.contains_key(key));
-        let is_shown = |key: &str| is_altered || !is_for_runs(key) || is_foreign(key);
+        let has_recipients = unwrapped
+            .as_ref()
+            .is_some_and(|(all, _)| Readers::of(all) != Readers::default());
+        let skips_common = has_recipients || envelope.metadata.keys().any(|key| is_method_key(key));
+        let is_copy = |key: &str| is_method_key(key) || key == COMMON_KEY && skips_common;
+        let is_shown = |key: &str| is_altered || !is_copy(key) || is_foreign(key);
         let mut entries: Vec<_> = envelope
             .metadata
             .iter()

@@ -35,6 +35,8 @@ const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 pub struct Identities {
     /// The lock also serializes passphrase prompts and access to hardware keys.
     sources: Mutex<Vec<(Source, Option<KeyFile>)>>,
+    /// Ends the error for keys that do not match.
+    advice: &'static str,
 }
 
 enum Source {
@@ -45,7 +47,7 @@ enum Source {
 impl Identities {
     /// Only the keys in one file, which may be a pipe.
     pub fn from_file(path: PathBuf) -> Self {
-        Self::new(vec![Source::File(path)])
+        Self::new(vec![Source::File(path)], "")
     }
 
     /// The keys from the environment and the configuration, or else the default SSH keys.
@@ -64,14 +66,36 @@ impl Identities {
             let files = DEFAULT_FILES.iter().map(|file| home.join(file));
             sources.extend(files.filter(|file| file.exists()).map(Source::File));
         }
-        Self::new(sources)
+        Self::new(
+            sources,
+            "; ask a recipient to add your public key and run `keyhost rekey`",
+        )
     }
 
-    fn new(sources: Vec<Source>) -> Self {
+    fn new(sources: Vec<Source>, advice: &'static str) -> Self {
         let sources = sources.into_iter().map(|source| (source, None));
         Self {
             sources: Mutex::new(sources.collect()),
+            advice,
         }
+    }
+
+    /// Reads every source now instead of on first use.
+    ///
+    /// # Errors
+    /// [`Error::AccessDenied`] if one has no usable key.
+    pub fn load(&self) -> Result<()> {
+        let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        for (source, loaded) in sources.iter_mut().filter(|(_, loaded)| loaded.is_none()) {
+            let unusable =
+                |reason| Error::AccessDenied(format!("cannot use {}: {reason}", source.name()));
+            let file = source.load().map_err(unusable)?;
+            if file.keys.is_empty() {
+                return Err(unusable(file.skipped.join("; ")));
+            }
+            *loaded = Some(file);
+        }
+        Ok(())
     }
 
     /// Decrypts the data key in stored metadata.
@@ -116,8 +140,9 @@ impl Identities {
             problems.insert(
                 0,
                 format!(
-                    "none of your keys ({}) is a recipient; ask a recipient to add your public key and run `keyhost rekey`",
-                    unmatched.join(", ")
+                    "none of your keys ({}) is a recipient{}",
+                    unmatched.join(", "),
+                    self.advice
                 ),
             );
         }

@@ -1,7 +1,6 @@
 //! Values on their way to the command: never in arguments or files on a disk.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::fs::File;
 use std::io::{Seek, Write};
 use std::os::fd::AsRawFd;
@@ -10,8 +9,6 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use keyhost::ephemeral::EphemeralResource;
 use keyhost::ephemeral::lease::OpenResource;
-use keyhost_config::Config;
-use keyhost_config::inputs::{OWN_PREFIX, TF_ENCRYPTION};
 #[cfg(target_os = "linux")]
 use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 use serde::{Deserialize, Serialize};
@@ -43,22 +40,6 @@ impl Output {
         match self {
             Self::Text(text) => text.clone(),
             Self::Other(value) => Zeroizing::new(value.to_string()),
-        }
-    }
-}
-
-/// Keeps the variables that keyhost reads secrets from away from the command.
-pub(super) fn remove_secrets(config: &Config, child: &mut Command) {
-    for (name, _) in env::vars_os() {
-        let text = name.to_string_lossy();
-        let mut sensitive = config.sensitive_variables();
-        let variable = text.strip_prefix("TF_VAR_");
-        let is_sensitive = variable.is_some_and(|name| sensitive.any(|other| other == name));
-        if is_sensitive
-            || [TF_ENCRYPTION, "KEYHOST_AGE_IDENTITY"].contains(&&*text)
-            || text.starts_with(OWN_PREFIX)
-        {
-            child.env_remove(&name);
         }
     }
 }

@@ -1,0 +1,53 @@
+//! Arguments of the commands that reach states through `tofu`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use keyhost::tofu::OtherMethod;
+
+use super::values::{Format, parse_method};
+
+#[derive(Args)]
+pub(crate) struct Modules {
+    /// Initialized root modules or Terragrunt units; other directories are searched for them
+    #[arg(value_name = "DIR", default_value = ".")]
+    pub(crate) directories: Vec<PathBuf>,
+    /// Also accept states under this method: unencrypted, opentofu, or a method.TYPE.NAME of the
+    /// module
+    #[arg(long, value_name = "METHOD", value_parser = parse_method)]
+    pub(crate) migrate_from: Option<OtherMethod>,
+}
+
+#[derive(Args)]
+pub(crate) struct Rekey {
+    #[command(flatten)]
+    pub(crate) modules: Modules,
+    /// How long to wait for each state's lock, such as 30s or 5m
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_timeout)]
+    pub(crate) lock_timeout: Duration,
+}
+
+#[derive(Args)]
+pub(crate) struct Status {
+    #[command(flatten)]
+    pub(crate) modules: Modules,
+    /// Fail unless every state matches the configuration
+    #[arg(long)]
+    pub(crate) check: bool,
+    /// Output format
+    #[arg(long, value_name = "FORMAT", default_value = "text")]
+    pub(crate) format: Format,
+}
+
+fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
+    let parse = |(unit, seconds): (&str, u64)| {
+        let number: u16 = text.strip_suffix(unit)?.parse().ok()?;
+        Some(Duration::from_secs(u64::from(number) * seconds))
+    };
+    let units = [("", 1), ("s", 1), ("m", 60), ("h", 3600)];
+    units
+        .into_iter()
+        .find_map(parse)
+        .ok_or("expected a duration such as 30s, 5m or 1h")
+}

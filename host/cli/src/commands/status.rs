@@ -1,0 +1,112 @@
+use anyhow::ensure;
+use keyhost::tofu;
+use keyhost_secrets::shown_text;
+use serde_json::{Value, json};
+
+use crate::cli::{Format, Global, Status};
+use crate::error::{self, UsageError};
+use crate::modules::{self, Place};
+use crate::{files, stderr};
+
+/// Shows how states are encrypted, and whether they match the configuration.
+pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
+    if global.recovery_identity.is_some() {
+        return Err(UsageError(
+            "status checks the configured keys, so it takes no --recovery-identity".to_owned(),
+        )
+        .into());
+    }
+    let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
+    let status = |module: &tofu::Module<'_>, workspace: &str| module.status(workspace);
+    modules::visit(global, &command.modules, status, |place, result| {
+        entries.push(json(place, &result));
+        match result {
+            Ok(status) => {
+                if let Format::Text = command.format {
+                    files::print(text(place, &status))?;
+                }
+                if !status.problems.is_empty() {
+                    outdated.push(status);
+                }
+            }
+            Err(error) => {
+                let error = error.context(place.name());
+                stderr::error(&error);
+                errors.push(error);
+            }
+        }
+        Ok(())
+    })?;
+    if let Format::Json = command.format {
+        files::print_json(&entries)?;
+    }
+    error::fail_if_any(&errors)?;
+    let option = match outdated.iter().all(|status| status.encrypted) {
+        true => "",
+        false => " --migrate-from unencrypted",
+    };
+    ensure!(
+        !command.check || outdated.is_empty(),
+        "the configuration differs from {}\nhelp: if it is up to date, run `{} rekey{option}` on the same directories",
+        modules::count(outdated.len()),
+        global.keyhost()
+    );
+    Ok(())
+}
+
+fn text(place: &Place<'_>, status: &tofu::Status) -> String {
+    let name = place.name();
+    if !status.exists {
+        return format!("{name}: no state\n");
+    }
+    let encrypted = if status.encrypted {
+        "encrypted"
+    } else {
+        "not encrypted"
+    };
+    let verdict = if status.problems.is_empty() {
+        "matches"
+    } else {
+        "does not match"
+    };
+    let mut text = format!("{name}: {encrypted}, {verdict} the configuration\n");
+    let mut row = |label: &str, value: &str| {
+        let value = shown_text::lines(value).replace('\n', &format!("\n{:13}", ""));
+        text += &format!("  {label:9}  {value}\n");
+    };
+    for provider in &status.providers {
+        row("provider", provider);
+    }
+    if !status.providers.is_empty() && status.readers.recipients.is_empty() {
+        row(
+            "readers",
+            "anyone with access to the provider's passphrase or key",
+        );
+    }
+    for recipient in &status.readers.recipients {
+        row("recipient", &recipient.to_string());
+    }
+    for recipient in &status.readers.recovery {
+        row("recovery", &recipient.to_string());
+    }
+    for problem in &status.problems {
+        row("problem", problem);
+    }
+    text
+}
+
+fn json(place: &Place<'_>, result: &anyhow::Result<tofu::Status>) -> Value {
+    let mut entry = json!({
+        "directory": place.directory.display().to_string(),
+        "workspace": place.workspace,
+        "matches": result.as_ref().is_ok_and(|status| status.problems.is_empty()),
+    });
+    let details = match result {
+        Ok(status) => json!(status),
+        Err(error) => json!({ "error": format!("{error:#}") }),
+    };
+    if let (Some(entry), Value::Object(details)) = (entry.as_object_mut(), details) {
+        entry.extend(details);
+    }
+    entry
+}

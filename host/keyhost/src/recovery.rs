@@ -1,0 +1,125 @@
+//! Recovery keys: age recipients that can decrypt every data key, whichever provider made it.
+//!
+//! The public keys suffice to forge a state that a recovery identity accepts, so the identity is
+//! never looked up: pass it to
+//! [`KeyProviders::with_recovery_identity`](crate::KeyProviders::with_recovery_identity).
+
+#[cfg(not(feature = "age"))]
+mod unavailable;
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use keyhost_config::Config;
+use keyhost_config::source::ConfigError;
+#[cfg(feature = "age")]
+use keyhost_native::age::{Identities, Recipients};
+#[cfg(not(feature = "age"))]
+use unavailable::{Identities, Recipients};
+
+use crate::error::{Error, Result};
+use crate::key_provider::cache::Cache;
+use crate::key_provider::metadata::{MAXIMUM_NATIVE_SIZE, StoredMetadata};
+use crate::key_provider::output::{DecryptionKey, Output};
+use crate::readers::{RECOVERY_KEY, Recipient};
+
+/// The private key of a recovery recipient. Clones share the unlocked key.
+#[derive(Clone)]
+pub struct RecoveryIdentity {
+    identities: Arc<Identities>,
+    keys: Arc<Cache<String, DecryptionKey>>,
+}
+
+impl RecoveryIdentity {
+    /// Uses an age or SSH private key from a file or pipe, which is read on first use.
+    pub fn from_file(path: impl Into<PathBuf>) -> Self {
+        Self {
+            identities: Arc::new(Identities::from_file(path.into())),
+            keys: Arc::default(),
+        }
+    }
+
+    /// Reads the file now, so that its passphrase is requested before `tofu` starts.
+    ///
+    /// # Errors
+    /// [`Error::Recovery`] if it has no usable key.
+    pub fn load(&self) -> Result<()> {
+        self.identities
+            .load()
+            .map_err(|error| Error::Recovery(error.to_string()))
+    }
+
+    pub(crate) fn unwrap_key(
+        &self,
+        stored: &StoredMetadata,
+    ) -> std::result::Result<DecryptionKey, String> {
+        let entry = stored
+            .get(RECOVERY_KEY)
+            .ok_or("the data was encrypted without a recovery key")?;
+        check_size(entry)?;
+        self.keys.get_or_try_insert(entry, || {
+            let key = self
+                .identities
+                .unwrap_key(entry)
+                .map_err(|error| error.to_string())?;
+            Ok(DecryptionKey {
+                key,
+                metadata_keys: vec![RECOVERY_KEY.to_owned()],
+            })
+        })
+    }
+}
+
+/// Describes the configured recovery recipients.
+///
+/// # Errors
+/// [`Error::Config`] if the `recovery` block or one of its keys is invalid.
+pub fn recipients(config: &Config) -> Result<Vec<Recipient>> {
+    Ok(load(config)?
+        .map(|recipients| recipients.describe())
+        .unwrap_or_default())
+}
+
+/// Adds a copy of a new key for the recovery recipients to its metadata.
+pub(crate) fn wrap(config: &Config, output: &mut Output) -> Result<()> {
+    let Some(recipients) = load(config)? else {
+        return Ok(());
+    };
+    let entry = recipients
+        .wrap(&output.keys.encryption_key)
+        .map_err(invalid)?;
+    check_size(&entry).map_err(invalid)?;
+    match output.metadata.insert(RECOVERY_KEY.to_owned(), entry) {
+        None => Ok(()),
+        Some(_) => Err(invalid(format!(
+            "a key provider uses the reserved alias \"{RECOVERY_KEY}\""
+        ))),
+    }
+}
+
+fn load(config: &Config) -> Result<Option<Recipients>> {
+    let Some(block) = config.recovery()? else {
+        return Ok(None);
+    };
+    let recipients =
+        Recipients::new(&block.recipients, block.recipients_file.as_deref()).map_err(invalid)?;
+    // Nobody would notice a skipped key until it was needed.
+    match recipients.skipped().first() {
+        Some(reason) => Err(invalid(reason)),
+        None => Ok(Some(recipients)),
+    }
+}
+
+fn check_size(entry: &str) -> std::result::Result<(), String> {
+    if entry.len() > MAXIMUM_NATIVE_SIZE {
+        return Err(format!(
+            "the recovery metadata exceeds {} KiB",
+            MAXIMUM_NATIVE_SIZE >> 10
+        ));
+    }
+    Ok(())
+}
+
+fn invalid(reason: impl std::fmt::Display) -> Error {
+    ConfigError::new(format!("cannot use the recovery block: {reason}")).into()
+}

@@ -1,0 +1,44 @@
+//! Without the `age` feature, a `recovery` block is an error: ignoring it would lose the backup.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_native::Recipient;
+use keyhost_secrets::secret::Secret;
+
+const REASON: &str = "keyhost was built without the `age` feature";
+
+pub(super) struct Identities;
+
+impl Identities {
+    pub(super) fn from_file(_: PathBuf) -> Self {
+        Self
+    }
+
+    pub(super) fn load(&self) -> Result<(), &'static str> {
+        Err(REASON)
+    }
+
+    pub(super) fn unwrap_key(&self, _: &str) -> Result<Secret, &'static str> {
+        Err(REASON)
+    }
+}
+
+pub(super) enum Recipients {}
+
+impl Recipients {
+    pub(super) fn new(_: &[String], _: Option<&Path>) -> Result<Self, &'static str> {
+        Err(REASON)
+    }
+
+    pub(super) fn describe(&self) -> Vec<Recipient> {
+        match *self {}
+    }
+
+    pub(super) fn skipped(&self) -> &[String] {
+        match *self {}
+    }
+
+    pub(super) fn wrap(&self, _: &Secret) -> Result<String, &'static str> {
+        match *self {}
+    }
+}

@@ -1,0 +1,112 @@
+//! How the key of stored data differs from one that the configuration would create now.
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::shown_text::fit;
+use serde_json::Value;
+
+use crate::error::Result;
+use crate::key_provider::KeyProviders;
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::readers::Readers;
+use crate::recovery;
+
+/// Key derivation settings. Decryption takes them from the metadata, so it reveals no difference.
+const PARAMETERS: [&str; 5] = [
+    "hash_function",
+    "iterations",
+    "key_length",
+    "memory_kib",
+    "parallelism",
+];
+
+/// The differences between stored metadata and the configuration.
+#[derive(Clone, Debug)]
+pub(crate) struct Drift {
+    /// The readers that the metadata lists.
+    pub(super) stored: Readers,
+    /// The readers that a new key would have.
+    pub(super) configured: Readers,
+    /// A description of each key derivation setting that differs.
+    parameters: Vec<String>,
+}
+
+impl Drift {
+    /// Compares unwrapped metadata with the key provider at `address`.
+    ///
+    /// # Errors
+    /// If the provider or the `recovery` block cannot be used.
+    pub(crate) fn of(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        metadata: &StoredMetadata,
+    ) -> Result<Self> {
+        Self::compare(
+            providers,
+            address,
+            Readers::of(metadata),
+            &parameters(metadata),
+        )
+    }
+
+    pub(super) fn compare(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        stored: Readers,
+        old: &[(String, Value)],
+    ) -> Result<Self> {
+        // A KMS has nothing to compare, and this user may not be allowed to create keys with it.
+        let new = match stored.recipients.is_empty() && old.is_empty() {
+            true => StoredMetadata::new(),
+            false => providers.provide(address, &Purpose::Encrypt)?.metadata,
+        };
+        let configured = Readers {
+            recovery: recovery::recipients(providers.config)?,
+            ..Readers::of(&new)
+        };
+        let changed = parameters(&new).into_iter().filter_map(|(name, wanted)| {
+            let (_, found) = old
+                .iter()
+                .find(|(other, found)| *other == name && *found != wanted)?;
+            Some(fit(&format!(
+                "{name} is {found}, but {wanted} is configured"
+            )))
+        });
+        Ok(Self {
+            stored,
+            configured,
+            parameters: changed.collect(),
+        })
+    }
+
+    /// Describes every difference.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let mut lines = self.parameters.clone();
+        let extra = self.stored.without(&self.configured).labels();
+        if !extra.is_empty() && !self.stored.differs_from(&self.configured) {
+            lines.push("the metadata does not identify its age recipients".to_owned());
+            return lines;
+        }
+        let missing = self.configured.without(&self.stored).labels();
+        lines.extend(
+            extra
+                .iter()
+                .map(|reader| format!("{reader} can read it, but is not configured")),
+        );
+        lines.extend(
+            missing
+                .iter()
+                .map(|reader| format!("{reader} is configured, but cannot read it")),
+        );
+        lines
+    }
+}
+
+fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {
+    let mut found = Vec::new();
+    for (key, text) in metadata {
+        let entry: Value = serde_json::from_str(text).unwrap_or_default();
+        let get = |name: &&str| Some((format!("{name} of {key}"), entry.get(name)?.clone()));
+        found.extend(PARAMETERS.iter().filter_map(get));
+    }
+    found
+}
