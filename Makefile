@@ -6,7 +6,7 @@
 # make components     rebuild the bundled components
 # make secrecy        run a million random programs that look for a secret
 # make endurance      run the tests that take hours
-# make bench          run the benchmarks and write their tables into docs/
+# make bench          measure the release build and write docs/benchmarks.md; see also bench-smoke
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
 # make deb            write a Debian package to target/release-files; see also archive, sbom
 # make check-deb      run the quick start with the program from the Debian package
@@ -37,7 +37,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance fuzz test transcripts guests components bindings secrecy bench setup tools keyhost clean
+.PHONY: demo endurance fuzz test transcripts guests components bindings secrecy bench bench-smoke setup tools keyhost clean
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components compat
 
 secrecy: guests
@@ -140,10 +140,14 @@ compat: setup
 	$(INSTALL_TOOLS) cargo-semver-checks
 	$(SHARE_BUILD_DIR) bash .ci/compat.sh
 
+BENCH = python3 -B host/cli/benches/suite/main.py
+
 bench: guests
-	$(CARGO) bench --locked --workspace --bench peers -- --write "$(CURDIR)/docs/benchmarks.md"
-	$(CARGO) bench --locked --workspace --bench languages -- --write "$(CURDIR)/docs/writing-a-provider.md"
-	$(CARGO) bench --locked --workspace --bench rotation -- --write "$(CURDIR)/docs/state-files.md"
+	$(MAKE) install PROFILE=release DESTDIR="$(CURDIR)/target/bench" PREFIX=/usr
+	$(BENCH) target/bench/usr/bin $(GUESTS)
+
+bench-smoke: guests
+	$(BENCH) target/debug $(GUESTS) --smoke
 
 clean:
 	$(CARGO) clean

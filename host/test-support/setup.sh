@@ -10,6 +10,7 @@ here=$(dirname "$0")
 packages=
 need() { command -v "$1" >/dev/null || packages="$packages $2"; }
 need age age
+need argon2 argon2
 need curl curl
 need gpg gnupg
 need npm "nodejs npm"

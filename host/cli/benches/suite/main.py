@@ -1,0 +1,111 @@
+"""Runs every benchmark, and writes benchmarks.md and benchmark.svg. Use `make bench`."""
+
+import argparse
+import os
+import platform
+import re
+import shutil
+import tempfile
+import time
+from pathlib import Path
+
+import chart
+import keys
+import languages
+import plans
+import states
+from context import REPOSITORY, Context
+from measure import Command
+
+START, END = "<!-- figures -->\n", "<!-- end of figures -->\n"
+PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
+TOOLS = ["argon2", "openssl", "ssh-keygen", "terragrunt", "tofu"]
+FEATURES = ["avx2", "avx512f", "bmi2", "sha_ni", "sha2", "sha512"]
+
+
+def check_inputs(programs: Path, guests: Path) -> None:
+    """Fail now rather than minutes into the run."""
+    if platform.system() != "Linux":
+        raise SystemExit("error: the benchmarks run only on Linux")
+    files = [programs / name for name in PROGRAMS]
+    files += [guests / name for name in languages.COMPONENTS.values()]
+    missing = [str(file) for file in files if not file.exists()]
+    missing += [tool for tool in TOOLS if not shutil.which(tool)]
+    if missing:
+        raise SystemExit(f"error: missing {', '.join(missing)}\nhelp: run `make bench`")
+
+
+def processor() -> str:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    return f"{model[1] if model else platform.machine()}, {len(os.sched_getaffinity(0))} cores"
+
+
+def describe(context: Context) -> str:
+    flags = Path("/proc/cpuinfo").read_text().split()
+    lines = ["keyhost --version", "tofu version", "terragrunt --version", "openssl version"]
+    outputs = [Command(context.home, line.split()).run().output for line in lines]
+    versions = [re.split(r"\n| \(", output)[0] for output in outputs]
+    return (
+        f"- Processor: {processor()} ({', '.join(name for name in FEATURES if name in flags)})\n"
+        f"- System: Linux {platform.release().split('-')[0]}, "
+        f"load average {os.getloadavg()[0]:.1f} at the start\n"
+        f"- Programs: {', '.join(versions)}\n"
+        f"- PBKDF2: SHA-512 with {context.iterations:,} iterations, unless stated\n"
+    )
+
+
+def run(context: Context, guests: Path) -> tuple[str, str]:
+    """Return the figures and the chart."""
+    start, report, setting = time.monotonic(), context.report, describe(context)
+    groups = {"Local state": plans.local(context), "HTTP backend": plans.remote(context)}
+    plans.age(context)
+    few, many = (2, 3) if context.smoke else (5, 50)
+    plans.terragrunt(context, few, [plans.PLAIN, plans.OPENTOFU, plans.KEYHOST])
+    plans.terragrunt(context, many, [plans.PLAIN, plans.KEYHOST])
+    keys.pbkdf2(context)
+    keys.argon2id(context)
+    states.many(context)
+    states.large(context)
+    keys.startup(context)
+    languages.compare(context, guests)
+    sizes = {name: (context.programs / name).stat().st_size / states.MB for name in PROGRAMS}
+    rows = [[f"`{name}`", f"{size:.1f}"] for name, size in sizes.items()]
+    report.section("Installed size", "With the default features.", ["", "Size (MB)"], rows)
+    report.target("Installed size of both programs (MB)", [sum(sizes.values())], 60, digits=1)
+    print(report.summary())
+
+    kind = "smoke test, not a measurement" if context.smoke else "release build"
+    setting += f"- Run: {time.strftime('%Y-%m-%d')}, {kind}, {time.monotonic() - start:.0f} s\n"
+    subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
+    image = chart.draw("Time for tofu plan", subtitle, groups)
+    link = "![Time for tofu plan, with and without encryption](benchmark.svg)\n"
+    return "\n".join([setting, link, report.summary(), *report.sections]), image
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("programs", type=Path, help="the directory of the two programs")
+    parser.add_argument("guests", type=Path, help="the directory that `make guests` fills")
+    parser.add_argument(
+        "--smoke",
+        action="store_true",
+        help="run one small round of each benchmark, and write to target/bench-smoke",
+    )
+    arguments = parser.parse_args()
+    programs, guests = arguments.programs.resolve(), arguments.guests.resolve()
+    check_inputs(programs, guests)
+    before, _, rest = (REPOSITORY / "docs/benchmarks.md").read_text().partition(START)
+    _, found, after = rest.partition(END)
+    if not found:
+        raise SystemExit(f"error: docs/benchmarks.md lacks {START.strip()} or {END.strip()}")
+    with tempfile.TemporaryDirectory(prefix="keyhost-bench-") as home:
+        figures, image = run(Context(Path(home), programs, arguments.smoke), guests)
+    output = REPOSITORY / ("target/bench-smoke" if arguments.smoke else "docs")
+    output.mkdir(parents=True, exist_ok=True)
+    (output / "benchmarks.md").write_text(f"{before}{START}\n{figures}\n{END}{after}")
+    (output / "benchmark.svg").write_text(image)
+    print(f"wrote benchmarks.md and benchmark.svg in {output}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,55 @@
+"""Formats results as Markdown."""
+
+from statistics import median
+
+from measure import Results, ratios
+
+
+def spread(values: list[float], digits: int) -> str:
+    """Format the median, and the range if the values differ."""
+    middle, low, high = (
+        f"{pick:,.{digits}f}" for pick in (median(values), min(values), max(values))
+    )
+    return middle if low == high else f"{middle} ({low} to {high})"
+
+
+def table(header: list[str], rows: list[list[str]]) -> str:
+    """Format a table with a column of names followed by columns of numbers."""
+    rule = ["---"] + ["--:"] * (len(header) - 1)
+    return "".join(f"| {' | '.join(row)} |\n" for row in [header, rule, *rows])
+
+
+class Report:
+    """Collects the tables, and prints each one as progress."""
+
+    def __init__(self) -> None:
+        self.sections: list[str] = []
+        self.targets: list[list[str]] = []
+
+    def section(self, title: str, caption: str, header: list[str], rows: list[list[str]]) -> None:
+        self.sections.append(f"### {title}\n\n{caption}\n\n{table(header, rows)}")
+        print(self.sections[-1], flush=True)
+
+    def comparison(self, title: str, caption: str, results: Results) -> None:
+        """Add a table of times whose first row is the baseline."""
+        baseline = next(iter(results.values()))
+        digits = 1 if median(sample.ms for sample in baseline) < 10 else 0
+        rows = [
+            [
+                name,
+                spread([sample.ms for sample in samples], digits),
+                f"{median(sample.cpu_ms for sample in samples):,.{digits}f}",
+                spread(ratios(samples, baseline), 2),
+            ]
+            for name, samples in results.items()
+        ]
+        header = ["", "Time (ms)", "CPU time (ms)", "Ratio"]
+        self.section(title, f"{caption} Rounds: {len(baseline)}.", header, rows)
+
+    def target(self, name: str, values: list[float], limit: float, digits: int = 3) -> None:
+        """Compare the median with an upper limit."""
+        verdict = "met" if median(values) <= limit else "**missed**"
+        self.targets.append([name, spread(values, digits), f"{limit:g}", verdict])
+
+    def summary(self) -> str:
+        return "### Targets\n\n" + table(["", "Measured", "At most", "Result"], self.targets)
