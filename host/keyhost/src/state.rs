@@ -97,7 +97,7 @@ impl<'a> StateEncryption<'a> {
 
     /// Seals a state or plan in the clear, under a key of its own.
     pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
-        self.seal_under(plaintext, kind, self.fresh_key()?, &Wrapping::default())
+        self.seal_under(plaintext, kind, self.fresh_key()?, Wrapping::default())
     }
 
     /// Opens a state or plan and seals it again, under a new key of its own.
@@ -106,7 +106,7 @@ impl<'a> StateEncryption<'a> {
             side_by_side(|| self.fresh_key(), || self.open_wrapped(contents, kind));
         let (opened, wrapping) = opened?;
         Ok(Rotated {
-            sealed: self.seal_under(opened.plaintext, kind, fresh?, &wrapping)?,
+            sealed: self.seal_under(opened.plaintext, kind, fresh?, wrapping)?,
             opened_by: opened.method,
             by_fallback: opened.by_fallback,
         })
@@ -133,7 +133,8 @@ impl<'a> StateEncryption<'a> {
             }
         };
         let mut data = std::mem::take(&mut envelope.encrypted_data);
-        let (metadata, wrapping) = unwrap(std::mem::take(&mut envelope.metadata));
+        let (mut metadata, wrapping) = unwrap(std::mem::take(&mut envelope.metadata));
+        wrapping.restore(&mut metadata, &self.providers.external_metadata_keys());
         let find = |address: &Address| match self.target.name {
             // It goes on to encrypt.
             TargetName::Storage => self.providers.lasting_key(address, &metadata),
@@ -223,7 +224,7 @@ impl<'a> StateEncryption<'a> {
         plaintext: Secret,
         kind: Kind,
         mut fresh: FreshKey,
-        wrapping: &Wrapping,
+        wrapping: Wrapping,
     ) -> Result<Sealed> {
         let identity = match kind {
             Kind::State => Some(Identity::of_state(plaintext.expose())?),
@@ -246,9 +247,11 @@ impl<'a> StateEncryption<'a> {
             && method.key_provider().is_some()
             && self.target.name != TargetName::Storage;
         let run = is_for_runs.then(|| names::metadata_key(address));
+        let mut external = self.providers.external_metadata_keys();
+        external.retain(|key| fresh.metadata.contains_key(key));
         Ok(Sealed::Envelope(Envelope {
             identity,
-            metadata: wrapping.wrap(fresh.metadata, run),
+            metadata: wrapping.with_external(external).wrap(fresh.metadata, run),
             encrypted_data,
         }))
     }

@@ -107,6 +107,30 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
 }
 
 impl Wrapping {
+    /// Restores the entries of `external` providers whose program is keyhost itself, which
+    /// [`unwrap`] has taken apart.
+    pub(crate) fn restore(&self, metadata: &mut StoredMetadata, external: &[String]) {
+        for (name, keys) in self
+            .keyhost
+            .iter()
+            .filter(|(name, _)| external.contains(name))
+        {
+            let inner = metadata.iter().filter(|(key, _)| keys.contains(*key));
+            let inner = inner
+                .map(|(key, text)| (key.clone(), text.clone()))
+                .collect();
+            let data = wrapped(&inner)["external_data"].to_string();
+            metadata.entry(name.clone()).or_insert(data);
+        }
+    }
+
+    /// Makes [`Wrapping::wrap`] store the entries of `external` providers as OpenTofu does.
+    pub(crate) fn with_external(mut self, external: Vec<String>) -> Self {
+        self.keyhost.retain(|(name, _)| !external.contains(name));
+        self.others.extend(external);
+        self
+    }
+
     /// Whether a run finds a provider's metadata, too, where keyhost put it for all clients.
     pub(crate) fn is_whole(&self, run: &str, provider: &str) -> bool {
         let is_open = self.unwrapped.contains(provider);
