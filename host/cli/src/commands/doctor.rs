@@ -156,10 +156,19 @@ fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
             .flat_map(|kind| config.addresses(kind));
         used.any(|address| address.kind() == name)
     };
-    for component in config.components() {
-        if component.official.is_none() && !is_used(&component.name) {
-            let name = format!("component \"{}\"", component.name);
-            report.add(&name, unused(global, config, component));
+    for component in config.components().filter(|one| one.official.is_none()) {
+        let name = format!("component \"{}\"", component.name);
+        match (
+            is_used(&component.name),
+            visible_attributes(global, config, component),
+        ) {
+            (false, loaded) => report.add(
+                &name,
+                loaded.map(|_| "ready, and used by no block".to_owned()),
+            ),
+            (true, Ok(lines)) => lines.iter().for_each(|line| report.note(&name, line)),
+            // The check of its block reports the error.
+            (true, Err(_)) => {}
         }
     }
 }
@@ -197,11 +206,15 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     Ok(())
 }
 
-/// Loads a component that nothing uses yet.
-fn unused(global: &Global, config: &Config, component: &ComponentConfig) -> anyhow::Result<String> {
+/// Loads a component, and lists the attributes that it will see.
+fn visible_attributes(
+    global: &Global,
+    config: &Config,
+    component: &ComponentConfig,
+) -> anyhow::Result<Vec<String>> {
     config.require_pin(component)?;
-    global.load_component(&component.name, &keyhost::request(component))?;
-    Ok("ready, and used by no block".to_owned())
+    let loaded = global.load_component(&component.name, &keyhost::request(component))?;
+    Ok(config.visible_attributes(component, &loaded.describe()?))
 }
 
 /// Has each method that encrypts something do so.

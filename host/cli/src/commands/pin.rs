@@ -40,6 +40,12 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         if needs_pin {
             text = pinned(&text, &path, &[(name.clone(), digest)])?;
         }
+        // A component that cannot describe itself never receives an attribute.
+        if let Ok(descriptor) = component.describe() {
+            for line in config.visible_attributes(configured, &descriptor) {
+                report += &format!("  {line}\n");
+            }
+        }
         if component.is_kms() {
             let review = Review::new(&config, configured, &component, &component.describe()?)?;
             report += &review.summary;
