@@ -148,6 +148,9 @@ pub(crate) struct Init {
     /// Encrypt to the SSH or age recipients in FILE instead of a passphrase
     #[arg(long, value_name = "FILE", conflicts_with_all = ["command", "print"])]
     pub(crate) recipients: Option<String>,
+    /// The function that derives keys from the passphrase [default: pbkdf2, which OpenTofu also has]
+    #[arg(long, conflicts_with_all = ["recipients", "print"])]
+    pub(crate) kdf: Option<Kdf>,
     /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
     #[arg(long, conflicts_with = "print")]
     pub(crate) no_guard: bool,
@@ -155,6 +158,13 @@ pub(crate) struct Init {
     /// passphrase in a file]
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<String>,
+}
+
+/// A bundled key provider that takes a passphrase.
+#[derive(Clone, Copy, ValueEnum)]
+pub(crate) enum Kdf {
+    Pbkdf2,
+    Argon2id,
 }
 
 /// How a block is printed.

@@ -12,7 +12,7 @@ use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::shown_text::is_harmless;
 
-use crate::cli::{Global, Init};
+use crate::cli::{Global, Init, Kdf};
 use crate::error::UsageError;
 use crate::files;
 
@@ -44,7 +44,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let mut report = String::new();
     if config.exists() {
         ensure!(
-            command.command.is_empty() && command.recipients.is_none(),
+            command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none(),
             "{name} already exists, and stays as it is: remove it, or change the source in it"
         );
         let found = global.load_config()?;
@@ -99,7 +99,11 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
                 (template, source, passphrase::hide(&config)?)
             }
         };
-        let text = text.replace("SOURCE", &source);
+        let kdf = match command.kdf {
+            None | Some(Kdf::Pbkdf2) => "pbkdf2",
+            Some(Kdf::Argon2id) => "argon2id",
+        };
+        let text = text.replace("KDF", kdf).replace("SOURCE", &source);
         let inherited = global.config_path();
         files::create(&config, text.as_bytes(), 0o644)?;
         report += &format!("wrote {name}\n{kept}");

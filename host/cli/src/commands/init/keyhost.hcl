@@ -4,11 +4,11 @@ variable "passphrase" {
 }
 
 encryption {
-  key_provider "pbkdf2" "main" {
+  key_provider "KDF" "main" {
     passphrase = var.passphrase
   }
   method "aes_gcm" "main" {
-    keys = key_provider.pbkdf2.main
+    keys = key_provider.KDF.main
   }
   state {
     method = method.aes_gcm.main
