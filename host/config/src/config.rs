@@ -213,8 +213,14 @@ impl Config {
             return Ok(());
         }
         let (name, path) = (&component.name, shown_text::path(&component.path));
-        let message =
-            format!("the component \"{name}\" has no sha256: vet {path} and run `keyhost pin`");
+        let message = match &component.source {
+            Some(_) => format!(
+                "the component \"{name}\" has no sha256\nhelp: run `keyhost add` with its source"
+            ),
+            None => {
+                format!("the component \"{name}\" has no sha256: vet {path} and run `keyhost pin`")
+            }
+        };
         Err(match &component.span {
             Some(span) => self.sources.error(span, message),
             None => ConfigError::new(message),

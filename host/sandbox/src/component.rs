@@ -116,6 +116,9 @@ impl<'a> Request<'a> {
     }
 
     fn read(&self) -> Result<Cow<'static, [u8]>, Refused> {
+        if self.is_content_addressed() && matches!(self.path.try_exists(), Ok(false)) {
+            return Err(Refused::NotDownloaded);
+        }
         match self.official {
             Some(official) => Ok(official.bytes.into()),
             None => source::read(self.path, self.limits)
@@ -126,9 +129,6 @@ impl<'a> Request<'a> {
 
     /// Reads the file, and refuses one that may not run.
     fn vet(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
-        if self.is_content_addressed() && matches!(self.path.try_exists(), Ok(false)) {
-            return Err(Refused::NotDownloaded);
-        }
         let bytes = self.read()?;
         let digest = Digest::of(&bytes);
         if let Some(expected) = self.sha256.filter(|expected| *expected != digest) {

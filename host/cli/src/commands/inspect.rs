@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use crate::cli::{Format, Global, Inspect};
 use crate::error::UsageError;
 use crate::files;
-use attribute::requirement;
+pub(super) use attribute::requirement;
 use kms::KmsFacts;
 
 /// What a component is, wants and declares.

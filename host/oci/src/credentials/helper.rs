@@ -52,6 +52,7 @@ pub(super) fn get(helper: &str, registry: &str) -> Result<Option<(String, Zeroiz
         program::show_on_terminal,
     )
     .map_err(|failure| match failure {
+        Failure::Start(_) if !program::is_installed(helper) => failed("it was not found in PATH"),
         Failure::Start(error) | Failure::Pipe(error) => failed(&error.to_string()),
         Failure::TimeLimit => failed("it timed out"),
         Failure::Refused(cause) => failed(cause),

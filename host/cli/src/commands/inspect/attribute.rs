@@ -4,7 +4,7 @@ use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_secrets::shown_text;
 use serde_json::{Value, json};
 
-pub(super) fn requirement(attribute: &Attribute) -> String {
+pub(crate) fn requirement(attribute: &Attribute) -> String {
     match &attribute.default {
         Some(default) => format!("default {}", shown_text::fit(&default.to_string())),
         None if attribute.required => "required".to_owned(),

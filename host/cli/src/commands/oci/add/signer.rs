@@ -1,6 +1,8 @@
 //! Chooses the signer that `keyhost add` requires.
 
-use std::path::{self, Path};
+use std::ffi::OsStr;
+use std::iter;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use keyhost_config::components::{ComponentSource, Signer};
@@ -8,6 +10,7 @@ use keyhost_oci::{Artifact, ErrorKind, Policy};
 
 use crate::cli::oci::Add;
 use crate::error::UsageError;
+use crate::files;
 
 /// The signer named by flags, or else the one that the block records. It never comes from the
 /// registry.
@@ -62,8 +65,19 @@ pub(super) fn verify(artifact: &mut Artifact, policy: &Policy) -> keyhost_oci::R
 
 /// A relative path keeps working in other checkouts of the configuration.
 fn relative_to(directory: &Path, path: &Path) -> anyhow::Result<String> {
-    let (directory, path) = (path::absolute(directory.join("."))?, path::absolute(path)?);
-    let path = path.strip_prefix(directory).unwrap_or(&path);
+    let resolve = |path: &Path| {
+        path.canonicalize()
+            .with_context(|| format!("cannot find {}", files::shown(path)))
+    };
+    let (directory, file) = (resolve(&directory.join("."))?, resolve(path)?);
+    let common = iter::zip(&directory, &file)
+        .take_while(|(a, b)| a == b)
+        .count();
+    let up = directory.iter().skip(common).map(|_| OsStr::new(".."));
+    let path: PathBuf = match path.is_absolute() && !file.starts_with(&directory) {
+        true => path.to_owned(),
+        false => up.chain(file.iter().skip(common)).collect(),
+    };
     Ok(path
         .to_str()
         .context("the path of the trusted root is not UTF-8")?

@@ -5,6 +5,7 @@ use keyhost_oci::Policy;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
+use crate::commands::inspect::requirement;
 use crate::commands::oci::described::Described;
 
 /// Labelled lines, one for each fact.
@@ -77,21 +78,12 @@ fn details(
     ];
     for attribute in &descriptor.attributes {
         let (name, kind) = (&attribute.name, attribute.kind);
-        let requirement = if attribute.required {
-            "required"
-        } else {
-            "optional"
-        };
-        let default = attribute
-            .default
-            .iter()
-            .map(|value| format!(", default {value}"));
-        let default: String = default.collect();
+        let requirement = requirement(attribute);
         let visibility = if kind.is_hidden() { ", secret" } else { "" };
         lines.push(line(
             "attribute",
             &format!(
-                "{name} ({kind}, {requirement}{default}{visibility}): {}",
+                "{name} ({kind}, {requirement}{visibility}): {}",
                 attribute.description
             ),
         ));
