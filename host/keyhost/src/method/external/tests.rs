@@ -91,12 +91,15 @@ fn what_does_not_speak_the_protocol_is_refused() {
             "head -c 5000 /dev/zero".to_owned(),
             "first line is too long",
         ),
-        (HEADER.to_owned(), "no JSON object"),
+        (HEADER.to_owned(), "expected a JSON object"),
         (
             format!("{HEADER}; echo '{{\"payload\":\"YQ==\",\"x\":1}}'"),
-            "no JSON object",
+            "expected a JSON object",
         ),
-        (format!("{HEADER}; echo '{good}{good}'"), "no JSON object"),
+        (
+            format!("{HEADER}; echo '{good}{good}'"),
+            "expected a JSON object",
+        ),
         (
             format!("{HEADER}; echo '{{\"payload\":\"YQ\"}}'"),
             "not standard base64",
