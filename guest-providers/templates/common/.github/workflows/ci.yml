@@ -1,3 +1,4 @@
+# Builds and tests every change. A tag such as v1.2.3 also publishes and signs the component.
 name: ci
 on: [push, pull_request]
 
@@ -23,3 +24,49 @@ jobs:
         with:
           name: compliance
           path: compliance.junit.xml
+      # The remaining steps hand a release, such as the tag v1.2.3, to the publish job.
+      - name: Prepare the release
+        if: startsWith(github.ref, 'refs/tags/v')
+        run: |
+          mkdir release
+          make test REPORT="--format in-toto --output release/test-result.json"
+          cp "{{name}}.wasm" "{{name}}.compliance.toml" release/
+      - uses: actions/upload-artifact@v4
+        if: startsWith(github.ref, 'refs/tags/v')
+        with:
+          name: release
+          path: release/
+
+  # A separate job, so that the component's build never holds the signing identity.
+  publish:
+    if: startsWith(github.ref, 'refs/tags/v')
+    needs: compliance
+    runs-on: ubuntu-latest
+    permissions:
+      id-token: write
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: release
+      - name: Install keyhost
+        env:
+          KEYHOST_REPOSITORY: ${{ vars.KEYHOST_REPOSITORY }}
+        run: cargo install --locked --git "$KEYHOST_REPOSITORY" keyhost-cli
+      - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      # Keyless signing records the repository's name in Sigstore's public transparency log.
+      - name: Push, sign and attest
+        env:
+          REGISTRY: ghcr.io
+          TOKEN: ${{ github.token }}
+        run: |
+          cosign login "$REGISTRY" --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          reference="oci://$REGISTRY/${GITHUB_REPOSITORY,,}:${GITHUB_REF_NAME#v}"
+          pushed=$(keyhost push "{{name}}.wasm" "$reference" \
+            --annotation "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY")
+          cosign sign --yes "$pushed"
+          cosign attest --yes --predicate test-result.json \
+            --type https://in-toto.io/attestation/test-result/v0.1 "$pushed"
+          echo "    keyhost add $reference" \
+            "--certificate-identity $GITHUB_SERVER_URL/$GITHUB_WORKFLOW_REF" \
+            "--certificate-oidc-issuer https://token.actions.githubusercontent.com" >> "$GITHUB_STEP_SUMMARY"
