@@ -1,6 +1,10 @@
-//! PBKDF2-HMAC (RFC 8018, section 5.2), several derivations side by side.
+//! PBKDF2-HMAC (RFC 8018, section 5.2).
 
+#[cfg(target_arch = "x86_64")]
+mod avx2;
 mod prf;
+
+use std::thread::available_parallelism;
 
 use pbkdf2::pbkdf2;
 
@@ -33,10 +37,20 @@ pub fn work(salt: &[u8], iterations: u32, key_length: u32, hash: HashFunction) -
         .saturating_mul(blocks)
 }
 
-/// Derives the key of every job, in the order of the jobs, on as many threads as
-/// the machine has processors.
+/// How many SHA-512 keys one core can derive at once. Derivations that run at the same time on
+/// different threads share these lanes.
+pub fn lanes() -> usize {
+    #[cfg(target_arch = "x86_64")]
+    if let Some(lanes) = avx2::lanes() {
+        return lanes;
+    }
+    1
+}
+
+/// Derives the keys in parallel, and returns them in the order of the jobs.
 pub fn derive(jobs: &[Job]) -> Vec<Secret> {
-    threads::map_on_cores(jobs, |job| {
+    let cores = available_parallelism().map_or(1, usize::from);
+    threads::map(jobs, cores * lanes(), |job| {
         let mut key = vec![0; job.key_length as usize];
         let password = job.password.expose();
         derive_into(password, &job.salt, job.iterations, job.hash, &mut key);
@@ -45,6 +59,21 @@ pub fn derive(jobs: &[Job]) -> Vec<Secret> {
 }
 
 pub(super) fn derive_into(
+    password: &[u8],
+    salt: &[u8],
+    iterations: u32,
+    hash: HashFunction,
+    key: &mut [u8],
+) {
+    #[cfg(target_arch = "x86_64")]
+    if hash == HashFunction::Sha512 && avx2::derive_into(password, salt, iterations, key) {
+        return;
+    }
+    derive_portable(password, salt, iterations, hash, key);
+}
+
+/// The `sha2` crate uses the processor's SHA instructions where it has them.
+fn derive_portable(
     password: &[u8],
     salt: &[u8],
     iterations: u32,

@@ -173,3 +173,11 @@ prf!(
         0x5be0_cd19_137e_2179,
     ]
 );
+
+#[cfg(target_arch = "x86_64")]
+impl Sha512 {
+    /// The hash states after the inner and the outer key block.
+    pub(super) fn key_states(&self) -> [&[u64; 8]; 2] {
+        [&self.key.inner, &self.key.outer]
+    }
+}

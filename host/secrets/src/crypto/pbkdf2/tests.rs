@@ -1,7 +1,7 @@
 use serde::Deserialize;
 use sha2::{Sha256, Sha512};
 
-use super::{Job, derive, work};
+use super::{Job, derive, derive_portable, work};
 use crate::crypto::HashFunction;
 use crate::secret::Secret;
 
@@ -100,6 +100,9 @@ fn random_jobs_match_the_plain_crate() {
                 pbkdf2::pbkdf2_hmac::<Sha512>(password, salt, job.iterations, &mut expected);
             }
         }
+        let mut portable = vec![0; expected.len()];
+        derive_portable(password, salt, job.iterations, job.hash, &mut portable);
+        assert_eq!(portable, expected, "{job:?}");
         assert_eq!(hex::encode(key.expose()), hex::encode(expected), "{job:?}");
     }
 }

@@ -1,0 +1,67 @@
+//! PBKDF2-HMAC-SHA512 for x86-64 processors with AVX2 and BMI2.
+//!
+//! The `pbkdf2` crate computes the first iteration, the only one that depends on the salt. Every
+//! later one hashes a digest, so the kernels need no buffering, byte swaps or variable padding.
+//! They have no branch or memory index that depends on a secret.
+
+mod block;
+mod kernel;
+mod lanes;
+mod scheduler;
+mod single;
+
+use std::sync::LazyLock;
+use std::thread::available_parallelism;
+
+use hmac::KeyInit;
+use zeroize::Zeroizing;
+
+use super::prf;
+use block::Block;
+use kernel::Kernel;
+use scheduler::Scheduler;
+
+const BLOCK_LENGTH: usize = 64;
+
+static SCHEDULER: LazyLock<Option<Scheduler>> = LazyLock::new(|| {
+    let cores = available_parallelism().map_or(1, usize::from);
+    Some(Scheduler::new(Kernel::detect()?, cores))
+});
+
+/// How many keys one core derives at once, if this processor is supported.
+pub(super) fn lanes() -> Option<usize> {
+    Kernel::detect().map(|_| lanes::LANES)
+}
+
+/// Fills `key`, or returns `false` if this processor is not supported.
+pub(super) fn derive_into(password: &[u8], salt: &[u8], iterations: u32, key: &mut [u8]) -> bool {
+    let Some(scheduler) = &*SCHEDULER else {
+        return false;
+    };
+    let blocks = start(password, salt, key.len());
+    for (block, bytes) in blocks.into_iter().zip(key.chunks_mut(BLOCK_LENGTH)) {
+        scheduler
+            .run(block, iterations.saturating_sub(1))
+            .write(bytes);
+    }
+    true
+}
+
+/// The blocks of a key after their first iteration.
+#[expect(
+    clippy::vec_box,
+    reason = "moving an unboxed block would leave an unwiped copy"
+)]
+fn start(password: &[u8], salt: &[u8], key_length: usize) -> Vec<Box<Block>> {
+    let mut first = Zeroizing::new(vec![0; key_length.next_multiple_of(BLOCK_LENGTH)]);
+    let prf = pbkdf2::pbkdf2::<prf::Sha512>(password, salt, 1, &mut first)
+        .and_then(|()| prf::Sha512::new_from_slice(password))
+        .expect("HMAC accepts keys of any length");
+    let digests = first.as_chunks::<BLOCK_LENGTH>().0.iter();
+    digests
+        .map(|digest| Block::new(prf.key_states(), digest))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,128 @@
+//! Combines the derivations of concurrent callers into SIMD lanes.
+//!
+//! There are no worker threads, and nobody waits for a batch to fill. Up to one caller per core
+//! advances the tasks at the front of a shared queue by one time slice, and the others sleep.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+
+use super::block::Block;
+use super::kernel::Kernel;
+use super::lanes::LANES;
+
+/// The iterations in a time slice, which takes a few milliseconds.
+pub(super) const SLICE: u32 = 4096;
+
+/// The lanes take a little more than twice as long as one block alone, however many are in use.
+const MINIMUM_LANES: usize = 3;
+
+pub(super) struct Scheduler {
+    kernel: Kernel,
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    idle_cores: usize,
+    last_id: u64,
+    queue: VecDeque<Task>,
+    finished: BTreeMap<u64, Box<Block>>,
+}
+
+struct Task {
+    id: u64,
+    block: Box<Block>,
+    remaining: u32,
+}
+
+impl Scheduler {
+    pub(super) fn new(kernel: Kernel, cores: usize) -> Self {
+        Self {
+            kernel,
+            state: Mutex::new(State {
+                idle_cores: cores,
+                ..State::default()
+            }),
+            changed: Condvar::new(),
+        }
+    }
+
+    /// Applies `iterations` more HMACs to a block.
+    pub(super) fn run(&self, block: Box<Block>, iterations: u32) -> Box<Block> {
+        let mut state = self.lock();
+        state.last_id += 1;
+        let id = state.last_id;
+        state.queue.push_back(Task {
+            id,
+            block,
+            remaining: iterations,
+        });
+        loop {
+            if let Some(block) = state.finished.remove(&id) {
+                self.offer_work(&state);
+                return block;
+            }
+            state = match batch_size(state.queue.len(), state.idle_cores) {
+                0 => self
+                    .changed
+                    .wait(state)
+                    .unwrap_or_else(PoisonError::into_inner),
+                size => self.advance(state, size),
+            };
+        }
+    }
+
+    /// Runs one time slice of the first `size` tasks, without holding the lock.
+    fn advance<'a>(
+        &'a self,
+        mut state: MutexGuard<'a, State>,
+        size: usize,
+    ) -> MutexGuard<'a, State> {
+        let mut tasks: Vec<_> = state.queue.drain(..size).collect();
+        state.idle_cores -= 1;
+        self.offer_work(&state);
+        drop(state);
+
+        let iterations = tasks
+            .iter()
+            .map(|task| task.remaining)
+            .fold(SLICE, u32::min);
+        let mut blocks: Vec<_> = tasks.iter_mut().map(|task| &mut *task.block).collect();
+        self.kernel.iterate(&mut blocks, iterations);
+
+        let mut state = self.lock();
+        state.idle_cores += 1;
+        for mut task in tasks {
+            task.remaining -= iterations;
+            if task.remaining > 0 {
+                state.queue.push_back(task);
+            } else {
+                state.finished.insert(task.id, task.block);
+                self.changed.notify_all();
+            }
+        }
+        state
+    }
+
+    fn offer_work(&self, state: &State) {
+        if batch_size(state.queue.len(), state.idle_cores) > 0 {
+            self.changed.notify_one();
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// How many queued tasks the next idle core takes.
+pub(super) fn batch_size(queued: usize, idle_cores: usize) -> usize {
+    if queued == 0 || idle_cores == 0 {
+        return 0;
+    }
+    match queued.div_ceil(idle_cores) {
+        ..MINIMUM_LANES => 1,
+        share => share.min(LANES),
+    }
+}
