@@ -27,6 +27,7 @@ mod confirm;
 mod disclosure;
 mod native;
 mod new_key;
+mod prefetch;
 mod providers;
 mod sources;
 mod stored_key;

@@ -20,6 +20,7 @@ mod encryption;
 mod invocation;
 mod migration;
 mod module;
+mod prefetch;
 mod process;
 mod rekey;
 mod standalone;

@@ -26,4 +26,9 @@ impl DerivedKeys {
         });
         keys.into_iter().collect()
     }
+
+    #[cfg(test)]
+    pub(super) fn contains(&self, job: &Job) -> bool {
+        self.0.get_or_try_insert(job, || Err(())).is_ok()
+    }
 }

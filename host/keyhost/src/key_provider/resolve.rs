@@ -66,7 +66,7 @@ impl<'a> KeyProviders<'a> {
         Chain::new(self.config, address, |address| self.node(address))
     }
 
-    fn node(&self, address: &Address) -> Result<Node> {
+    pub(super) fn node(&self, address: &Address) -> Result<Node> {
         let metadata_key = self.config.metadata_key(address)?.to_owned();
         let (provider, descriptor, decoded) = match self.provider_type(address)? {
             Implementation::Native(native) => {

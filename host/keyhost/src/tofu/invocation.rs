@@ -30,6 +30,8 @@ pub struct Invocation {
     pub directory: PathBuf,
     /// Whether it has the option `-out`.
     pub saves_plan: bool,
+    /// Whether the subcommand usually writes the state.
+    pub(super) changes_state: bool,
 }
 
 impl Invocation {
@@ -66,6 +68,11 @@ impl Invocation {
                 .iter()
                 .filter_map(|word| option(word))
                 .any(|(name, _)| name == "out"),
+            changes_state: matches!(
+                subcommand(&arguments)[..],
+                ["apply" | "destroy" | "import" | "taint" | "untaint", ..]
+                    | ["state", "mv" | "push" | "replace-provider" | "rm", ..]
+            ),
         }
     }
 
@@ -88,12 +95,7 @@ fn tofu_mode(arguments: &[&str]) -> Mode {
         return Mode::Stateless;
     }
     let backend = options.iter().rfind(|(name, _)| *name == "backend");
-    let subcommand: Vec<_> = arguments
-        .iter()
-        .copied()
-        .filter(|word| !word.starts_with('-'))
-        .collect();
-    match subcommand[..] {
+    match subcommand(arguments)[..] {
         ["init", ..]
             if matches!(
                 backend,
@@ -112,6 +114,11 @@ fn tofu_mode(arguments: &[&str]) -> Mode {
         ["output" | "show", ..] | ["state", "list" | "pull" | "show", ..] => Mode::ReadOnly,
         _ => Mode::ReadWrite,
     }
+}
+
+fn subcommand<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
+    let words = arguments.iter().copied();
+    words.filter(|word| !word.starts_with('-')).collect()
 }
 
 /// Splits `-name=value`. Go's flag parser accepts one or two dashes.

@@ -85,6 +85,7 @@ impl Setup {
             return Ok(());
         }
         self.module.config().read_variables()?;
+        self.agent.prefetch(&self.invocation);
         let (confirmed, unlocked) = side_by_side(
             || self.module.providers().confirm(),
             || match self.expects_tofu(command) {

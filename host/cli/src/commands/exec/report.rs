@@ -46,6 +46,9 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
     }
     // `tofu plan -detailed-exitcode` exits with 2 if there are changes.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
+    if succeeded {
+        setup.agent.remember_metadata(&setup.invocation);
+    }
     show(
         global,
         setup,

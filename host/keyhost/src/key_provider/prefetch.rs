@@ -1,0 +1,113 @@
+//! Derives a stored key before anybody asks for it.
+
+use std::sync::Arc;
+
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+
+use super::chain::{Chain, Strength};
+use super::metadata::StoredMetadata;
+use super::provider::Request;
+use super::providers::KeyProviders;
+use super::resolve::Implementation;
+
+impl KeyProviders<'_> {
+    /// Puts the derivations for `guess` into the cache, if they are pure computation.
+    ///
+    /// No key is returned, so a later request still passes every check.
+    pub(crate) fn prefetch(&self, address: &Address, guess: &StoredMetadata) -> Option<()> {
+        let (chain, request) = (self.pure_chain(address)?, Request::Stored(guess));
+        let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
+            node.provider
+                .provide(request, inputs, keyring)
+                .map(Arc::new)
+        });
+        evaluation.ok()?.compute(&self.derived).ok().map(drop)
+    }
+
+    /// The part of `stored` that [`KeyProviders::prefetch`] would use, if any.
+    pub(crate) fn prefetchable(
+        &self,
+        address: &Address,
+        mut stored: StoredMetadata,
+    ) -> Option<StoredMetadata> {
+        let chain = self.pure_chain(address)?;
+        stored.retain(|key, _| chain.nodes().any(|node| node.metadata_key == *key));
+        (!stored.is_empty()).then_some(stored)
+    }
+
+    /// The metadata of [`KeyProviders::session_key`], if that key was generated.
+    pub(crate) fn session_metadata(&self, address: &Address) -> Option<StoredMetadata> {
+        let cached = self.session_keys.get_or_try_insert(address, || Err(()));
+        Some(cached.ok()?.metadata)
+    }
+
+    /// A chain of bundled derivations. Any other provider may prompt or send a request, and a
+    /// native one may do so as soon as it is configured.
+    fn pure_chain(&self, address: &Address) -> Option<Chain<'_>> {
+        let chain = Chain::new(self.config, address, |address| {
+            match self.provider_type(address)? {
+                Implementation::Component(_)
+                    if self.config.component(address)?.official.is_some() =>
+                {
+                    self.node(address)
+                }
+                _ => Err(ConfigError::new(format!("{address} may have side effects")).into()),
+            }
+        });
+        chain.ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use keyhost_config::source::Source;
+    use keyhost_config::syntax::Syntax;
+    use keyhost_secrets::crypto::HashFunction;
+    use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+
+    use super::{Arc, KeyProviders, StoredMetadata};
+    use crate::key_provider::registry::Registry;
+    use crate::{Cache, Config, Inputs, NoLog};
+
+    const CONFIG: &str = r#"encryption {
+      key_provider "pbkdf2" "pure" { passphrase = "correct horse battery" }
+      key_provider "kms" "root" {}
+      key_provider "pbkdf2" "chained" { chain = key_provider.kms.root }
+    }"#;
+
+    const METADATA: &str =
+        r#"{"salt":"c2FsdA==","iterations":9,"hash_function":"sha512","key_length":32}"#;
+
+    #[test]
+    fn only_pure_derivations_are_prefetched_and_checks_still_apply() {
+        let source = Source::new("test".to_owned(), CONFIG.to_owned());
+        let config = Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default());
+        let config = config.expect("configuration");
+        let mut registry = Registry::default();
+        registry.register("kms", Vec::new(), |_| panic!("the KMS was configured"));
+        let providers =
+            KeyProviders::new(&config, Cache::none(), Arc::new(NoLog)).with_registry(registry);
+        let names = ["key_provider.pbkdf2.pure", "key_provider.pbkdf2.chained"];
+        let stored = StoredMetadata::from(names.map(|name| (name.to_owned(), METADATA.to_owned())));
+        let [pure, chained] = names.map(|name| name.parse().expect("address"));
+        assert_eq!(providers.prefetch(&chained, &stored), None);
+        assert_eq!(providers.prefetchable(&chained, stored.clone()), None);
+
+        let algorithm = Algorithm::Pbkdf2 {
+            iterations: 9,
+            hash: HashFunction::Sha512,
+        };
+        let job = (
+            Kdf::new(algorithm, b"salt".to_vec(), 32),
+            "correct horse battery".to_owned().into(),
+        );
+        assert!(!providers.derived.contains(&job));
+        providers.prefetch(&pure, &stored);
+        assert!(providers.derived.contains(&job));
+        // Nine iterations are too few for a key that another program receives.
+        assert!(providers.shared_decryption_key(&pure, &stored).is_err());
+    }
+}

@@ -1,0 +1,129 @@
+//! Starts deriving the key of a remote state before `tofu` has downloaded it.
+//!
+//! The cache remembers the public metadata that the state had last time. It is only a guess: a
+//! wrong one wastes a derivation in the background.
+
+use std::os::unix::ffi::OsStrExt;
+use std::sync::Arc;
+use std::thread;
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::sha256::Digest;
+
+use super::invocation::Invocation;
+use super::local_state;
+use crate::agent::protocol::Caller;
+use crate::agent::session::Session;
+use crate::agent::sessions::Agent;
+use crate::key_provider::cache::lock;
+use crate::key_provider::metadata::StoredMetadata;
+
+/// Larger metadata is not remembered. That of one derivation has under 200 bytes.
+const MAXIMUM_SIZE: usize = 4096;
+
+/// The state of a module and workspace with a remote backend.
+struct RemoteState {
+    caller: Caller,
+    session: Arc<Session>,
+    /// Only the primary method's provider: a fallback's secret may need another prompt.
+    provider: Address,
+}
+
+impl Agent {
+    /// Starts deriving the key that the command's remote state probably has. Call this just before
+    /// [`Agent::unlock`], so that both derivations run in parallel.
+    pub fn prefetch(&self, invocation: &Invocation) {
+        // On one core a right guess gains nothing.
+        if let Some(state) = self.remote_state(invocation)
+            && let Some(guess) = state.remembered()
+            && thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
+        {
+            let derive = move || state.session.providers().prefetch(&state.provider, &guess);
+            // Without a thread, the key is derived when `tofu` asks for it.
+            let _ = thread::Builder::new().spawn(derive);
+        }
+    }
+
+    /// Saves the public metadata of the command's remote state in the cache, for the next
+    /// [`Agent::prefetch`]. Call this after the command has succeeded.
+    pub fn remember_metadata(&self, invocation: &Invocation) {
+        if let Some(state) = self.remote_state(invocation)
+            && let Some(latest) = self.latest_metadata(&state, invocation)
+            && let Some(latest) = state
+                .session
+                .providers()
+                .prefetchable(&state.provider, latest)
+            && state.remembered().as_ref() != Some(&latest)
+            && let Ok(bytes) = serde_json::to_vec(&latest)
+            && bytes.len() <= MAXIMUM_SIZE
+        {
+            state
+                .session
+                .providers()
+                .components
+                .cache
+                .set_note(state.name(), &bytes);
+        }
+    }
+
+    fn remote_state(&self, invocation: &Invocation) -> Option<RemoteState> {
+        let caller = Caller::in_directory(&invocation.directory);
+        if !invocation.is_tofu()
+            || local_state::path(caller.directory(), caller.workspace()).is_some()
+        {
+            return None;
+        }
+        let session = self.module(&invocation.directory).ok()?;
+        let target = session.config().target(&TargetName::State).ok()?;
+        let provider = target.methods[0].method.key_provider()?.clone();
+        Some(RemoteState {
+            caller,
+            session,
+            provider,
+        })
+    }
+
+    /// `tofu` asks for a new key whether or not it writes, so only the subcommand tells.
+    fn latest_metadata(
+        &self,
+        state: &RemoteState,
+        invocation: &Invocation,
+    ) -> Option<StoredMetadata> {
+        if invocation.changes_state {
+            return state.session.providers().session_metadata(&state.provider);
+        }
+        let key = (
+            state.caller.directory().to_owned(),
+            state.caller.workspace().to_owned(),
+        );
+        let activity = lock(&self.activity);
+        let mut stored = activity.get(&key)?.stored.iter();
+        let (_, metadata) = stored.find(|(target, _)| *target == TargetName::State)?;
+        Some(metadata.clone())
+    }
+}
+
+impl RemoteState {
+    fn name(&self) -> Digest {
+        let directory = self.caller.directory().as_os_str().as_bytes();
+        Digest::of(
+            &[
+                b"state metadata",
+                directory,
+                self.caller.workspace().as_bytes(),
+            ]
+            .join(&0),
+        )
+    }
+
+    fn remembered(&self) -> Option<StoredMetadata> {
+        let bytes = self
+            .session
+            .providers()
+            .components
+            .cache
+            .note(self.name())?;
+        serde_json::from_slice(&bytes).ok()
+    }
+}
