@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 use std::{env, io, thread};
 
@@ -46,7 +46,10 @@ impl Server {
             .serving
             .set((server.socket(), SystemTime::now()));
         serving.map_err(|_| failure("an agent can have only one server"))?;
-        let (agent, is_stopped) = (Arc::clone(&server.agent), Arc::clone(&server.is_stopped));
+        // Providers revoke their logins when dropped. If the listening thread owned the agent, the
+        // process could exit before that.
+        let agent = Arc::downgrade(&server.agent);
+        let is_stopped = Arc::clone(&server.is_stopped);
         thread::Builder::new()
             .spawn(move || accept(&listener, &agent, &is_stopped))
             .map_err(failed)?;
@@ -72,7 +75,7 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.is_stopped.store(true, Ordering::SeqCst);
-        // Wakes the listening thread, which then releases the agent and its keys.
+        // Wakes the listening thread, which then ends.
         let _ = UnixStream::connect(self.socket());
     }
 }
@@ -112,12 +115,13 @@ fn listen() -> io::Result<(TempDir, UnixListener)> {
     found.map_or_else(|| listen_in(Path::new("/tmp")), Ok)
 }
 
-fn accept(listener: &UnixListener, agent: &Arc<Agent>, is_stopped: &AtomicBool) {
+fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool) {
     for stream in listener.incoming() {
         if is_stopped.load(Ordering::SeqCst) {
             return;
         }
-        let shared = Arc::clone(agent);
+        let Some(agent) = agent.upgrade() else { return };
+        let shared = Arc::clone(&agent);
         let started =
             stream.and_then(|stream| thread::Builder::new().spawn(move || serve(&shared, &stream)));
         if let Err(error) = started {
