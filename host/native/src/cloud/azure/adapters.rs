@@ -66,6 +66,14 @@ impl HttpClient for Transport {
         let response = self
             .send(request)
             .map_err(|error| failed(error.to_string()))?;
+        let body: Value = response.json().unwrap_or_default();
+        // The crate panics if the expiry date overflows.
+        if body["expires_in"]
+            .as_i64()
+            .is_some_and(|seconds| i32::try_from(seconds).is_err())
+        {
+            return Err(failed("the token's lifetime is out of range".to_owned()));
+        }
         if response.status.is_success() {
             let body = response.body.expose().to_vec();
             return Ok(AsyncRawResponse::from_bytes(
@@ -75,7 +83,6 @@ impl HttpClient for Transport {
             ));
         }
         // The crate cannot parse a description that contains escapes such as line breaks.
-        let body: Value = response.json().unwrap_or_default();
         let description = body["error_description"].as_str();
         Err(failed(
             description.map_or_else(|| response.summary(), str::to_owned),
@@ -100,6 +107,12 @@ pub(super) struct Subprocess;
 #[async_trait]
 impl Executor for Subprocess {
     async fn run(&self, program: &OsStr, arguments: &[&OsStr]) -> io::Result<Output> {
+        // The crate starts `az` through a shell, and killing that shell would leave `az` running.
+        let arguments = arguments.iter().map(|argument| {
+            argument
+                .to_string_lossy()
+                .replacen("&& az ", "&& exec az ", 1)
+        });
         Command::new(program)
             .args(arguments)
             .stdin(Stdio::null())

@@ -163,9 +163,9 @@ impl Credentials {
 impl TokenSource for Credentials {
     fn token(&self) -> Result<Secret> {
         self.cache.get(|| self.fetch()).map_err(|error| {
-            let (identity, help) = (self.identity(), self.method.help());
+            let help = self.method.help();
             Error::Failed(format!(
-                "failed to get an Azure token for {identity}: {error}\nhelp: {help}"
+                "failed to get an Azure token: {error}\nhelp: {help}"
             ))
         })
     }

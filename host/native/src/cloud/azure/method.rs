@@ -109,10 +109,10 @@ impl Method {
             }
         }
         if inputs.flag("use_cli") == Some(false) {
-            let mut lines = vec!["no Azure credentials are configured, and use_cli is false"];
-            lines.extend(warnings.iter().map(String::as_str));
-            lines.push("help: set client_secret, use_oidc, use_msi or use_aks_workload_identity");
-            return Err(Error::Configuration(lines.join("\n")));
+            let causes: String = warnings.iter().flat_map(|cause| ["\n  ", cause]).collect();
+            return Err(Error::Configuration(format!(
+                "no Azure credentials are configured, and use_cli is false{causes}\nhelp: set client_secret, use_oidc, use_msi or use_aks_workload_identity"
+            )));
         }
         let tenant = inputs.text("tenant_id");
         // `az` takes one or the other, and the tenant alone determines the token.

@@ -37,7 +37,7 @@ impl Credentials {
         Self {
             build: |_| mds::Builder::default().build_access_token_credentials(),
             file: Value::Null,
-            identity: "the metadata server's service account".to_owned(),
+            identity: "the metadata server's account (no other credentials were found)".to_owned(),
             help: LOG_IN,
             state: Mutex::default(),
         }
@@ -100,9 +100,9 @@ impl TokenSource for Credentials {
         let (worker, current) = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let fetched = worker.run(fetch(self.build, self.file.clone(), current.take()));
         let (credentials, token) = fetched.map_err(|error| {
-            let Self { identity, help, .. } = self;
+            let help = self.help;
             Error::Failed(format!(
-                "failed to get a Google token for {identity}: {error}\nhelp: {help}"
+                "failed to get a Google token: {error}\nhelp: {help}"
             ))
         })?;
         *current = Some(credentials);

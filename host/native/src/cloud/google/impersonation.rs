@@ -50,7 +50,12 @@ pub(super) fn wrap(
         .or_else(|| variable("GOOGLE_BACKEND_IMPERSONATE_SERVICE_ACCOUNT"))
         .or_else(|| variable("GOOGLE_IMPERSONATE_SERVICE_ACCOUNT"));
     let Some(account) = account else {
-        return Ok(source);
+        return Ok(
+            match attributes.impersonate_service_account_delegates.is_empty() {
+                true => source,
+                false => Box::new(UnusedDelegates(source)),
+            },
+        );
     };
     let endpoint = variable("GOOGLE_IAM_CREDENTIALS_CUSTOM_ENDPOINT");
     let endpoint = endpoint
@@ -97,5 +102,23 @@ impl TokenSource for Impersonation {
 
     fn identity(&self) -> String {
         format!("the impersonated service account {}", self.account)
+    }
+}
+
+/// Adds a warning to a source whose block has delegates but no account to impersonate.
+struct UnusedDelegates(Box<dyn TokenSource>);
+
+impl TokenSource for UnusedDelegates {
+    fn token(&self) -> Result<Secret> {
+        self.0.token()
+    }
+
+    fn identity(&self) -> String {
+        self.0.identity()
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let name = "impersonate_service_account";
+        vec![format!("{name}_delegates is ignored without {name}")]
     }
 }
