@@ -47,7 +47,29 @@ fn main() -> ExitCode {
     }
 }
 
+/// `tofu` runs `external` many times per command, so it is parsed without building the other
+/// subcommands. Help and errors come from the full parser.
+fn parse_external(arguments: &[std::ffi::OsString]) -> Option<cli::Cli> {
+    #[derive(Parser)]
+    struct Call {
+        #[command(flatten)]
+        global: cli::Global,
+        #[command(flatten)]
+        external: cli::External,
+    }
+
+    if arguments.get(1)? != "external" {
+        return None;
+    }
+    let Call { global, external } = Call::try_parse_from(&arguments[1..]).ok()?;
+    let command = cli::Command::External(external);
+    Some(cli::Cli { global, command })
+}
+
 fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
+    if let Some(cli) = parse_external(&arguments) {
+        return commands::run(cli);
+    }
     match cli::Cli::try_parse_from(arguments) {
         Ok(cli) => commands::run(cli),
         Err(error) if error.use_stderr() => error.exit(),
