@@ -2,6 +2,7 @@
 
 mod atomic;
 mod locked;
+mod parallelism;
 mod stale;
 mod warning;
 
@@ -12,6 +13,7 @@ use std::path::Path;
 
 pub use atomic::Content;
 pub use locked::{Access, LockedFile};
+pub use parallelism::parallelism;
 pub use warning::Warning;
 
 /// Creates or replaces a regular file atomically. A symbolic link is followed.

@@ -39,7 +39,7 @@ pub(crate) struct StateFiles {
     /// the data source NAME reads [default: state or plan, as each file says]
     #[arg(long, value_name = "TARGET", value_parser = parse_target)]
     pub(crate) target: Option<TargetName>,
-    /// How many files to process at once [default: the number of processors]
+    /// How many files to process at once [default: one per core, or up to four with pbkdf2]
     #[arg(long, value_name = "N")]
     pub(crate) jobs: Option<usize>,
 }

@@ -5,6 +5,8 @@ use std::thread;
 
 use anyhow::Context;
 use keyhost::envelope::Contents;
+use keyhost::file::parallelism;
+use keyhost_config::Config;
 use serde_json::{Value, json};
 
 use crate::cli::Format;
@@ -16,7 +18,7 @@ use crate::stderr;
 /// Files, and how many of them are worked on at once.
 pub(super) struct Batch<'a> {
     files: &'a [PathBuf],
-    jobs: usize,
+    jobs: Option<usize>,
 }
 
 impl<'a> Batch<'a> {
@@ -28,11 +30,13 @@ impl<'a> Batch<'a> {
                 "standard input (-) can be used only once".to_owned(),
             ));
         }
-        let processors = || thread::available_parallelism().map_or(1, usize::from);
-        Ok(Self {
-            files,
-            jobs: jobs.unwrap_or_else(processors),
-        })
+        Ok(Self { files, jobs })
+    }
+
+    /// Suits the default number of jobs to the configuration's key providers.
+    pub(super) fn tune_for(&mut self, config: &Config) {
+        self.jobs
+            .get_or_insert_with(|| parallelism(config, self.files));
     }
 
     pub(super) fn len(&self) -> usize {
@@ -44,7 +48,8 @@ impl<'a> Batch<'a> {
         &self,
         work: impl Fn(&Path) -> anyhow::Result<T> + Sync,
     ) -> Vec<anyhow::Result<T>> {
-        side_by_side::map(self.files, self.jobs, work)
+        let cores = || thread::available_parallelism().map_or(1, usize::from);
+        side_by_side::map(self.files, self.jobs.unwrap_or_else(cores), work)
     }
 
     /// Prints what each file's text and JSON say, and fails if any file did.

@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use keyhost_config::Config;
+
 use super::batch::Batch;
 use crate::cli::StateFiles;
 use crate::files;
@@ -25,10 +27,14 @@ struct NotAsWanted {
 /// the exit code: nobody knows what they are.
 pub(super) fn run(
     files: &StateFiles,
+    config: Option<&Config>,
     wanted: &'static str,
     is_as_wanted: impl Fn(&Path) -> anyhow::Result<bool> + Sync,
 ) -> anyhow::Result<()> {
-    let batch = Batch::new(&files.files, files.jobs)?;
+    let mut batch = Batch::new(&files.files, files.jobs)?;
+    if let Some(config) = config {
+        batch.tune_for(config);
+    }
     let results = batch.map(is_as_wanted);
     let checked = files.files.iter().zip(&results);
     let changed = checked.filter(|(_, result)| matches!(result, Ok(false)));

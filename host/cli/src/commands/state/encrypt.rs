@@ -11,7 +11,7 @@ use crate::files;
 pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()> {
     let (files, destination) = (&command.files, &command.destination);
     if command.check {
-        return check_option::run(files, "encrypted", |path| {
+        return check_option::run(files, None, "encrypted", |path| {
             let encrypted = envelope::is_encrypted(files::read(path)?);
             encrypted.with_context(|| format!("{} cannot be checked", files::name(path)))
         });

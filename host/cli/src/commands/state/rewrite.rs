@@ -38,8 +38,9 @@ pub(super) fn run(
         return Err(UsageError("several files need --in-place".to_owned()).into());
     }
     let paths = without_duplicates(&files.files);
-    let batch = Batch::new(&paths, files.jobs)?;
+    let mut batch = Batch::new(&paths, files.jobs)?;
     let config = global.load_config()?;
+    batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
     let failure = format!("cannot be {done}");
     let results = batch.map(|path| {

@@ -18,7 +18,7 @@ pub(crate) fn run(global: &Global, command: &StateRotate) -> anyhow::Result<()> 
     if command.check {
         let config = global.load_config()?;
         let targets = Targets::new(global, &config, files);
-        return check_option::run(files, "up to date", |path| {
+        return check_option::run(files, Some(&config), "up to date", |path| {
             with_contents(path, "cannot be checked", |contents| {
                 let (encryption, kind) = targets.of(&contents)?;
                 let stored = readers(&contents);

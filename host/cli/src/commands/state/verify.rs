@@ -10,8 +10,9 @@ use crate::files;
 /// Tells which method opens each file.
 pub(crate) fn run(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
     let files = &command.files;
-    let batch = Batch::new(&files.files, files.jobs)?;
+    let mut batch = Batch::new(&files.files, files.jobs)?;
     let config = global.load_config()?;
+    batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
     let results = batch.map(|path| {
         with_contents(path, "cannot be verified", |contents| {

@@ -1,0 +1,57 @@
+//! How many files to process at once.
+
+use std::fs;
+use std::path::PathBuf;
+use std::thread::available_parallelism;
+
+use keyhost_config::Config;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::crypto::pbkdf2;
+
+/// The total size of the files that may be in memory in addition to one per core.
+const EXTRA_BYTES: u64 = 16 << 20;
+
+/// Every thread holds open files, and a process may be limited to 256 of them.
+const MAXIMUM_EXTRA_THREADS: usize = 48;
+
+/// The number of threads with which to encrypt or decrypt `files`.
+///
+/// That is one per core. With a `pbkdf2` key provider and small files it is more, because
+/// concurrent derivations share a core's SIMD lanes.
+pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
+    let cores = available_parallelism().map_or(1, usize::from);
+    let mut providers = config.addresses(PluginKind::KeyProvider);
+    if !providers.any(|address| address.kind() == "pbkdf2") {
+        return cores;
+    }
+    let sizes = files
+        .iter()
+        .flat_map(fs::metadata)
+        .map(|file| match file.is_file() {
+            true => file.len(),
+            // A pipe can be of any size.
+            false => u64::MAX,
+        });
+    threads(cores, pbkdf2::lanes(), sizes.max().unwrap_or(0))
+}
+
+fn threads(cores: usize, lanes: usize, largest_file: u64) -> usize {
+    let fitting = (EXTRA_BYTES / largest_file.max(1)) as usize;
+    cores
+        + (cores * (lanes - 1))
+            .min(fitting)
+            .min(MAXIMUM_EXTRA_THREADS)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::threads;
+
+    #[test]
+    fn only_small_files_get_extra_threads() {
+        let sizes = [0, 1 << 20, 8 << 20, 17 << 20, u64::MAX];
+        assert_eq!(sizes.map(|size| threads(2, 4, size)), [8, 8, 4, 2, 2]);
+        assert_eq!(sizes.map(|size| threads(2, 1, size)), [2; 5]);
+        assert_eq!(threads(64, 4, 1), 112);
+    }
+}
