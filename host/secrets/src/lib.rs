@@ -8,4 +8,7 @@ pub mod secret;
 pub mod sha256;
 pub mod shown_text;
 pub mod threads;
-pub mod watched;
+
+mod compat;
+
+pub use compat::watched;

@@ -1,5 +1,4 @@
-//! Files that a process reads once and works with from then on. One that answers for others
-//! has to know when it no longer says what the files say.
+//! A process-wide list of files that were read. keyhost itself no longer adds to it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
@@ -21,12 +20,14 @@ type Version = (Option<SystemTime>, u64);
 ///
 /// # Errors
 /// As for [`file::read`].
+#[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn read(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     remember(path);
     file::read(path, maximum)
 }
 
 /// Remembers a file that is going to be read.
+#[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn remember(path: &Path) {
     let version = version(path);
     let mut read = READ.lock().unwrap_or_else(PoisonError::into_inner);
@@ -34,6 +35,7 @@ pub fn remember(path: &Path) {
 }
 
 /// Whether one of them was changed since it was read first.
+#[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn have_changed() -> bool {
     let read = READ.lock().unwrap_or_else(PoisonError::into_inner);
     read.iter().any(|(path, known)| version(path) != *known)

@@ -1,0 +1,5 @@
+//! Deprecated names, kept for existing callers.
+
+#![allow(deprecated)]
+
+pub mod watched;
