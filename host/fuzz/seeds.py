@@ -99,6 +99,8 @@ seed(
     '{"keys":{"encryption_key":"AAAA","decryption_key":[0,0,0]},"meta":{"external_data":{"n":1}}}',
 )
 seed("external_request", "null")
+seed("agent_message", '{"version":1,"config":"/a","operation":{"StoredKey":["a",{"b":"{}"}]}}\ndata')
+seed("agent_message", '{"payload":"AAAA"}')
 blob = {"mediaType": "application/wasm", "digest": "sha256:" + "0" * 64, "size": 1}
 statement = {
     "_type": "https://in-toto.io/Statement/v1",

@@ -187,6 +187,11 @@ pub fn external_answer(data: &[u8]) {
     keyhost::key_provider::is_external_response(data);
 }
 
+/// The messages between OpenTofu, a callback and the agent.
+pub fn agent_message(data: &[u8]) {
+    keyhost::tofu::Callback::parse_messages(data);
+}
+
 /// What OpenTofu asks an external key provider.
 pub fn external_request(data: &[u8]) {
     let _ = read_request(data);

@@ -11,8 +11,9 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 14] = [
+const TARGETS: [(&str, Target); 15] = [
     ("age_keys", fuzz::age_keys),
+    ("agent_message", fuzz::agent_message),
     ("cases", fuzz::cases),
     ("component", fuzz::component),
     ("configuration", fuzz::configuration),

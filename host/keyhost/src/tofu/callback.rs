@@ -14,7 +14,8 @@ use zeroize::Zeroizing;
 
 use crate::agent::client::Client;
 use crate::agent::protocol::{
-    Call, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, failure, unexpected_response,
+    self, Call, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, failure,
+    unexpected_response,
 };
 use crate::agent::sessions::Agent;
 use crate::error::{Error, Result};
@@ -54,6 +55,15 @@ impl Callback {
         value
             .map(|value| value.to_string_lossy().parse())
             .transpose()
+    }
+
+    /// Runs the parsers on a call's way to the agent and back, for fuzzing.
+    #[doc(hidden)]
+    pub fn parse_messages(data: &[u8]) {
+        let _ = String::from_utf8_lossy(data).parse::<Self>();
+        let _ = read_payload(data);
+        let _ = protocol::read::<protocol::Request>(data);
+        let _ = protocol::read::<Response>(data);
     }
 
     pub(super) fn to_arguments(&self) -> Result<[String; 3]> {
