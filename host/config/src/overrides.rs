@@ -46,7 +46,12 @@ pub(super) fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<Strin
             let name = Some(&block.name).filter(|name| *name != "encryption");
             let parts = name.into_iter().chain(&block.labels);
             let prefix = parts.fold(String::new(), |prefix, part| prefix + part + ".");
-            let inner = replaced(sources, &original.body, &block.body);
+            let mut inner = replaced(sources, &original.body, &block.body);
+            // A missing `aad` is an empty one, and data cannot be decrypted with another.
+            let has_aad = |block: &Block| block.body.attribute("aad").is_some();
+            if has_aad(block) && !has_aad(original) && !is_in_module(sources, &original.span) {
+                inner.push("aad".to_owned());
+            }
             names.extend(inner.iter().map(|name| format!("{prefix}{name}")));
         }
     }

@@ -15,7 +15,7 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
 use super::event::EventKind;
-use super::protocol::{Call, Caller, Role, failure};
+use super::protocol::{Call, Caller, Plaintext, Role, failure};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
@@ -41,6 +41,7 @@ impl Agent {
             lookup: self.options.lookup,
             target: TargetName::State,
             role: Role::Decrypt,
+            plaintext: Plaintext::default(),
         };
         let caller = Caller::in_workspace(directory, workspace);
         self.decrypt(&self.nearest(&caller, call.lookup)?, &caller, &call, data)

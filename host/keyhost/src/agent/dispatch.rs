@@ -3,11 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
 use super::client::Client;
-use super::protocol::{Call, Caller, HexKey, Operation, Payload, Request, Response, Role, failure};
+use super::protocol::{
+    Call, Caller, HexKey, Operation, Payload, Plaintext, Request, Response, Role, failure,
+};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::credentials::action::CredentialsAction;
@@ -89,6 +94,7 @@ impl Agent {
         for warning in session.config().warnings() {
             self.warn_once(warning);
         }
+        self.check_plaintext(session, call.plaintext)?;
         match call.role {
             Role::Encrypt => Err(failure(
                 "keyhost started this command with read-only access to the state",
@@ -99,6 +105,36 @@ impl Agent {
             }
             _ => self.provide(session, caller, call, stored),
         }
+    }
+
+    /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
+    fn check_plaintext(&self, session: &Session, allowed: Plaintext) -> Result<()> {
+        for (name, is_allowed) in [
+            (TargetName::State, allowed.states),
+            (TargetName::Plan, allowed.plans),
+        ] {
+            if !is_allowed || !session.config().has_target(&name) {
+                continue;
+            }
+            let target = session.config().target(&name)?;
+            let message = |verb: &str| {
+                format!(
+                    "{} {verb} the {name}, but this command allows an unencrypted one\nhelp: start `keyhost exec` in that directory, or use the same settings in {}",
+                    shown_text::path(session.path()),
+                    shown_text::path(self.root().path())
+                )
+            };
+            if target.enforced {
+                return Err(failure(message("enforces encryption of")));
+            }
+            let mut methods = target.methods.iter();
+            if !allowed.is_migration
+                && !methods.any(|named| matches!(named.method, Method::Unencrypted))
+            {
+                self.warn_once(&message("encrypts"));
+            }
+        }
+        Ok(())
     }
 
     /// If a configuration fails to load here, the declined caller loads it and reports the error.

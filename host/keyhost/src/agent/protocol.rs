@@ -108,6 +108,16 @@ pub(crate) struct Call {
     #[serde(with = "SerializedTarget")]
     pub(crate) target: TargetName,
     pub(crate) role: Role,
+    pub(crate) plaintext: Plaintext,
+}
+
+/// What `TF_ENCRYPTION` allows without encryption. A unit's own configuration may be stricter.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Plaintext {
+    pub(crate) states: bool,
+    pub(crate) plans: bool,
+    /// Whether the user asked for that with a migration.
+    pub(crate) is_migration: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -19,7 +19,7 @@ use super::names::{self, COMMON_KEY};
 use super::survey::Survey;
 use super::targets::{Target, targets};
 use super::writer::Writer;
-use crate::agent::protocol::{Caller, failure};
+use crate::agent::protocol::{Caller, Plaintext, failure};
 use crate::agent::server::Server;
 use crate::agent::sessions::Agent;
 use crate::error::Result;
@@ -112,15 +112,27 @@ impl Encryption {
             survey = survey.with_tree(top);
         }
         let known_keys = known_keys(agent, invocation);
+        let targets = targets(session.config(), &survey)?;
+        let allows_plaintext = |name: TargetName| {
+            let target = targets.iter().find(|target| target.name == name);
+            self.removes_encryption(&name)
+                || target.is_none_or(|target| target.methods.contains(&None))
+        };
+        let plaintext = Plaintext {
+            states: allows_plaintext(TargetName::State),
+            plans: allows_plaintext(TargetName::Plan),
+            is_migration: self.migration != Migration::None,
+        };
         let mut writer = Writer {
             program: &self.program,
             access: self.access,
             agent,
             session: &session,
             known_keys,
+            plaintext,
             blocks: Blocks::default(),
         };
-        for target in targets(session.config(), &survey)? {
+        for target in targets {
             self.check_enforced(&target)?;
             match (&target.name, &self.migration) {
                 (TargetName::Plan, Migration::To(_)) => {}
@@ -136,12 +148,15 @@ impl Encryption {
         blocks::format(&writer.blocks.into_body()).map(Zeroizing::new)
     }
 
-    fn check_enforced(&self, Target { name, enforced, .. }: &Target) -> Result<()> {
-        let is_unencrypted = match name {
+    fn removes_encryption(&self, name: &TargetName) -> bool {
+        match name {
             TargetName::State => self.migration.method() == Some(&OtherMethod::Unencrypted),
             _ => matches!(self.migration, Migration::To(_)),
-        };
-        match *enforced && is_unencrypted {
+        }
+    }
+
+    fn check_enforced(&self, Target { name, enforced, .. }: &Target) -> Result<()> {
+        match *enforced && self.removes_encryption(name) {
             true => Err(failure(format!(
                 "the {name} target is enforced, and would be in the clear: remove `enforced` first"
             ))),

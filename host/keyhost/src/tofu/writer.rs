@@ -11,7 +11,7 @@ use super::callback::Callback;
 use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::targets::{AesGcm, Target};
-use crate::agent::protocol::{Call, Decryption, Role, failure};
+use crate::agent::protocol::{Call, Decryption, Plaintext, Role, failure};
 use crate::agent::session::Session;
 use crate::agent::sessions::Agent;
 use crate::error::Result;
@@ -32,6 +32,7 @@ pub(super) struct Writer<'a> {
     pub(super) agent: &'a Agent,
     pub(super) session: &'a Session,
     pub(super) known_keys: BTreeSet<String>,
+    pub(super) plaintext: Plaintext,
     pub(super) blocks: Blocks,
 }
 
@@ -177,6 +178,7 @@ impl Writer<'_> {
         let call = Call {
             lookup: self.agent.options.lookup,
             target: target.clone(),
+            plaintext: self.plaintext,
             role,
         };
         let callback = Callback {
