@@ -121,6 +121,12 @@ fn an_unused_network_grant_does_not_reveal_the_time() {
 }
 
 #[test]
+fn a_network_component_sleeps_only_until_its_deadline() {
+    let more = limits("deadline = \"1s\"") + "\ngrants { network = [\"kms.invalid\"] }";
+    assert_eq!(limit_of(faulty("network_sleep", &more)), Limit::Deadline);
+}
+
+#[test]
 fn what_is_printed_goes_to_the_log_redacted() {
     let outcome = faulty("wasi_print", "grants { secrets = true }");
     let [debug, info] = outcome.log.as_slice() else {
