@@ -16,9 +16,6 @@ static FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/wit");
 /// The world of imports that an operator has to allow.
 const GRANTED: &str = "granted";
 
-/// The key provider world with Argon2id and HKDF. A component imports only what it calls.
-const WITH_KDF: &str = "kdf-key-provider-plugin";
-
 /// Every file of the contract: its path below `wit/`, and its text.
 pub(crate) fn files() -> Vec<(String, &'static str)> {
     embedded::files(&FILES)
@@ -29,11 +26,7 @@ pub(crate) fn files() -> Vec<(String, &'static str)> {
 pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (mut resolve, package) = parse()?;
     let select = |name| resolve.select_world(&[package], Some(name));
-    let name = match kind {
-        Kind::KeyProvider => WITH_KDF.to_owned(),
-        _ => kind.world(),
-    };
-    let (world, granted) = (select(&name)?, select(GRANTED)?);
+    let (world, granted) = (select(&kind.world())?, select(GRANTED)?);
     if kind.has_handles() {
         resolve.merge_worlds(granted, world, &mut CloneMaps::default())?;
     }

@@ -40,7 +40,11 @@ impl Kind {
     }
 
     pub(crate) fn world(self) -> String {
-        format!("{}-plugin", self.interface())
+        match self {
+            // A superset of `key-provider-plugin`.
+            Self::KeyProvider => "kdf-key-provider-plugin".to_owned(),
+            _ => format!("{}-plugin", self.interface()),
+        }
     }
 
     /// Whether the world has handles to secrets, and imports that an operator can grant.

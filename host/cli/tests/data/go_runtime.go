@@ -27,13 +27,21 @@ func init() {
 
 type config struct{ Test string }
 
+type metadata struct{ Inner, Outer []byte }
+
 func (config) Check() error { return nil }
 
-// Provide reports its findings as an error.
-func (c config) Provide(keys keyhost.Keys, _ *struct{}) (*keyhost.Key, *struct{}, error) {
+// Provide runs a test. Most report their findings as an error.
+func (c config) Provide(keys keyhost.Keys, stored *metadata) (*keyhost.Key, *metadata, error) {
 	switch c.Test {
 	case "collect":
 		return nil, nil, collect(keys["passphrase"])
+	case "derive":
+		if stored == nil {
+			stored = &metadata{keyhost.RandomBytes(16), keyhost.RandomBytes(16)}
+		}
+		root := keyhost.Argon2id(keys["passphrase"], stored.Inner, 7168, 5, 2, 24)
+		return keyhost.HKDF(root, stored.Outer, []byte("prod"), 32, keyhost.SHA512), stored, nil
 	case "sleep":
 		start := time.Now()
 		done := make(chan time.Duration)
