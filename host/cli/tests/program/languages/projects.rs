@@ -58,7 +58,7 @@ fn each_kind(
         }
         configure(&project, &mut make);
         let report = String::from_utf8(run(make.args(["all", "test"])).stdout).expect("UTF-8");
-        assert!(report.contains("1 of 1 components passed\n"), "{report}");
+        assert!(report.contains("1 of 1 components passed"), "{report}");
         let _ = fs::remove_dir_all(&before);
         fs::rename(&project, &before).expect("project");
     }
