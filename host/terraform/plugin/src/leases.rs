@@ -135,18 +135,18 @@ impl Leases {
             answer.diagnostics = of_failure(diagnostics, "The lease was not renewed");
             self.log_all(type_name, &answer.diagnostics);
         });
+        // An error would make OpenTofu fail a run that has done all it had to do.
+        for diagnostic in &mut answer.diagnostics {
+            diagnostic.severity = Severity::Warning;
+        }
         let is_open = lease.update(|open| {
             if let Ok(renewed) = renewed {
                 open.private = renewed.private;
                 open.ends_at = renewed.ends_at;
                 answer.renew_at = next_renewal(renewed.renew_at);
             }
-            // As warnings: an error would fail a run that has done all it had to do.
-            let failure = answer.diagnostics.iter().cloned();
-            open.warnings.extend(failure.map(|diagnostic| Diagnostic {
-                severity: Severity::Warning,
-                ..diagnostic
-            }));
+            // Terraform discards the diagnostics of a renewal, so the close repeats them.
+            open.warnings.extend_from_slice(&answer.diagnostics);
             answer.token = token(&lease.id, &open.private);
         });
         if is_open.is_none() {

@@ -107,7 +107,10 @@ async fn a_failed_renewal_keeps_the_lease_and_warns_at_its_close() {
     let renewed = leases.renew("session", &token).await;
     assert_eq!(renewed.token, token);
     assert_eq!(renewed.renew_at, None);
-    assert_eq!(renewed.diagnostics.len(), 1);
+    assert_eq!(
+        renewed.diagnostics,
+        [Diagnostic::warning("fake failure", "")]
+    );
     let warnings = leases.close("session", &token).await;
     assert_eq!(warnings, [Diagnostic::warning("fake failure", "")]);
     assert_eq!(fake.calls(), ["open a", "renew a", "close a"]);
