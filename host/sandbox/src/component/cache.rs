@@ -105,7 +105,7 @@ impl Cache {
 
     /// What was noted under a name that is no component's.
     pub fn note(&self, name: Digest) -> Option<Vec<u8>> {
-        let mut file = self.entry(name)?.open().ok()?;
+        let mut file = self.note_entry(name)?.open().ok()?;
         let length = file.metadata().ok()?.len() - FOOTER_LENGTH as u64;
         file.rewind().ok()?;
         let mut bytes = Vec::new();
@@ -116,22 +116,37 @@ impl Cache {
     /// Notes something, where there is a directory.
     pub fn set_note(&self, name: Digest, bytes: &[u8]) {
         // Work goes on without it.
-        let _ = self.entry(name).map(|entry| entry.write(bytes));
+        let _ = self.note_entry(name).map(|entry| entry.write(bytes));
     }
 
     /// The entry of a component, be it there or not. Its name binds it to this version.
     pub(crate) fn entry(&self, component: Digest) -> Option<Entry<'_>> {
+        self.entry_for(component, wasmtime_environ::VERSION)
+    }
+
+    /// Notes contain no code, so they outlive wasmtime updates.
+    fn note_entry(&self, name: Digest) -> Option<Entry<'_>> {
+        self.entry_for(name, "")
+    }
+
+    fn entry_for(&self, component: Digest, wasmtime_version: &str) -> Option<Entry<'_>> {
         let directory = self.directory.as_deref()?;
-        let name = Sha256::new_with_prefix(MAGIC)
-            .chain_update(env!("CARGO_PKG_VERSION"))
-            .chain_update([u8::from(is_address_space_small())])
-            .chain_update(component.as_bytes());
         Some(Entry {
             directory,
-            path: directory.join(hex::encode(name.finalize())),
+            path: directory.join(entry_name(component, wasmtime_version)),
             component,
         })
     }
+}
+
+/// wasmtime checks only its major version, and would load code compiled before a security fix.
+fn entry_name(component: Digest, wasmtime_version: &str) -> String {
+    let name = Sha256::new_with_prefix(MAGIC)
+        .chain_update(env!("CARGO_PKG_VERSION"))
+        .chain_update(wasmtime_version)
+        .chain_update([u8::from(is_address_space_small())])
+        .chain_update(component.as_bytes());
+    hex::encode(name.finalize())
 }
 
 #[cfg(feature = "compiler")]

@@ -2,7 +2,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::{Arc, Mutex};
 
-use super::{Cache, Digest, compile};
+use super::{Cache, Digest, compile, entry_name};
 use crate::engine::Engine;
 
 const EMPTY_COMPONENT: &[u8] = b"\0asm\x0d\0\x01\0";
@@ -142,4 +142,20 @@ fn a_pipe_is_no_entry() {
     made.expect("a pipe");
     fixture.compile();
     assert!(fixture.warnings()[0].contains("damaged"));
+}
+
+#[test]
+fn entries_depend_on_the_full_wasmtime_version() {
+    let component = Digest::of(EMPTY_COMPONENT);
+    assert_ne!(
+        entry_name(component, "48.0.8"),
+        entry_name(component, "48.0.9")
+    );
+    let fixture = Fixture::new();
+    fixture.compile();
+    assert!(
+        fixture
+            .entry()
+            .ends_with(entry_name(component, wasmtime_environ::VERSION))
+    );
 }
