@@ -109,13 +109,26 @@ pub(crate) fn program() -> Command {
 /// The largest resident set that the program has had, in bytes. `None` once it has
 /// ended, and before it begins: until then a child has its parent's memory.
 pub(crate) fn peak(child: &Child) -> Option<usize> {
+    memory(child, ["VmHWM:"]).map(|[peak]| peak)
+}
+
+/// As [`peak`], without the program's code, whose size depends on the build.
+pub(crate) fn peak_data(child: &Child) -> Option<usize> {
+    memory(child, ["VmHWM:", "RssFile:"]).map(|[peak, code]| peak.saturating_sub(code))
+}
+
+fn memory<const N: usize>(child: &Child, fields: [&str; N]) -> Option<[usize; N]> {
     let running = fs::read_link(format!("/proc/{}/exe", child.id())).ok()?;
     let program = fs::canonicalize(env!("CARGO_BIN_EXE_keyhost")).ok()?;
     if running != program {
         return None;
     }
     let status = fs::read_to_string(format!("/proc/{}/status", child.id())).ok()?;
-    let line = status.lines().find(|line| line.starts_with("VmHWM:"))?;
-    let kibibytes = line.split_whitespace().nth(1)?;
-    Some(kibibytes.parse::<usize>().ok()? * 1024)
+    let mut sizes = [0; N];
+    for (size, field) in sizes.iter_mut().zip(fields) {
+        let line = status.lines().find(|line| line.starts_with(field))?;
+        let kibibytes = line.split_whitespace().nth(1)?;
+        *size = kibibytes.parse::<usize>().ok()? * 1024;
+    }
+    Some(sizes)
 }

@@ -8,16 +8,15 @@ use std::thread;
 use std::time::Duration;
 
 use super::{STATIC, Scene, done};
-use crate::support::peak;
+use crate::support::peak_data;
 
 const MEBIBYTE: usize = 1 << 20;
 
 /// The state's size.
 const SIZE: usize = 60 * MEBIBYTE;
 
-/// What keyhost takes besides the file: its own code, the runtime, a component. The document
-/// says 32, since what is released has less code than what is tested.
-const BASE: usize = 40 * MEBIBYTE;
+/// The data that keyhost needs besides the file: the runtime and a component.
+const BASE: usize = 16 * MEBIBYTE;
 
 /// Base64 is a third longer than what it stands for.
 const ENCRYPTED_SIZE: usize = SIZE / 3 * 4 + MEBIBYTE;
@@ -37,7 +36,7 @@ fn printing_of(scene: &Scene, arguments: &[&str], input: Stdio) -> (Vec<u8>, usi
     let mut stdout = child.stdout.take().expect("stdout");
     let mut output = vec![0; 1];
     stdout.read_exact(&mut output).expect("output");
-    let peak = peak(&child).expect("it waits for its reader");
+    let peak = peak_data(&child).expect("it waits for its reader");
     stdout.read_to_end(&mut output).expect("output");
     assert!(child.wait().expect("the program ends").success());
     (output, peak)
@@ -53,7 +52,7 @@ fn watched(scene: &Scene, arguments: &[&str]) -> (Option<i32>, usize) {
         .expect("the program starts");
     let mut highest = 0;
     loop {
-        highest = highest.max(peak(&child).unwrap_or(0));
+        highest = highest.max(peak_data(&child).unwrap_or(0));
         if let Some(status) = child.try_wait().expect("wait") {
             return (status.code(), highest);
         }
