@@ -23,6 +23,7 @@ mod provide;
 mod rekey;
 mod state;
 mod status;
+mod terraform;
 
 use crate::cli::{Cli, Command};
 use crate::stderr;
@@ -54,6 +55,7 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Componentize(command) => componentize::run(command),
         Command::Completions(command) => completions::run(command),
         Command::Differences => differences::run(),
+        Command::Terraform { command } => terraform::run(global, command),
         Command::Man => man::run(),
     }
 }

@@ -290,7 +290,7 @@ pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
 }
 
 /// Splits `NAME=VALUE`. What is wrong is not shown: it may be a secret.
-fn variable(text: &str) -> Result<(String, String), UsageError> {
+pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
     let split = text.split_once('=').filter(|(name, _)| is_name(name));
     let (name, value) = split.ok_or(UsageError("-var takes NAME=VALUE".to_owned()))?;
     Ok((name.to_owned(), value.to_owned()))

@@ -37,6 +37,7 @@ pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(
         text.replace("{{name}}", name.as_str())
             .replace("{{identifier}}", &name.identifier())
             .replace("{{kind}}", kind)
+            .replace("{{version}}", env!("CARGO_PKG_VERSION"))
             .replace("{{world}}", &world)
             // Cargo would not package a directory that contains a Cargo.toml.
             .replace("{{cargo}}", "Cargo")

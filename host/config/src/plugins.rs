@@ -34,6 +34,12 @@ impl Config {
         let block = &self.block(address)?.block;
         let kind = address.kind();
         let component = self.components.get(kind).ok_or_else(|| {
+            if (address.plugin(), kind) == (PluginKind::CredentialsHelper, "vault") {
+                let message = "the credentials helper \"vault\" was replaced by \"storage\"\n\
+                    help: write `credentials_helper \"storage\" {}`, add a `method` to the storage \
+                    block, and run `keyhost credentials migrate`";
+                return self.sources.error(&block.span, message);
+            }
             let message = format!(
                 "{address}: keyhost has no {} \"{kind}\": see `keyhost components`, or add a component block",
                 address.plugin()

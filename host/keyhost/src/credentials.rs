@@ -2,6 +2,7 @@
 //! and hands each out for its own host alone.
 
 pub mod action;
+mod legacy;
 pub mod object;
 
 use std::collections::BTreeSet;
@@ -23,6 +24,7 @@ use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::services::Services;
 use action::CredentialsAction;
+use legacy::LegacyTokens;
 use object::CredentialsObject;
 
 /// The helper of the named type, or else the only one. The result is `None` if there are several.
@@ -111,7 +113,14 @@ impl<'a> Credentials<'a> {
         };
         let object = match answered.answer {
             Answer::Unknown => return Ok(None),
-            Answer::Stored if !self.has_token(host)? => return Ok(None),
+            Answer::Stored if !self.has_token(host)? => {
+                if self.legacy(legacy::DEFAULT_NAME).contains(host)? {
+                    let problem = "read: an earlier version of keyhost stored it\n\
+                                   help: run `keyhost credentials migrate`";
+                    return Err(unusable(problem.to_owned()));
+                }
+                return Ok(None);
+            }
             Answer::Stored => {
                 let tokens = self.services.sealed_for_reading(&self.bucket)?;
                 let stored = tokens.bucket(&self.bucket).get(host.as_str())?;
@@ -142,6 +151,7 @@ impl<'a> Credentials<'a> {
     pub fn forget(&self, host: &HostName) -> Result<()> {
         self.ask("forget", host, Change::Forget)?;
         if self.keeps_tokens() {
+            self.legacy(legacy::DEFAULT_NAME).delete(host)?;
             let storage = &self.services.storage;
             storage.delete(&self.bucket, host.as_str())?;
         }
@@ -153,15 +163,68 @@ impl<'a> Credentials<'a> {
         let configured = self.services.config().tokens(self.address)?.into_keys();
         let mut hosts: BTreeSet<_> = configured.map(|host| host.to_string()).collect();
         if self.keeps_tokens() {
-            let stored = self.services.storage.keys(&self.bucket)?;
-            // Others may write to the storage, and this is shown.
-            let is_host = |name: &String| {
-                name.parse()
-                    .is_ok_and(|host: HostName| host.as_str() == name)
-            };
-            hosts.extend(stored.into_iter().filter(is_host));
+            for bucket in [&self.bucket, &self.legacy(legacy::DEFAULT_NAME).bucket()] {
+                hosts.extend(self.hosts_in(bucket)?.iter().map(HostName::to_string));
+            }
         }
         Ok(hosts)
+    }
+
+    /// Moves the tokens that the contract 0.1.0 helper named `from` stored to this helper.
+    ///
+    /// `key` selects the old key provider, and trusts it even if its stored metadata is weak.
+    /// The result for a host is `false` if it already has a newer token, which is kept. A token
+    /// that fails stays where it is.
+    ///
+    /// # Errors
+    /// [`Error`] if the storage or an old key is unavailable.
+    pub fn migrate(
+        &self,
+        from: &str,
+        key: Option<&Address>,
+    ) -> Result<Vec<(HostName, Result<bool>)>> {
+        let legacy = self.legacy(from);
+        let hosts = self.hosts_in(&legacy.bucket())?;
+        if hosts.is_empty() {
+            return Ok(Vec::new());
+        }
+        let keys = legacy.keys(key)?;
+        let migrate = |host: &HostName| {
+            // Decrypting comes first, so that a wrong passphrase never creates the storage key.
+            let Some(object) = legacy.get(host, &keys)? else {
+                return Ok(false);
+            };
+            self.ask("store", host, Change::Store)?;
+            let tokens = self.services.sealed()?.bucket(&self.bucket);
+            let is_new = tokens.set_if_absent(host.as_str(), object.secret().expose())?;
+            if self.get(host)?.is_none() {
+                let problem = "migrated: this helper does not return stored tokens".to_owned();
+                let host = host.clone();
+                return Err(Error::Token { host, problem });
+            }
+            legacy.delete(host)?;
+            Ok(is_new)
+        };
+        Ok(hosts
+            .iter()
+            .map(|host| (host.clone(), migrate(host)))
+            .collect())
+    }
+
+    fn legacy<'b>(&'b self, name: &'b str) -> LegacyTokens<'b, 'a> {
+        let services = &self.services;
+        LegacyTokens { services, name }
+    }
+
+    /// Skips names that are not normalized hosts, because others may write to the storage.
+    fn hosts_in(&self, bucket: &str) -> Result<Vec<HostName>> {
+        let names = self.services.storage.keys(bucket)?;
+        let host = |name: &String| {
+            name.parse()
+                .ok()
+                .filter(|host: &HostName| host.as_str() == name)
+        };
+        Ok(names.iter().filter_map(host).collect())
     }
 
     /// Whether a token is stored. No key is derived for that.

@@ -43,6 +43,9 @@ pub(crate) struct Compliance {
     /// Grant what an operator would: secrets, choose_keys or network
     #[arg(long, value_name = "NAME", value_parser = ["secrets", "choose_keys", "network"])]
     pub(crate) grant: Vec<String>,
+    /// Alias for --grant secrets
+    #[arg(long, hide = true)]
+    pub(crate) reveal: bool,
     /// Grant network access to this loopback server, which is {{mock}} in case files
     #[arg(long, value_name = "URL")]
     pub(crate) mock: Option<Mock>,

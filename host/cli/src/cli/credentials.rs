@@ -4,6 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use keyhost_config::reference::Address;
+use keyhost_policy::kind::PluginKind;
 
 use super::values::parse_time;
 
@@ -38,6 +40,16 @@ pub(crate) enum CredentialsCommand {
     },
     /// Print the hosts that have credentials
     List,
+    /// Re-encrypt the tokens that the `vault` helper of an earlier keyhost stored
+    Migrate {
+        /// The name of the old credentials_helper block
+        #[arg(long, value_name = "NAME", default_value = "vault")]
+        from: String,
+        /// The old helper's key provider, used even if its key is weak [default: the ones
+        /// recorded in the storage]
+        #[arg(long, value_name = "ADDRESS", value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
+        key: Option<Address>,
+    },
     /// Put a link to keyhost where Terraform and OpenTofu look for helpers
     Install(Install),
 }

@@ -1,6 +1,7 @@
 //! The credentials helper protocol, and what people need around it.
 
 mod install;
+mod migrate;
 
 use std::io::{self, IsTerminal, Read};
 
@@ -25,6 +26,13 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
     let (action, _limit) = match &command.command {
         CredentialsCommand::Install(install) => {
             return install::run(global, command.helper.as_deref(), install);
+        }
+        CredentialsCommand::Migrate { from, key } => {
+            let config = global.load_config()?;
+            let address = address(&config, command.helper.as_deref())?;
+            let (providers, storage) = (global.key_providers(&config), global.storage(&config)?);
+            let credentials = Credentials::new(&address, providers, storage)?;
+            return migrate::run(&credentials, from, key.as_ref());
         }
         CredentialsCommand::Get { host } => {
             let limit = limit(command, "get", host)?;

@@ -62,7 +62,9 @@ pub enum InterfaceError {
     OtherWorld(PluginKind),
     /// A component for another version of the contract.
     #[error(
-        "is built for version {0} of the contract, and this keyhost has {CONTRACT}: build it again with this keyhost's `wit`"
+        "is built for version {0} of the contract, and this keyhost has {CONTRACT}\n\
+         help: remove its `component` block if keyhost bundles it, or rebuild it with this \
+         keyhost's `wit`; docs/upgrading.md has the steps"
     )]
     OtherVersion(String),
     /// A component of none of our worlds.

@@ -15,7 +15,7 @@ use crate::files;
 pub(super) fn from_flags(command: &Compliance) -> anyhow::Result<Grants> {
     let has = |wanted: &str| command.grant.iter().any(|name| name == wanted);
     Ok(Grants {
-        secrets: has("secrets"),
+        secrets: has("secrets") || command.reveal,
         choose_keys: has("choose_keys"),
         storage: true,
         network: match &command.mock {
@@ -58,6 +58,9 @@ pub(super) fn rerun_flags(command: &Compliance) -> Vec<String> {
         |name: &str, value: &dyn ToString| flags.extend([name.to_owned(), value.to_string()]);
     for grant in &command.grant {
         add("--grant", grant);
+    }
+    if command.reveal {
+        add("--grant", &"secrets");
     }
     if let Some(mock) = &command.mock {
         add("--mock", mock);

@@ -1,0 +1,42 @@
+//! `keyhost terraform`, an alias for the commands of `terraform-provider-keyhost`.
+
+use std::env;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use keyhost_config::inputs::OWN_PREFIX;
+
+use crate::cli::Global;
+use crate::error::{NotRun, UsageError};
+use crate::global::variable;
+
+const PLUGIN: &str = "terraform-provider-keyhost";
+
+pub(crate) fn run(global: &Global, subcommand: &str) -> anyhow::Result<()> {
+    if !global.var_file.is_empty() {
+        let message =
+            format!("{PLUGIN} does not read --var-file\nhelp: set {OWN_PREFIX}NAME instead");
+        return Err(UsageError(message).into());
+    }
+    let sibling = env::current_exe()?.canonicalize()?.with_file_name(PLUGIN);
+    let mut plugin = Command::new(if sibling.exists() {
+        sibling
+    } else {
+        PLUGIN.into()
+    });
+    // The plugin takes its settings only from the environment.
+    plugin.envs(global.config.iter().map(|path| ("KEYHOST_CONFIG", path)));
+    plugin.envs(
+        global
+            .cache_dir
+            .iter()
+            .map(|path| ("KEYHOST_CACHE_DIR", path)),
+    );
+    for assignment in &global.var {
+        let (name, value) = variable(assignment)?;
+        plugin.env(format!("{OWN_PREFIX}{name}"), value);
+    }
+    let cause = plugin.arg(subcommand).exec();
+    let program = PLUGIN.to_owned();
+    Err(NotRun { program, cause }.into())
+}

@@ -1,0 +1,120 @@
+//! Tokens that the `vault` helper of contract 0.1.0 stored.
+//!
+//! That helper encrypted each token directly with a key provider's key. Its tokens are in the
+//! bucket `components/NAME`, and the metadata of its keys is in `keys/NAME`.
+
+use keyhost_config::reference::Address;
+use keyhost_policy::host_name::HostName;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::crypto::aead;
+use keyhost_secrets::secret::Secret;
+use serde::Deserialize;
+
+use super::object::CredentialsObject;
+use crate::error::{Error, Result};
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::services::Services;
+
+/// The name that the helper's `component` block had in the manual.
+pub(super) const DEFAULT_NAME: &str = "vault";
+
+/// The associated data of a token is this, followed by its host.
+const PURPOSE: &[u8] = b"keyhost vault 1\0";
+
+/// The helper used only AES-256.
+const KEY_LENGTH: usize = 32;
+
+/// The record also has a MAC. It is not needed, because each token is authenticated.
+#[derive(Deserialize)]
+struct KeyRecord {
+    metadata: StoredMetadata,
+}
+
+/// The tokens of one old helper.
+pub(super) struct LegacyTokens<'a, 'config> {
+    pub(super) services: &'a Services<'config>,
+    pub(super) name: &'a str,
+}
+
+impl LegacyTokens<'_, '_> {
+    pub(super) fn bucket(&self) -> String {
+        format!("components/{}", self.name)
+    }
+
+    pub(super) fn contains(&self, host: &HostName) -> Result<bool> {
+        Ok(self
+            .services
+            .storage
+            .exists(&self.bucket(), host.as_str())?)
+    }
+
+    pub(super) fn delete(&self, host: &HostName) -> Result<()> {
+        if self.contains(host)? {
+            self.services
+                .storage
+                .delete(&self.bucket(), host.as_str())?;
+        }
+        Ok(())
+    }
+
+    /// The key of `chosen`, or else of every configured key provider that the helper used.
+    pub(super) fn keys(&self, chosen: Option<&Address>) -> Result<Vec<Secret>> {
+        let providers = &self.services.providers;
+        if let Some(address) = chosen {
+            return Ok(vec![match self.metadata(address)? {
+                Some(metadata) => providers.decryption_key(address, &metadata)?.key,
+                // A literal key left no record. A `static` provider can supply it.
+                None => {
+                    providers
+                        .provide(address, &Purpose::Encrypt)?
+                        .keys
+                        .encryption_key
+                }
+            }]);
+        }
+        let mut keys = Vec::new();
+        for address in self.services.config().addresses(PluginKind::KeyProvider) {
+            if let Some(metadata) = self.metadata(address)? {
+                // An attacker who can write to the store must not be able to plant a known key.
+                keys.push(providers.lasting_key(address, &metadata)?.key);
+            }
+        }
+        Ok(keys)
+    }
+
+    fn metadata(&self, address: &Address) -> Result<Option<StoredMetadata>> {
+        let bucket = format!("keys/{}", self.name);
+        let Some(record) = self.services.storage.get(&bucket, &address.to_string())? else {
+            return Ok(None);
+        };
+        let record = serde_json::from_slice::<KeyRecord>(&record);
+        Ok(Some(record.map_err(|_| Error::DamagedStorage)?.metadata))
+    }
+
+    /// Decrypts a token, or returns `None` if it has been deleted in the meantime.
+    pub(super) fn get(
+        &self,
+        host: &HostName,
+        keys: &[Secret],
+    ) -> Result<Option<CredentialsObject>> {
+        let Some(ciphertext) = self.services.storage.get(&self.bucket(), host.as_str())? else {
+            return Ok(None);
+        };
+        let failed = |cause: &str| Error::Token {
+            host: host.clone(),
+            problem: format!("migrated: {cause}"),
+        };
+        let associated_data = [PURPOSE, host.as_str().as_bytes()].concat();
+        for key in keys.iter().filter(|key| key.len() == KEY_LENGTH) {
+            let mut buffer = ciphertext.clone();
+            if aead::open_in_place(key, &mut buffer, &associated_data).is_ok() {
+                let object = CredentialsObject::parse(Secret::new(buffer).expose());
+                return object.map(Some).map_err(|cause| failed(&cause.to_string()));
+            }
+        }
+        Err(failed(
+            "no configured key provider decrypts it\n\
+             help: restore the name and passphrase of the key provider that the old helper used",
+        ))
+    }
+}
