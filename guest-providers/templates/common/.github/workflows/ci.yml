@@ -9,17 +9,31 @@ jobs:
   compliance:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      # The repository's variable KEYHOST_REPOSITORY says where keyhost's source
-      # is: the address of its git repository. Set it under Settings, Secrets and
-      # variables, Actions, Variables.
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      # Set the variable KEYHOST_REPOSITORY to the OWNER/NAME that publishes keyhost, under
+      # Settings > Secrets and variables > Actions > Variables.
+      - if: vars.KEYHOST_REPOSITORY == ''
+        run: echo "::error::Set the repository variable KEYHOST_REPOSITORY" && exit 1
+      - uses: actions/checkout@v7
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          ref: v{{version}}
+          path: .keyhost
+          persist-credentials: false
       - name: Install keyhost
-        env:
-          KEYHOST_REPOSITORY: ${{ vars.KEYHOST_REPOSITORY }}
-        run: cargo install --locked --git "${KEYHOST_REPOSITORY:?set this variable of the repository}" keyhost-cli
+        uses: ./.keyhost/compliance
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          components: ""
+      - if: hashFiles('go.mod') != ''
+        uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
       - run: make
       - run: make test REPORT="--format junit --output compliance.junit.xml"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: compliance
@@ -31,7 +45,7 @@ jobs:
           mkdir release
           make test REPORT="--format in-toto --output release/test-result.json"
           cp "{{name}}.wasm" "{{name}}.compliance.toml" release/
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: startsWith(github.ref, 'refs/tags/v')
         with:
           name: release
@@ -46,13 +60,20 @@ jobs:
       id-token: write
       packages: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
+      - uses: actions/checkout@v7
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          ref: v{{version}}
+          path: .keyhost
+          persist-credentials: false
       - name: Install keyhost
-        env:
-          KEYHOST_REPOSITORY: ${{ vars.KEYHOST_REPOSITORY }}
-        run: cargo install --locked --git "$KEYHOST_REPOSITORY" keyhost-cli
+        uses: ./.keyhost/compliance
+        with:
+          repository: ${{ vars.KEYHOST_REPOSITORY }}
+          components: ""
       - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
       # Keyless signing records the repository's name in Sigstore's public transparency log.
       - name: Push, sign and attest
