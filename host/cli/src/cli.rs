@@ -127,7 +127,7 @@ pub(crate) enum Command {
     Compliance(Compliance),
     /// Create a component project in the language of your choice
     New(New),
-    /// Write the C bindings of the contract
+    /// Generate C or Go bindings for the plugin API
     Bindings(Bindings),
     /// Turn a core WebAssembly module into a component
     Componentize(Componentize),
