@@ -6,10 +6,11 @@ use keyhost_secrets::sha256::Digest;
 use serde::Deserialize;
 use serde_json::Value;
 use sigstore_verify::Error;
-use sigstore_verify::crypto::{parse_certificate_info, verify_signature};
+use sigstore_verify::crypto::{self, SigningScheme, parse_certificate_info, verify_signature};
 use sigstore_verify::types::bundle::VerificationMaterialContent;
 use sigstore_verify::types::{
-    Bundle, DsseEnvelope, KindVersion, MediaType, Sha256Hash, SignatureContent, Statement,
+    Bundle, DerPublicKey, DsseEnvelope, KindVersion, MediaType, Sha256Hash, SignatureContent,
+    Statement,
 };
 
 use super::policy::{Policy, Requirement};
@@ -53,7 +54,7 @@ pub(crate) fn check(bytes: &[u8], subject: Digest, policy: &Policy) -> Result<()
         Some(Requirement::Key(key, scheme)) if bundle.signing_certificate().is_none() => {
             // `Verifier` insists on a log entry or a timestamp. A pinned key needs neither,
             // and cosign writes neither when it signs without Sigstore's services.
-            verify_signature(key, &envelope.pae(), &envelope.signature.sig, *scheme).map_err(|_| {
+            verify_with_key(envelope, key, *scheme).map_err(|_| {
                 // The hint is not authenticated, so it only selects the error message.
                 match key_hint(&bundle) {
                     Some(hint) if hint.as_bytes() != Digest::of(key.as_bytes()).as_bytes() => {
@@ -74,6 +75,19 @@ pub(crate) fn check(bytes: &[u8], subject: Digest, policy: &Policy) -> Result<()
             }
         }
         _ => Err(other_signer()),
+    }
+}
+
+fn verify_with_key(
+    envelope: &DsseEnvelope,
+    key: &DerPublicKey,
+    scheme: SigningScheme,
+) -> Result<(), crypto::Error> {
+    let verify = |scheme| verify_signature(key, &envelope.pae(), &envelope.signature.sig, scheme);
+    match verify(scheme) {
+        // cosign uses the prehashed variant for imported keys, and the bundle does not say so.
+        Err(_) if scheme == SigningScheme::Ed25519 => verify(SigningScheme::Ed25519Ph),
+        result => result,
     }
 }
 

@@ -12,7 +12,7 @@ import hashlib
 import json
 import struct
 import sys
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 from cryptography import x509
@@ -64,8 +64,8 @@ def issue(key, critical, other=()):
         public_key=key.public_key(),
         serial_number=1 if is_ca else 2,
     )
-    builder = builder.not_valid_before(datetime.fromtimestamp(SIGNED_AT - 60, timezone.utc))
-    builder = builder.not_valid_after(datetime.fromtimestamp(SIGNED_AT + 540, timezone.utc))
+    builder = builder.not_valid_before(datetime.fromtimestamp(SIGNED_AT - 60, UTC))
+    builder = builder.not_valid_after(datetime.fromtimestamp(SIGNED_AT + 540, UTC))
     builder = builder.add_extension(usage, True).add_extension(critical, True)
     for item in other:
         builder = builder.add_extension(item, False)
