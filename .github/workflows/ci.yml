@@ -55,7 +55,7 @@ jobs:
           fetch-depth: 0
       - run: rustup default 1.95
       - if: runner.os == 'macOS'
-        run: brew install age pass redis shellcheck
+        run: brew install age argon2 pass redis shellcheck
       - if: runner.os == 'Linux'
         run: sudo sh host/test-support/setup.sh --system-packages
       - run: make check-install PROFILE=dev
