@@ -77,7 +77,8 @@ fn a_record_without_the_storages_key_is_an_error() {
     let scene = Scene::new(&stored("main"));
     scene.keep("example.com");
     scene.storage().delete(KEY.0, KEY.1).expect("delete");
-    refused(&scene.get("example.com"), 1, &["example.com"]);
+    refused(&scene.get("example.com"), 1, &["encryption key is missing"]);
+    assert!(!scene.storage().exists(KEY.0, KEY.1).expect("exists"));
 }
 
 #[test]
