@@ -120,6 +120,7 @@ seed("oci", json.dumps(bundle))
 seed("oci", json.dumps({"schemaVersion": 2, "config": blob, "layers": [blob]}))
 seed("oci", '{"auths":{"registry.example/a":{"auth":"YTpi"}},"credHelpers":{"https://registry.example":"a"}}')
 seed("oci", f"oci://registry.example:5000/a/b:1@{blob['digest']}")
+seed("http", "socks5://a:b@proxy:1\n*.a.example:443, 192.0.2.0/24,[::2]:1")
 seed("storage_entry", "value")
 # Message 1 of protocol 6's DynamicValue: MessagePack.
 seed("terraform_message", b"\x0a\x13\x85\xa1a\xa1x\xa1b\x01\xa1c\xc3\xa1d\x91\xa1y\xa1e\x80")

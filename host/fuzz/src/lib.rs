@@ -52,6 +52,23 @@ pub fn cases(data: &[u8]) {
     }
 }
 
+/// A proxy URL and a `NO_PROXY` list, one per line, and the search for an echoed secret.
+pub fn http(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    let (proxy, no_proxy) = text.split_once('\n').unwrap_or_default();
+    let url = keyhost_http::Url::parse("https://a.example").expect("valid");
+    let mut proxies = keyhost_http::Proxies::default();
+    proxies.https = proxy.to_owned();
+    // A proxy is used or refused, never skipped.
+    assert_eq!(proxies.for_url(&url) == Ok(None), proxy.is_empty());
+    proxies.no_proxy = format!("{no_proxy},a.example");
+    assert_eq!(proxies.for_url(&url), Ok(None));
+
+    let mut secrets = keyhost_http::Redactions::default();
+    secrets.remember(&data.into());
+    assert_eq!(secrets.occur_in(data), !data.is_empty());
+}
+
 /// Component files, before they are compiled.
 pub fn component(data: &[u8]) {
     weigh(data);

@@ -11,7 +11,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 15] = [
+const TARGETS: [(&str, Target); 16] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("cases", fuzz::cases),
@@ -22,6 +22,7 @@ const TARGETS: [(&str, Target); 15] = [
     ("envelope", fuzz::envelope),
     ("external_answer", fuzz::external_answer),
     ("external_request", fuzz::external_request),
+    ("http", fuzz::http),
     ("metadata", fuzz::metadata),
     ("oci", fuzz::oci),
     ("storage_entry", fuzz::storage_entry),
