@@ -35,7 +35,8 @@ pub fn find(directory: &Path) -> Result<Option<PathBuf>, ConfigError> {
 /// Every configuration in `directory` and its parents, nearest first. One that belongs to
 /// another user is an error.
 ///
-/// Outside a repository, parents are searched only if `directory` is inside `boundary`.
+/// Outside a repository, parents are searched only if `directory` is inside `boundary`: the
+/// directory of a configuration that the caller already trusts, whoever owns it.
 pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathBuf, ConfigError>> {
     let resolve = |path: &Path| fs::canonicalize(path.join(".")).ok();
     let Some(directory) = resolve(directory) else {
@@ -58,9 +59,12 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
     start
         .ancestors()
         .take_while(|parent| parent.starts_with(top))
-        .map(|parent| relative(&parent.join(FILE_NAME)))
+        .map(|parent| parent.join(FILE_NAME))
         .filter(|path| path.symlink_metadata().is_ok())
-        .map(|path| check_owner(path, &trusted))
+        .map(|path| match path.parent() == boundary.as_deref() {
+            true => Ok(relative(&path)),
+            false => check_owner(relative(&path), &trusted),
+        })
         .collect()
 }
 
