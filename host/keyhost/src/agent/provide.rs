@@ -54,7 +54,11 @@ impl Agent {
                 .filter_map(|named| named.method.key_provider());
             addresses.find_map(|address| self.stored_key_or_defer(&session, address, &stored))
         };
-        side_by_side(stored_key, new_keys).1
+        let (local_key, result) = side_by_side(stored_key, new_keys);
+        if result.is_ok() {
+            unlock_identities(&session, local_key.is_some());
+        }
+        result
     }
 
     pub(super) fn provide(
@@ -190,6 +194,29 @@ impl Agent {
             (Some((metadata, error)), _) if metadata == *stored => Err(error),
             (_, Some(_)) => session.providers().shared_decryption_key(address, stored),
             (_, None) => session.providers().decryption_key(address, stored),
+        }
+    }
+}
+
+/// Unlocks the age identities of methods that only decrypt. Their data is not at hand yet, but
+/// the round trip of a new key prompts in the same way and contacts no service.
+fn unlock_identities(session: &Session, has_state_key: bool) {
+    let config = session.config();
+    let names = config.targets().filter(|name| match name {
+        TargetName::State => !has_state_key,
+        other => matches!(other, TargetName::Remote(_)),
+    });
+    for named in names
+        .filter_map(|name| config.target(&name).ok())
+        .flat_map(|target| target.methods)
+    {
+        if let Some(address) = named
+            .method
+            .key_provider()
+            .filter(|address| address.kind() == "age")
+        {
+            // The method may never be needed. If it is, `tofu` reports the error.
+            let _ = session.providers().session_key(address);
         }
     }
 }
