@@ -97,7 +97,7 @@ fn table(verdicts: &[Verdict]) -> String {
     let suites = suites(verdicts);
     let mut text = format!("{:width$}", "");
     for suite in &suites {
-        text += &format!("  {suite}");
+        text += &format!("  {suite:>5}");
     }
     text.push('\n');
     for verdict in verdicts {
@@ -109,7 +109,7 @@ fn table(verdicts: &[Verdict]) -> String {
                 [passed, 0, _] => format!("{passed}/{passed}"),
                 [passed, failed, _] => format!("{passed}/{} ✗", passed + failed),
             };
-            text += &format!("  {cell:>width$}", width = suite.len());
+            text += &format!("  {cell:>width$}", width = suite.len().max(5));
         }
         text.push('\n');
     }

@@ -6,6 +6,7 @@ use std::sync::{Arc, LazyLock};
 use keyhost::credentials::object::CredentialsObject;
 use keyhost::envelope::{Contents, Kind};
 use keyhost::external_key_provider::read_request;
+use keyhost::key_provider::kms::fuzzing as kms;
 use keyhost::key_provider::metadata::check;
 use keyhost::state::inspection::Inspection;
 use keyhost::{
@@ -67,6 +68,33 @@ pub fn http(data: &[u8]) {
     let mut secrets = keyhost_http::Redactions::default();
     secrets.remember(&data.into());
     assert_eq!(secrets.occur_in(data), !data.is_empty());
+}
+
+/// A KMS response. Wherever it repeats the key or token (`$KEY`, `$TOKEN`), neither is visible.
+pub fn kms_response(data: &[u8]) {
+    let (key, encoded_key) = (
+        "example key of 24 bytes.",
+        "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu",
+    );
+    let token = "s.Zq81vLmW0pXe47TbKd92";
+    let body = String::from_utf8_lossy(data)
+        .replace("$KEY", encoded_key)
+        .replace("$TOKEN", token);
+    let [key, credential] = [key, token].map(|text| Secret::from(text.as_bytes()));
+    let visible = kms::response(body.as_bytes(), &key, &credential);
+    assert!(!visible.contains(encoded_key) && !visible.contains(token));
+}
+
+/// A KMS component's wrap URL, unwrap URL and key version, separated by spaces.
+pub fn kms_urls(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    if let [wrap, unwrap, version] = text.splitn(3, ' ').collect::<Vec<_>>()[..]
+        && let Ok(endpoints) = kms::Endpoints::new(wrap, unwrap)
+        && let Ok(url) = endpoints.unwrap_url(Some(version))
+    {
+        let delimiters = |url: &str| url.matches(['/', '?', '#', '@', '%']).collect::<String>();
+        assert_eq!(delimiters(&url), delimiters(unwrap));
+    }
 }
 
 /// Component files, before they are compiled.

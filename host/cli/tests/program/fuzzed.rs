@@ -11,7 +11,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 16] = [
+const TARGETS: [(&str, Target); 18] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("cases", fuzz::cases),
@@ -23,6 +23,8 @@ const TARGETS: [(&str, Target); 16] = [
     ("external_answer", fuzz::external_answer),
     ("external_request", fuzz::external_request),
     ("http", fuzz::http),
+    ("kms_response", fuzz::kms_response),
+    ("kms_urls", fuzz::kms_urls),
     ("metadata", fuzz::metadata),
     ("oci", fuzz::oci),
     ("storage_entry", fuzz::storage_entry),
