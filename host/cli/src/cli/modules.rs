@@ -26,6 +26,9 @@ pub(crate) struct Rekey {
     /// How long to wait for each state's lock, such as 30s or 5m
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_timeout)]
     pub(crate) lock_timeout: Duration,
+    /// Also rekey in backends without locking, which could overwrite a concurrent apply
+    #[arg(long)]
+    pub(crate) allow_unlocked: bool,
 }
 
 #[derive(Args)]

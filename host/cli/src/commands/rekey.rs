@@ -10,25 +10,23 @@ use crate::{error, files, modules, stderr};
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let (mut rekeyed, mut errors, mut backups) = (0, Vec::new(), BTreeSet::new());
     let rekey = |module: &Module<'_>, workspace: &str| {
+        if !command.allow_unlocked {
+            module.require_locking()?;
+        }
         let result = module.rekey(workspace, command.lock_timeout)?;
         backups.extend(module.unencrypted_backups());
-        Ok(result.map(|result| (result, module.missing_lock_setting())))
+        Ok(result)
     };
     modules::visit(global, &command.modules, rekey, |place, result| {
         let ((number, total), name) = (place.progress, place.name());
         let progress = |outcome| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
         match result {
             Ok(None) => progress("no state"),
-            Ok(Some((result, lock_setting))) => {
+            Ok(Some(result)) => {
                 rekeyed += 1;
                 progress("rekeyed");
                 for change in result.before.changes(&result.after) {
                     stderr::note(&format!("  {change}"));
-                }
-                if let Some(setting) = lock_setting {
-                    stderr::warning(&format!(
-                        "the backend does not lock, so concurrent runs can overwrite each other\nhelp: set `{setting}` in the backend block"
-                    ));
                 }
             }
             Err(error) => {

@@ -76,6 +76,17 @@ impl Module<'_> {
         ))
     }
 
+    /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
+    /// relies on the lock to keep a concurrent apply safe.
+    pub fn require_locking(&self) -> Result<()> {
+        match self.missing_lock_setting() {
+            None => Ok(()),
+            Some(setting) => Err(failure(format!(
+                "the backend does not lock, so rekeying could overwrite a concurrent apply\nhelp: set `{setting}` in the backend block, or stop all other runs and pass --allow-unlocked"
+            ))),
+        }
+    }
+
     /// Creates the key before `tofu` takes the lock, because that may prompt.
     fn new_metadata(&self, workspace: &str) -> Result<StoredMetadata> {
         let session = self.server.agent().module_in(&self.directory, workspace)?;
