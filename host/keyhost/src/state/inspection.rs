@@ -65,6 +65,16 @@ pub struct Parameters {
 impl Inspection {
     /// Reads what a file says.
     pub fn of(contents: &Contents) -> Result<Self, EnvelopeError> {
+        Self::read(contents, false)
+    }
+
+    /// Like [`Inspection::of`], but an `external` entry that holds age recipients is replaced
+    /// by the entries inside it.
+    pub fn with_recipients(contents: &Contents) -> Result<Self, EnvelopeError> {
+        Self::read(contents, true)
+    }
+
+    fn read(contents: &Contents, unwraps_recipients: bool) -> Result<Self, EnvelopeError> {
         Ok(match contents {
             Contents::Plain(Kind::Plan, _) => Self {
                 kind: Kind::Plan,
@@ -76,11 +86,11 @@ impl Inspection {
                 identity: Some(shown(&Identity::of_state(plaintext.expose())?)),
                 envelope: None,
             },
-            Contents::Encrypted(envelope) => Self::of_envelope(envelope),
+            Contents::Encrypted(envelope) => Self::of_envelope(envelope, unwraps_recipients),
         })
     }
 
-    fn of_envelope(envelope: &Envelope) -> Self {
+    fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
         // That of runs repeats the others, or has them inside.
         let lengths = envelope.metadata.values().map(|text| text.len() as u64);
         let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;
@@ -91,9 +101,10 @@ impl Inspection {
         // What somebody else put under such a name is no copy.
         let is_foreign =
             |key: &str| (unwrapped.as_ref()).is_some_and(|(all, _)| all.contains_key(key));
-        let has_recipients = unwrapped
-            .as_ref()
-            .is_some_and(|(all, _)| Readers::of(all) != Readers::default());
+        let has_recipients = unwraps_recipients
+            && unwrapped
+                .as_ref()
+                .is_some_and(|(all, _)| Readers::of(all) != Readers::default());
         let skips_common = has_recipients || envelope.metadata.keys().any(|key| is_method_key(key));
         let is_copy = |key: &str| is_method_key(key) || key == COMMON_KEY && skips_common;
         let is_shown = |key: &str| is_altered || !is_copy(key) || is_foreign(key);

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::batch::Batch;
-use crate::cli::StateInspect;
+use crate::cli::{Format, StateInspect};
 use crate::files;
 
 /// Shows what files say without any key.
@@ -18,7 +18,11 @@ pub(crate) fn run(command: &StateInspect) -> anyhow::Result<()> {
     let results = batch.map(|path| {
         let bytes = files::read(path)?;
         let size = bytes.len();
-        let inspection = Contents::of(bytes).and_then(|contents| Inspection::of(&contents));
+        let inspect = match command.format {
+            Format::Text => Inspection::with_recipients,
+            Format::Json => Inspection::of,
+        };
+        let inspection = Contents::of(bytes).and_then(|contents| inspect(&contents));
         let inspection =
             inspection.with_context(|| format!("{} cannot be inspected", files::name(path)))?;
         Ok((text(path, size, &inspection), json(path, size, &inspection)))
