@@ -163,11 +163,7 @@ pub enum Error {
     #[error("{0}")]
     Method(String),
     /// No method opens it.
-    #[error(
-        "no method can decrypt it: {}{}",
-        list(attempts),
-        have(attempts, metadata_keys)
-    )]
+    #[error("no method can decrypt it: {}", list(attempts, metadata_keys))]
     Closed {
         /// Every method that was tried, and why it failed.
         attempts: Vec<(String, Error)>,
@@ -206,7 +202,8 @@ pub enum Error {
     },
     /// This user could not recover a new key from its metadata.
     #[error(
-        "refusing to encrypt with a key that you cannot recover\n  {0}\nhelp: check that you may decrypt with this key provider, and that it supports all of its settings"
+        "refusing to encrypt with a key that you cannot recover\n  {}",
+        with_help(.0, "check that you may decrypt with this key provider, and that it supports all of its settings")
     )]
     Unrecoverable(Box<Error>),
     /// The recovery identity cannot decrypt the data key.
@@ -247,12 +244,28 @@ impl Error {
     }
 }
 
-fn list(attempts: &[(String, Error)]) -> String {
-    let attempts = attempts.iter();
-    let attempts: Vec<_> = attempts
-        .map(|(method, error)| format!("{method}: {error}"))
-        .collect();
-    attempts.join("; ")
+fn list(attempts: &[(String, Error)], keys: &[String]) -> String {
+    let (mut causes, mut help) = (Vec::new(), String::new());
+    for (method, error) in attempts {
+        let mut cause = format!("{method}: {error}");
+        // Help lines follow all the causes.
+        let advice = cause.split_off(cause.find(HELP).unwrap_or(cause.len()));
+        if !help.contains(&advice) {
+            help += &advice;
+        }
+        causes.push(cause);
+    }
+    causes.join("; ") + &have(attempts, keys) + &help
+}
+
+const HELP: &str = "\nhelp: ";
+
+/// Adds general advice to a cause that has none of its own.
+fn with_help(cause: &Error, help: &str) -> String {
+    match cause.to_string() {
+        text if text.contains(HELP) => text,
+        text => text + HELP + help,
+    }
 }
 
 /// Which metadata there is, unless that was told already.
