@@ -9,6 +9,8 @@
 mod chains;
 #[path = "secrecy/instructions.rs"]
 mod instructions;
+#[path = "secrecy/kms.rs"]
+mod kms;
 
 use std::cell::RefCell;
 use std::ops::Range;

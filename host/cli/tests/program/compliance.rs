@@ -233,11 +233,15 @@ fn every_check_has_a_guest_that_fails_it() {
     let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
     let failed: BTreeSet<_> = rows.map(|(_, _, id)| *id).chain(elsewhere).collect();
+    let kms = include_str!("../transcripts/kms-compliance.md");
+    // No guest can fail this check: it never sees a failing response.
+    let tests_the_host = "kms/failing-responses";
     let checks = keyhost_compliance::runner::checks();
     let unfailed: Vec<_> = checks
         .iter()
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
+        .filter(|id| !kms.contains(&format!("FAILED {id} of")) && *id != tests_the_host)
         .collect();
     assert!(unfailed.is_empty(), "{unfailed:?}");
 }
