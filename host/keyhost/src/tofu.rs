@@ -31,7 +31,7 @@ mod terragrunt;
 mod writer;
 
 pub use callback::Callback;
-pub use discovery::find_modules;
+pub use discovery::{find_modules, find_root_modules};
 pub use encryption::{Encryption, is_unencrypted, refusal};
 pub use invocation::{Invocation, Mode};
 pub use migration::{Access, Migration, OtherMethod};

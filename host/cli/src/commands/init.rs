@@ -42,9 +42,14 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     };
     let name = files::shown(&config);
     let mut report = String::new();
+    let names_no_key =
+        command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none();
+    let inherited = global.config_path();
+    let inherits = inherited != config && inherited.is_file();
+    let modules = tofu::find_root_modules(files::parent(&config)).unwrap_or_default();
     if config.exists() {
         ensure!(
-            command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none(),
+            names_no_key,
             "{name} already exists, and stays as it is: remove it, or change the source in it"
         );
         let found = global.load_config()?;
@@ -61,7 +66,21 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             let file = files::shown(file);
             report += &format!("{file} is missing: copy it from whoever encrypts with it\n");
         }
+    } else if inherits
+        && names_no_key
+        && !modules.is_empty()
+        && global.load_config()?.has_target(&TargetName::State)
+    {
+        // A new passphrase would lock out everyone who shares the inherited configuration.
+        report += &format!(
+            "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
+            files::shown(&inherited)
+        );
     } else {
+        ensure!(
+            global.named_config().is_some() || !config.with_extension("json").exists(),
+            "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
+        );
         if Syntax::of(&config) == Syntax::Json {
             let message = "init writes HCL: name a file that does not end in .json";
             return Err(UsageError(message.to_owned()).into());
@@ -104,10 +123,9 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             Some(Kdf::Argon2id) => "argon2id",
         };
         let text = text.replace("KDF", kdf).replace("SOURCE", &source);
-        let inherited = global.config_path();
         files::create(&config, text.as_bytes(), 0o644)?;
         report += &format!("wrote {name}\n{kept}");
-        if inherited != config && inherited.is_file() {
+        if inherits {
             report += &format!(
                 "it takes the place of {} for this directory\n",
                 files::shown(&inherited)
@@ -117,6 +135,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let own_method = guard::own_method(&config);
     if own_method.is_none() && !command.no_guard {
         report += &guard::install(&config)?;
+        report += &guard::report_missing(&modules);
     }
     if command.recipients.is_some() {
         report +=

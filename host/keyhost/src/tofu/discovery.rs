@@ -19,22 +19,31 @@ const STATE_FILES: [&str; 3] = [
     ".terraform/terraform.tfstate",
 ];
 
-/// Returns `directory` if it has module files, or else every Terragrunt unit and every module with
-/// a backend or a local state in or below it. Hidden directories and links are not searched.
+/// Returns the result of [`find_root_modules`], and `directory` itself if it has module files.
 ///
 /// # Errors
 /// If a directory cannot be read, or nothing is found.
 pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
-    if !list(directory)?.files.is_empty() {
-        return Ok(vec![directory.to_owned()]);
+    let mut found = find_root_modules(directory)?;
+    if !found.iter().any(|path| path == directory) && !list(directory)?.files.is_empty() {
+        found.insert(0, directory.to_owned());
     }
+    match found.is_empty() {
+        true => Err(failure("found no OpenTofu root module or Terragrunt unit")),
+        false => Ok(found),
+    }
+}
+
+/// Returns every Terragrunt unit and every module with a backend or a local state in or below
+/// `directory`. Hidden directories and links are not searched.
+///
+/// # Errors
+/// If a directory cannot be read.
+pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
     let (mut found, mut templates) = (Vec::new(), Vec::new());
     search(directory, &mut found, &mut templates)?;
     if !found.iter().any(|path| terragrunt::is_unit(path)) {
         found.append(&mut templates);
-    }
-    if found.is_empty() {
-        return Err(failure("found no OpenTofu root module or Terragrunt unit"));
     }
     found.sort();
     Ok(found)

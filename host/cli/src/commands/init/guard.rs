@@ -1,6 +1,6 @@
 //! Installs the file that stops `tofu` from running without keyhost.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use keyhost::tofu::guard;
 use keyhost_config::inputs::Inputs;
@@ -13,6 +13,21 @@ use crate::files;
 pub(super) fn own_method(config: &Path) -> Option<String> {
     let module = Outline::read(files::parent(config), &Inputs::default());
     guard::own_method(&module).map(str::to_owned)
+}
+
+/// Lists the modules in which `tofu` can still write an unencrypted state.
+pub(super) fn report_missing(modules: &[PathBuf]) -> String {
+    let is_unguarded = |module: &&PathBuf| {
+        let path = module.join(guard::FILE_NAME);
+        !path.exists() && own_method(&path).is_none()
+    };
+    let line = |module: &PathBuf| {
+        format!(
+            "{} has no guard yet: run `keyhost init` there too\n",
+            files::shown(module)
+        )
+    };
+    modules.iter().filter(is_unguarded).map(line).collect()
 }
 
 /// Writes the guard beside `config` unless it exists, and returns a report.
