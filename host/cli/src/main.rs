@@ -20,7 +20,9 @@ use std::io;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use clap::error::ContextValue;
 use clap::{CommandFactory, Parser};
+use keyhost_secrets::shown_text;
 
 keyhost_secrets::detect_closed_output!();
 
@@ -72,9 +74,17 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
     }
     match cli::Cli::try_parse_from(arguments) {
         Ok(cli) => commands::run(cli),
+        Err(error) if quotes_key(&error) => Err(error::UsageError(format!(
+            "{}; it looks like a key or token, so it is not shown\nhelp: pass the path of a file instead, or see --help",
+            error.kind()
+        )).into()),
         Err(error) if error.use_stderr() => error.exit(),
         Err(help) => files::print_with(&|_| help.print()),
     }
+}
+
+fn quotes_key(error: &clap::Error) -> bool {
+    error.context().any(|(_, value)| matches!(value, ContextValue::String(text) if shown_text::is_key_material(text)))
 }
 
 /// The client hides standard error at times, and writes to standard input to

@@ -52,6 +52,11 @@ pub fn path(path: &Path) -> String {
     }
 }
 
+/// Whether a path or an argument looks like a private key or a token.
+pub fn is_key_material(text: impl AsRef<Path>) -> bool {
+    key_material::is_in(text.as_ref())
+}
+
 /// Secrets to keep out of messages and to detect in responses.
 #[derive(Clone, Default)]
 pub struct Redactions {

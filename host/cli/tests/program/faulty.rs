@@ -420,7 +420,7 @@ fn a_component_for_another_version_of_the_contract_is_told_both() {
         "(component (instance $i) (export \"keyhost:plugin/key-provider@0.1.0\" (instance $i)))",
     );
     let error = refused(&path).to_string();
-    for part in ["version 0.1.0", "has 0.2.0", "build it again"] {
+    for part in ["version 0.1.0", "has 0.2.0", "docs/upgrading.md"] {
         assert!(error.contains(part), "{error}");
     }
 }

@@ -200,5 +200,10 @@ fn explain(subject: &str, config: &str, target: &TargetName, causes: &[String]) 
         [] => "it has no metadata under the names that this configuration uses".to_owned(),
         causes => causes.join("\n  "),
     };
-    format!("{config} cannot decrypt {subject}\n  {causes}\nhelp: {help}")
+    let message = format!("{config} cannot decrypt {subject}\n  {causes}");
+    // A provider's own advice is more specific.
+    match causes.contains("\nhelp: ") {
+        true => message,
+        false => format!("{message}\nhelp: {help}"),
+    }
 }

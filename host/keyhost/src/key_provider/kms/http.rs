@@ -75,7 +75,7 @@ impl HttpTransport {
             .chain(headers)
             .collect();
         match parts.is_empty() {
-            true => "anonymous (the block sets no credentials)".to_owned(),
+            true => "anonymous (the credentials are unset or empty)".to_owned(),
             false => parts.join(" and "),
         }
     }
