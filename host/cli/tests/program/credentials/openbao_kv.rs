@@ -18,7 +18,7 @@ const ACCESS: &str = "root-of-this-test-alone-8Jw";
 /// A server with [`TOKEN`] for `example.com`.
 fn server(options: &[&str]) -> Server {
     let server = Server::start("bao", |port, _| {
-        let address = format!("-dev-listen-address=0.0.0.0:{port}");
+        let address = format!("-dev-listen-address=127.0.0.1:{port}");
         let root = format!("-dev-root-token-id={ACCESS}");
         let common = ["server", "-dev", "-dev-no-store-token", "-log-level=error"];
         [&common[..], &[&address, &root], options]
@@ -97,6 +97,22 @@ impl Listener {
     }
 }
 
+/// Forwards connections to `port` from an address that the certificate does not name.
+fn relay(port: u16) -> String {
+    let listener = std::net::TcpListener::bind("127.0.0.2:0").expect("listener");
+    let address = listener.local_addr().expect("address").to_string();
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let server = std::net::TcpStream::connect(("127.0.0.1", port)).expect("server");
+            for pair in [[&client, &server], [&server, &client]] {
+                let [mut from, mut to] = pair.map(|stream| stream.try_clone().expect("stream"));
+                std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+            }
+        }
+    });
+    address
+}
+
 #[test]
 fn a_token_comes_from_the_server() {
     let server = server(&[]);
@@ -129,7 +145,7 @@ fn a_certificate_proves_the_server() {
 fn a_server_of_another_name_is_told_nothing() {
     let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");
-    let place = format!("127.0.0.2:{}", server.port);
+    let place = relay(server.port);
     let named = scene(&format!("https://{place}"), &place);
     refused(
         &get_trusting(&named, &certificates),
