@@ -99,14 +99,14 @@ impl Listener {
 
 /// Forwards connections to `port` from an address that the certificate does not name.
 fn relay(port: u16) -> String {
-    let listener = std::net::TcpListener::bind("127.0.0.2:0").expect("listener");
+    let listener = TcpListener::bind("127.0.0.2:0").expect("listener");
     let address = listener.local_addr().expect("address").to_string();
-    std::thread::spawn(move || {
+    thread::spawn(move || {
         for client in listener.incoming().flatten() {
-            let server = std::net::TcpStream::connect(("127.0.0.1", port)).expect("server");
+            let server = TcpStream::connect(("127.0.0.1", port)).expect("server");
             for pair in [[&client, &server], [&server, &client]] {
                 let [mut from, mut to] = pair.map(|stream| stream.try_clone().expect("stream"));
-                std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+                thread::spawn(move || std::io::copy(&mut from, &mut to));
             }
         }
     });
