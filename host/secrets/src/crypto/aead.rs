@@ -106,7 +106,7 @@ where
     let Ok(cipher) = C::new_from_slice(key.expose()) else {
         let length = key.len();
         return invalid(format!(
-            "AES-GCM takes a key of 16, 24 or 32 bytes, not of {length}"
+            "an AES-GCM key must have 16, 24 or 32 bytes, not {length}"
         ));
     };
     let length = data.len();
@@ -114,7 +114,7 @@ where
     let parts = parts.and_then(|(nonce, rest)| Some((nonce, rest.split_last_chunk_mut()?)));
     let Some((nonce, (text, tag))) = parts else {
         return invalid(format!(
-            "{length} bytes of encrypted data: at least {OVERHEAD} are needed"
+            "the encrypted data has {length} bytes, but the minimum is {OVERHEAD}"
         ));
     };
     let nonce = (&*nonce).into();

@@ -40,9 +40,9 @@ pub fn decode_hex(text: &Secret) -> Result<Secret, CryptoError> {
                     format!("an odd number of digits ({})", text.len())
                 }
                 hex::FromHexError::InvalidHexCharacter { index, .. } => {
-                    format!("character {} is no hexadecimal digit", index + 1)
+                    format!("character {} is not a hexadecimal digit", index + 1)
                 }
-                hex::FromHexError::InvalidStringLength => "the wrong length".to_owned(),
+                hex::FromHexError::InvalidStringLength => "invalid length".to_owned(),
             })
         })
 }

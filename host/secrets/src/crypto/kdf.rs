@@ -72,10 +72,12 @@ impl Kdf {
         let length = self.length as usize;
         match self.algorithm {
             Algorithm::Pbkdf2 { iterations, .. } if iterations == 0 || length == 0 => Err(invalid(
-                "pbkdf2 takes at least 1 iteration and 1 byte of key",
+                "pbkdf2 requires at least 1 iteration and a length of at least 1 byte",
             )),
             Algorithm::Hkdf { hash, .. } if !(1..=255 * hash.output_length()).contains(&length) => {
-                Err(invalid("hkdf derives between 1 byte and 255 digests"))
+                Err(invalid(
+                    "the hkdf length must be from 1 byte to 255 digests",
+                ))
             }
             Algorithm::Argon2id { .. } if self.salt.len() < argon2::MIN_SALT_LEN => {
                 Err(argon2_error(argon2::Error::SaltTooShort))

@@ -14,7 +14,7 @@ use crate::secret::Secret;
 pub fn hmac(key: &Secret, message: &[u8], hash: HashFunction) -> Result<Vec<u8>, CryptoError> {
     fn compute<M: Mac + KeyInit>(key: &Secret, message: &[u8]) -> Result<Vec<u8>, CryptoError> {
         let mut mac = <M as KeyInit>::new_from_slice(key.expose())
-            .map_err(|_| CryptoError::InvalidParameter("hmac key length".to_owned()))?;
+            .map_err(|_| CryptoError::InvalidParameter("invalid hmac key length".to_owned()))?;
         mac.update(message);
         Ok(mac.finalize().into_bytes().to_vec())
     }
@@ -32,7 +32,9 @@ pub fn hkdf(key: &Secret, info: &[u8], length: usize) -> Result<Secret, CryptoEr
     let mut output = vec![0; length];
     let expanded = Hkdf::<Sha256>::new(None, key.expose()).expand(info, &mut output);
     expanded.map_err(|_| {
-        CryptoError::InvalidParameter(format!("hkdf does not give {length} bytes: 8160 at most"))
+        CryptoError::InvalidParameter(format!(
+            "the hkdf length must be at most 8160 bytes, not {length}"
+        ))
     })?;
     Ok(Secret::new(output))
 }

@@ -36,7 +36,9 @@ impl Random {
 pub fn bytes(length: usize) -> Result<Vec<u8>, CryptoError> {
     let mut bytes = vec![0; length];
     getrandom::fill(&mut bytes).map_err(|error| {
-        CryptoError::InvalidParameter(format!("the system's random number generator: {error}"))
+        CryptoError::InvalidParameter(format!(
+            "the system's random number generator failed: {error}"
+        ))
     })?;
     Ok(bytes)
 }

@@ -1,9 +1,11 @@
 //! Iterates one block with the lowest latency: the rounds run in general registers while the
-//! vector units compute the message schedule.
+//! vector units compute the message schedule, four words at a time.
 
 use std::arch::x86_64::{
-    _mm_add_epi64 as add, _mm_alignr_epi8 as align, _mm_extract_epi64 as extract, _mm_set_epi64x,
-    _mm_slli_epi64 as shift_left, _mm_srli_epi64 as shift_right, _mm_xor_si128 as xor,
+    __m128i, __m256i, _mm_add_epi64, _mm_slli_epi64, _mm_srli_epi64, _mm_xor_si128,
+    _mm256_add_epi64 as add, _mm256_blend_epi32, _mm256_extract_epi64 as extract,
+    _mm256_extracti128_si256 as half, _mm256_permute4x64_epi64, _mm256_set_m128i,
+    _mm256_setr_epi64x, _mm256_slli_epi64, _mm256_srli_epi64, _mm256_xor_si256,
 };
 use std::hint::black_box;
 
@@ -23,54 +25,99 @@ pub(super) fn iterate(block: &mut Block, iterations: u32) {
     }
 }
 
-macro_rules! rotate {
-    ($x:expr, $bits:literal) => {
-        xor(shift_right::<$bits>($x), shift_left::<{ 64 - $bits }>($x))
-    };
-}
-
 /// Replaces `digest` with the hash of a key block, whose state is `state`, followed by `digest`.
 #[target_feature(enable = "avx2,bmi1,bmi2")]
-#[inline(never)]
+#[inline]
 fn compress(state: &[u64; 8], digest: &mut [u64; 8]) {
-    let pair = |words: &[u64], i: usize| {
-        _mm_set_epi64x(words[2 * i + 1].cast_signed(), words[2 * i].cast_signed())
-    };
-    let words = |x| {
-        [
-            extract::<0>(x).cast_unsigned(),
-            extract::<1>(x).cast_unsigned(),
-        ]
-    };
-    let mut w = [_mm_set_epi64x(0, 0); 8];
-    for i in 0..4 {
-        (w[i], w[i + 4]) = (pair(digest, i), pair(&PADDING, i));
-    }
+    let mut w = [
+        load(digest, 0),
+        load(digest, 1),
+        load(&PADDING, 0),
+        load(&PADDING, 1),
+    ];
     // Passing the schedule through memory is cheaper than extracting each word from its vector.
-    let mut inputs = [[0; 2]; 8];
-    for i in 0..8 {
-        inputs[i] = words(add(w[i], pair(&K, i)));
+    let mut inputs = [[0; 4]; 4];
+    for i in 0..4 {
+        inputs[i] = store(add(w[i], load(&K, i)));
     }
+    let mut high = half::<1>(w[3]);
     let mut working = *state;
-    for k in &K.as_chunks::<16>().0[1..] {
+    unroll!(group in [1 2 3 4] {
         black_box(&mut inputs);
-        unroll!(i in [0 1 2 3 4 5 6 7] {
-            let (x, y) = (align::<8>(w[(i + 1) % 8], w[i]), w[(i + 7) % 8]);
-            let s0 = xor(xor(rotate!(x, 1), rotate!(x, 8)), shift_right::<7>(x));
+        // The empty barriers keep scalar and vector instructions interleaved.
+        unroll!(i in [0 1 2 3] {
+            let s0 = sigma0(skip_word(w[i], w[(i + 1) % 4]));
             working = round(working, inputs[i][0]);
-            let s1 = xor(xor(rotate!(y, 19), rotate!(y, 61)), shift_right::<6>(y));
-            w[i] = add(add(add(w[i], s0), align::<8>(w[(i + 5) % 8], w[(i + 4) % 8])), s1);
+            black_box(());
+            let partial = add(add(w[i], s0), skip_word(w[(i + 2) % 4], w[(i + 3) % 4]));
+            let low = _mm_add_epi64(half::<0>(partial), sigma1(high));
             working = round(working, inputs[i][1]);
-            inputs[i] = words(add(w[i], pair(k, i)));
+            black_box(());
+            high = _mm_add_epi64(half::<1>(partial), sigma1(low));
+            working = round(working, inputs[i][2]);
+            black_box(());
+            w[i] = _mm256_set_m128i(high, low);
+            working = round(working, inputs[i][3]);
+            inputs[i] = store(add(w[i], load(&K, 4 * group + i)));
+            black_box(());
         });
-    }
+    });
     black_box(&mut inputs);
-    unroll!(i in [0 1 2 3 4 5 6 7] {
-        working = round(round(working, inputs[i][0]), inputs[i][1]);
+    unroll!(i in [0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15] {
+        working = round(working, inputs[i / 4][i % 4]);
     });
     for i in 0..8 {
         digest[i] = state[i].wrapping_add(working[i]);
     }
+}
+
+/// The `index`th group of four words.
+#[target_feature(enable = "avx2")]
+#[inline]
+fn load(words: &[u64], index: usize) -> __m256i {
+    let word = |i: usize| words[4 * index + i].cast_signed();
+    _mm256_setr_epi64x(word(0), word(1), word(2), word(3))
+}
+
+#[target_feature(enable = "avx2")]
+#[inline]
+fn store(x: __m256i) -> [u64; 4] {
+    [
+        extract::<0>(x).cast_unsigned(),
+        extract::<1>(x).cast_unsigned(),
+        extract::<2>(x).cast_unsigned(),
+        extract::<3>(x).cast_unsigned(),
+    ]
+}
+
+/// The last three words of `first`, then the first word of `second`.
+#[target_feature(enable = "avx2")]
+#[inline]
+fn skip_word(first: __m256i, second: __m256i) -> __m256i {
+    _mm256_permute4x64_epi64::<0b00_11_10_01>(_mm256_blend_epi32::<0b11>(first, second))
+}
+
+#[target_feature(enable = "avx2")]
+#[inline]
+fn sigma0(x: __m256i) -> __m256i {
+    use {_mm256_slli_epi64 as left, _mm256_srli_epi64 as right, _mm256_xor_si256 as xor};
+    let rotations = xor(
+        xor(right::<1>(x), left::<63>(x)),
+        xor(right::<8>(x), left::<56>(x)),
+    );
+    xor(rotations, right::<7>(x))
+}
+
+/// Takes only two words, because each word of the schedule depends on the one two places earlier.
+#[target_feature(enable = "avx2")]
+#[inline]
+fn sigma1(x: __m128i) -> __m128i {
+    use {_mm_slli_epi64 as left, _mm_srli_epi64 as right, _mm_xor_si128 as xor};
+    let rotations = xor(
+        xor(right::<19>(x), left::<45>(x)),
+        xor(right::<61>(x), left::<3>(x)),
+    );
+    xor(rotations, right::<6>(x))
 }
 
 /// `input` is the sum of the round's constant and its word of the schedule.
