@@ -126,6 +126,7 @@ impl Encryption {
         let mut writer = Writer {
             program: &self.program,
             access: self.access,
+            invocation,
             agent,
             session: &session,
             known_keys,

@@ -4,6 +4,8 @@ use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use keyhost_config::target::TargetName;
+
 /// How a command uses states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -32,6 +34,7 @@ pub struct Invocation {
     pub saves_plan: bool,
     /// Whether the subcommand usually writes the state.
     pub(super) changes_state: bool,
+    pub(super) is_plan: bool,
 }
 
 impl Invocation {
@@ -68,6 +71,7 @@ impl Invocation {
                 .iter()
                 .filter_map(|word| option(word))
                 .any(|(name, _)| name == "out"),
+            is_plan: subcommand(&arguments).first() == Some(&"plan"),
             changes_state: matches!(
                 subcommand(&arguments)[..],
                 ["apply" | "destroy" | "import" | "taint" | "untaint", ..]
@@ -79,6 +83,17 @@ impl Invocation {
     /// Whether the command is `tofu` itself, working on the state of [`Invocation::directory`].
     pub fn is_tofu(&self) -> bool {
         matches!(self.mode, Mode::ReadWrite | Mode::ReadOnly)
+    }
+
+    /// Whether the command is expected to write this target. `TF_CLI_ARGS` and backends that create
+    /// an empty state can make this wrong, so it must never decide whether data is encrypted.
+    pub(super) fn may_write(&self, target: &TargetName) -> bool {
+        match (self.mode, target) {
+            (Mode::ReadOnly, _) => false,
+            (Mode::ReadWrite, TargetName::Plan) => self.saves_plan,
+            (Mode::ReadWrite, _) => !self.is_plan,
+            _ => true,
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks, first_of};
 use super::callback::Callback;
+use super::invocation::Invocation;
 use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::targets::{AesGcm, Target};
@@ -29,6 +30,7 @@ const BUILT_IN: [&str; 6] = [
 pub(super) struct Writer<'a> {
     pub(super) program: &'a [String],
     pub(super) access: Access,
+    pub(super) invocation: &'a Invocation,
     pub(super) agent: &'a Agent,
     pub(super) session: &'a Session,
     pub(super) known_keys: BTreeSet<String>,
@@ -108,7 +110,8 @@ impl Writer<'_> {
         let key = names::metadata_key(&method.address);
         free_keys.remove(&key);
         let mut keys = self.provider(target, role, &key)?;
-        if writes && free_keys.remove(COMMON_KEY) {
+        // The copy doubles the processes that `tofu` starts, even if it only reads.
+        if writes && self.invocation.may_write(target) && free_keys.remove(COMMON_KEY) {
             keys = first_of(vec![keys, self.provider(target, Role::Copy, COMMON_KEY)?]);
         }
         // A module can refer to the state's method by name, but never to one that cannot encrypt.
