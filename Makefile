@@ -9,7 +9,7 @@
 # make bench          measure the release build and write docs/benchmarks.md; see also bench-smoke
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
 # make deb            write a Debian package to target/release-files; see also archive, sbom
-# make check-deb      run the quick start with the program from the Debian package
+# make check-deb      run the quick start and both tutorials with the Debian package
 # make check-install  run the quick start with the program from `cargo install --git`
 # make packed         check that the packaged crates compile
 # make picture        draw docs/run.svg from the quick start's transcript
@@ -47,7 +47,7 @@ endurance: guests fuzz
 	KEYHOST_CALLS=100000 $(CARGO) test --locked --workspace --test many_calls
 	$(CARGO) test --locked --workspace --test program -- --ignored
 
-# Each target for so many seconds; what is found lies in host/fuzz/artifacts.
+# Seconds per fuzz target. Failing inputs are saved in host/fuzz/artifacts.
 FUZZ_SECONDS ?= 600
 fuzz: setup
 	command -v cargo-fuzz >/dev/null || $(CARGO) install --locked cargo-fuzz@0.13.2
@@ -60,7 +60,7 @@ demo: without-compiler
 without-compiler: setup
 	$(SHARE_BUILD_DIR) $(CARGO) build --locked --package keyhost-cli --no-default-features --target-dir target/without-compiler
 
-# Many tests wait for something: more run at once than there are processors.
+# Many tests wait for I/O, so run more of them than there are cores.
 export RUST_TEST_THREADS ?= 4
 
 # These need a server, so transcripts run their compliance checks.
@@ -78,7 +78,7 @@ test: guests without-compiler transcripts
 		--cases $(GUESTS)/$$name.compliance.toml --cache-dir "$(CACHE)" || exit; done
 	cd guest-providers && $(CARGO) test --quiet --locked --workspace --lib && $(CARGO) test --quiet --locked --doc --package keyhost-guest
 
-# What users type and see, with the installed program. UPDATE=-iy writes what they see now.
+# Runs the transcripts against the installed program. UPDATE=-iy records the current output.
 transcripts: tools guests
 	$(MAKE) install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
 	ls -S $(TRANSCRIPTS) | PATH="$(CURDIR)/target/installed/usr/bin:$$PATH" GUESTS="$(CURDIR)/$(GUESTS)" \
@@ -94,11 +94,11 @@ components: bindings
 	rustc=$$(command -v /usr/bin/rustc || echo rustc); $$rustc --version > host/components/COMPILER
 	UPDATE=1 $(CARGO) test --locked --workspace --lib the_bytecode_is_that_of_the_component
 
-# What the SDK for Rust has of the contract.
+# Regenerates the Rust SDK's bindings from wit/.
 bindings: setup
 	UPDATE=1 $(CARGO) test --locked --workspace --bins the_sdk_has_the_bindings_of_the_contract
 
-# With the tests: one set of features, one build of everything below.
+# Builds the tests too, so that dependencies are compiled with only one set of features.
 keyhost: setup
 	$(CARGO) test --locked --workspace --no-run
 

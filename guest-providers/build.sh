@@ -67,8 +67,8 @@ export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-target}"
 packages="-p keyhost-guest-static -p keyhost-guest-pbkdf2 -p keyhost-guest-xor"
 [ "${3:-}" = --all ] && packages="--workspace --exclude keyhost-faulty-guests"
 # shellcheck disable=SC2086
-$CARGO build --quiet --locked --release --target $target $build_std $packages
-modules="$CARGO_TARGET_DIR/$target/release"
+$CARGO build --quiet --locked --profile bundled --target $target $build_std $packages
+modules="$CARGO_TARGET_DIR/$target/bundled"
 mkdir -p "$output"
 for module in "$modules"/*_provider.wasm "$modules"/*_helper.wasm "$modules"/*_resource.wasm; do
     [ -e "$module" ] || continue
@@ -85,5 +85,5 @@ $CARGO build --quiet --locked --release --target $target $build_std \
 mkdir -p "$output/faulty"
 for source in faulty/guests/*.rs; do
     name=$(basename "$source" .rs)
-    "$keyhost" componentize --output "$output/faulty/$name.wasm" "$modules/examples/$name.wasm"
+    "$keyhost" componentize --output "$output/faulty/$name.wasm" "$CARGO_TARGET_DIR/$target/release/examples/$name.wasm"
 done

@@ -27,17 +27,17 @@ pub struct Cases {
     /// Blocks in HCL's JSON syntax.
     #[serde(default)]
     pub json: Vec<ParseCase>,
-    /// Attributes that decode, and build or do not.
+    /// Attributes that decode, each with the expected result of `check`.
     #[serde(default)]
     pub config: Vec<ConfigCase>,
     /// Stored metadata: absent, valid and invalid.
     #[serde(default)]
     pub metadata: Vec<MetadataCase>,
-    /// How the provider gives keys.
+    /// The expected behavior of a key provider.
     pub provide: Option<ProvideCase>,
-    /// What the credentials helper decides.
+    /// The expected behavior of a credentials helper.
     pub helper: Option<HelperCase>,
-    /// How the ephemeral resource lends.
+    /// The expected behavior of an ephemeral resource.
     pub ephemeral: Option<EphemeralCase>,
 }
 
@@ -46,13 +46,13 @@ pub struct Cases {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ParseCase {
-    /// What the case is called.
+    /// The name of the case, shown in reports.
     pub name: String,
     /// The block.
     pub text: String,
     /// Whether it decodes.
     pub valid: bool,
-    /// Whether a provider can be built of it; only asked where it decodes.
+    /// Whether `check` accepts the block. Ignored if the block does not decode.
     #[serde(default)]
     pub valid_build: bool,
 }
@@ -61,12 +61,12 @@ pub struct ParseCase {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ConfigCase {
-    /// What the case is called.
+    /// The name of the case, shown in reports.
     pub name: String,
-    /// The attributes, as in the JSON syntax: references are texts.
+    /// The attributes as in the JSON syntax, with references as strings.
     #[serde(default)]
     pub attributes: BTreeMap<String, Value>,
-    /// Whether a provider can be built of them.
+    /// Whether `check` accepts the attributes.
     pub valid_build: bool,
 }
 
@@ -74,63 +74,63 @@ pub struct ConfigCase {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct MetadataCase {
-    /// What the case is called.
+    /// The name of the case, shown in reports.
     pub name: String,
-    /// The attributes to build with.
+    /// The block's attributes.
     #[serde(default)]
     pub attributes: BTreeMap<String, Value>,
     /// The metadata as JSON; absent for a first call.
     pub metadata: Option<String>,
-    /// Whether it is valid; without meaning where it is absent.
+    /// Whether the metadata is valid. Ignored if there is none.
     #[serde(default)]
     pub valid: bool,
-    /// The decryption key that it gives, in hexadecimal, where it is known.
+    /// The expected decryption key in hexadecimal, if it is known.
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
     pub decryption_key: Option<Vec<u8>>,
 }
 
-/// How the provider gives keys.
+/// The expected behavior of a key provider.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ProvideCase {
-    /// The attributes to build with.
+    /// The block's attributes.
     #[serde(default)]
     pub attributes: BTreeMap<String, Value>,
     /// The length of both keys in bytes.
     pub key_length: usize,
-    /// The encryption key in hexadecimal, where it is the same at every call.
+    /// The expected encryption key in hexadecimal, for a deterministic provider.
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
     pub encryption_key: Option<Vec<u8>>,
 }
 
-/// What the credentials helper decides.
+/// The expected behavior of a credentials helper.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HelperCase {
-    /// The attributes to build with.
+    /// The block's attributes.
     #[serde(default)]
     pub attributes: BTreeMap<String, Value>,
-    /// Whether it refuses to store and to forget.
+    /// Whether the helper rejects `store` and `forget`.
     #[serde(default)]
     pub read_only: bool,
-    /// Which token a client gets, by host.
+    /// The expected token source for each host.
     #[serde(default)]
     pub answers: BTreeMap<String, Answer>,
 }
 
-/// Which token a client gets.
+/// The source of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
-    /// None.
+    /// No token.
     Unknown,
-    /// The one that a client stored.
+    /// The token that a client stored.
     Stored,
-    /// The one in the configuration.
+    /// The token in the configuration.
     Configured,
-    /// One that the component got.
+    /// A token that the component fetched.
     Fetched,
 }
 
@@ -146,17 +146,17 @@ impl Answer {
     }
 }
 
-/// How the ephemeral resource lends.
+/// The expected behavior of an ephemeral resource.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EphemeralCase {
-    /// The attributes to build with.
+    /// The block's attributes.
     #[serde(default)]
     pub attributes: BTreeMap<String, Value>,
-    /// The longest that a lease can live, in seconds, however often it is
-    /// renewed; absent where it has no end.
+    /// The maximum lifetime of a lease in seconds, including renewals. Omit it if there is no
+    /// limit.
     pub maximum_lifetime: Option<u64>,
-    /// The values that it gives, where they are always the same.
+    /// The expected values of deterministic outputs.
     #[serde(default)]
     pub values: BTreeMap<String, Value>,
 }
@@ -204,7 +204,7 @@ impl CaseFile {
         let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
         match cases.version {
             1 => Ok(Self { cases, exchanges }),
-            other => Err(at(0, &format!("version {other} is unknown, only 1"))),
+            other => Err(at(0, &format!("unsupported version {other}; expected 1"))),
         }
     }
 }
@@ -233,7 +233,7 @@ mod tests {
             ("version = 1\n[provide]\nkey_length = \"x\"", "f:3:14: "),
             (
                 "version = 1\n[keys.a]\nencryption_key = \"xyz\"",
-                "f:3:18: a key is written in hexadecimal",
+                "f:3:18: a key must be hexadecimal",
             ),
             ("version = ", "f:1:11: "),
         ] {

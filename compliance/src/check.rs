@@ -37,7 +37,11 @@ pub(crate) fn judged(
     let mut told: Vec<_> = findings.by_ref().take(MAXIMUM_FINDINGS).collect();
     let more = findings.count();
     if more > 0 {
-        told.push(Finding::new(format!("{more} more"), "the same", "the like"));
+        told.push(Finding::new(
+            format!("{more} more"),
+            "the same failure",
+            "similar failures",
+        ));
     }
     Ok((told, looked_at.into()))
 }

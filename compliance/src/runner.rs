@@ -13,7 +13,7 @@ pub use crate::trial::Options;
 
 /// A name is neither a suite nor a check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("there is no suite or check \"{name}\"; the suites are {suites}")]
+#[error("unknown suite or check \"{name}\"\nhelp: the suites are {suites}")]
 pub struct UnknownName {
     name: String,
     suites: String,
@@ -62,18 +62,18 @@ pub fn judge(
 
 fn outcome(check: &Check, trial: &Trial<'_>) -> Outcome {
     if trial.is_late() {
-        return Outcome::Skipped("the time limit was reached".to_owned());
+        return Outcome::Skipped("the suite timed out".to_owned());
     }
     // What is decoded by a broken descriptor says nothing of the component.
     let described = trial.descriptor.as_ref().ok();
     let is_usable = described.is_some_and(|descriptor| descriptor.breach.is_none());
     if !is_usable && check.suite() != "descriptor" {
-        return Outcome::Skipped("the component's descriptor cannot be used".to_owned());
+        return Outcome::Skipped("the component's descriptor is invalid".to_owned());
     }
     let judged = (check.run)(trial);
     if trial.is_late() {
         let expected = format!("all checks within {:?}", trial.options.time);
-        let late = Finding::new("the component", expected, "more time");
+        let late = Finding::new("the component", expected, "a timeout");
         return Outcome::Failed(vec![late]);
     }
     match judged {

@@ -93,14 +93,14 @@ impl<'a> Trial<'a> {
 
     pub(crate) fn descriptor(&self) -> Result<&Descriptor, String> {
         let descriptor = self.descriptor.as_ref();
-        descriptor.map_err(|_| "the component does not describe itself".to_owned())
+        descriptor.map_err(|_| "the component returned no descriptor".to_owned())
     }
 
     pub(crate) fn decode(&self, syntax: Syntax, text: &str) -> Result<Settings, Failure> {
         if text.len() > LONGEST_BLOCK {
             return Err(Failure {
                 kind: FailureKind::Parsing,
-                message: format!("a block of a case file is at most {LONGEST_BLOCK} bytes long"),
+                message: format!("a block in a case file must be at most {LONGEST_BLOCK} bytes"),
             });
         }
         let none = BTreeMap::new();
@@ -156,10 +156,10 @@ impl<'a> Trial<'a> {
     pub(crate) fn first_answer(&self) -> Result<(Settings, Provided), String> {
         let (_, settings) = self.provide_case()?;
         let provided = self.subject.provide(&settings, None);
-        let provided = provided.map_err(|_| "the provide case gives no keys")?;
+        let provided = provided.map_err(|_| "the provide case returned no keys")?;
         let metadata = provided.decision.metadata.as_deref();
         if !metadata.is_none_or(is_object) {
-            return Err("the provide case gives broken metadata".to_owned());
+            return Err("the provide case returned invalid metadata".to_owned());
         }
         Ok((settings, provided))
     }

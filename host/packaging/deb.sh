@@ -13,9 +13,9 @@ umask 022
 
 documents=$tree/usr/share/doc/keyhost
 mkdir -p "$documents" "$tree/DEBIAN"
-cp "$here/copyright" "$documents"
+cp -R "$here/copyright" README.md CHANGELOG.md docs "$documents"
 python3 "$here/notices.py" >"$documents/NOTICES"
-printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md in the source.\n\n -- %s  %s\n' \
+printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
     "$version" "$(sed -n 's/^Maintainer: //p' "$here/control")" "$(date -R -r CHANGELOG.md)" |
     gzip -9n >"$documents/changelog.gz"
 strip "$tree/usr/bin/keyhost" "$tree/usr/bin/terraform-provider-keyhost"

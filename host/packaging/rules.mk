@@ -1,7 +1,7 @@
-# How people get keyhost.
+# Installation and packages.
 
 PREFIX = /usr/local
-# Tests install what they have built anyway: PROFILE=dev.
+# The tests use PROFILE=dev to avoid a second build.
 PROFILE = release
 BUILT = $(CURDIR)/target/$(patsubst dev,debug,$(PROFILE))
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
@@ -35,7 +35,7 @@ uninstall:
 archive:
 	rm -rf target/archive
 	$(MAKE) install DESTDIR="$(CURDIR)/target/archive" PREFIX=/$(ARCHIVE)
-	cp README.md CHANGELOG.md LICENSE-* target/archive/$(ARCHIVE)
+	cp -R README.md CHANGELOG.md docs LICENSE-* target/archive/$(ARCHIVE)
 	python3 host/packaging/notices.py > target/archive/$(ARCHIVE)/NOTICES
 	mkdir -p "$(FILES)" && tar -C target/archive -czf "$(FILES)/$(ARCHIVE).tar.gz" $(ARCHIVE)
 
@@ -56,15 +56,19 @@ packed: setup
 
 # Both checks unpack or install into a temporary directory outside the checkout.
 TEMPORARY_ROOT = root=$$(mktemp -d) && trap 'rm -rf "$$root"' EXIT
-QUICK_START = test -x "$$root/usr/bin/keyhost" && PATH="$$root/usr/bin:$$PATH" $(PRYSK) host/cli/tests/transcripts/quick-start.md
+WITH_INSTALLED = test -x "$$root/usr/bin/keyhost" && PATH="$$root/usr/bin:$$PATH" $(PRYSK)
+QUICK_START = host/cli/tests/transcripts/quick-start.md
+TUTORIALS = host/cli/tests/transcripts/*tutorial.md
 
-check-deb: tools deb
-	$(TEMPORARY_ROOT) && dpkg-deb --extract "$(FILES)"/keyhost_$(VERSION)_*.deb "$$root" && $(QUICK_START)
+# Building the guests downloads the crates for the author tutorial.
+check-deb: guests deb
+	$(TEMPORARY_ROOT) && dpkg-deb --extract "$(FILES)"/keyhost_$(VERSION)_*.deb "$$root" && \
+		$(WITH_INSTALLED) $(QUICK_START) $(TUTORIALS)
 
 # Installs HEAD. The wrapper keeps its artifacts apart from the working tree's.
 check-install: tools
 	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER=env $(CARGO) install --locked --profile $(PROFILE) \
-		--git "file://$(CURDIR)" --root "$$root/usr" --target-dir "$$root/target" keyhost-cli && $(QUICK_START)
+		--git "file://$(CURDIR)" --root "$$root/usr" --target-dir "$$root/target" keyhost-cli && $(WITH_INSTALLED) $(QUICK_START)
 
 picture:
-	python3 host/packaging/picture.py host/cli/tests/transcripts/quick-start.md docs/run.svg
+	python3 host/packaging/picture.py $(QUICK_START) docs/run.svg

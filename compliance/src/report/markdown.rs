@@ -53,7 +53,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
         let (text, more) = match findings.char_indices().nth(LONGEST_FINDINGS) {
             Some((end, _)) => (
                 &findings[..end],
-                "\nThere is more: the other formats have all of it.\n",
+                "\nThis report is truncated. The other formats list every result.\n",
             ),
             None => (findings.trim_end(), ""),
         };
@@ -129,7 +129,7 @@ mod tests {
 
 ```text
 FAILED descriptor/version of a.wasm
-  The component names its version, so that people can tell builds apart.
+  The descriptor has a version, so that users can distinguish builds.
   - describe
       expected: a version
       got:      none
@@ -148,7 +148,11 @@ REFUSED b.wasm is no component
             .collect();
         let markdown = render(&verdicts, false);
         assert!(markdown.len() < 1 << 20, "{}", markdown.len());
-        assert!(markdown.ends_with("```\n\nThere is more: the other formats have all of it.\n"));
+        assert!(
+            markdown.ends_with(
+                "```\n\nThis report is truncated. The other formats list every result.\n"
+            )
+        );
     }
 
     /// Neither a cell nor a block of code ends where a component wants it to.

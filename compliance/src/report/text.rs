@@ -60,7 +60,7 @@ pub(super) fn findings(
         };
         if judgements.is_empty() {
             let label = paint(RED, "NOT JUDGED");
-            text += &format!("{label} {component}: none of the chosen checks applies to it\n\n");
+            text += &format!("{label} {component}: none of the selected checks applies\n\n");
         }
         for judgement in judgements {
             let (label, findings) = match &judgement.outcome {

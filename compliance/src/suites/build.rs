@@ -12,7 +12,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "build/invalid",
-        "Each invalid configuration fails with exactly invalid-configuration, so that users know it is theirs to fix.",
+        "Each invalid configuration fails with invalid-configuration and no other error.",
         |trial| check(trial, false),
     ),
 ];

@@ -8,12 +8,12 @@ use crate::trial::Trial;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "completeness/case-file",
-        "There is a case file: without one, none of the author's promises can be checked.",
+        "The component has a case file, which most checks need.",
         case_file,
     ),
     Check::new(
         "completeness/invalid-hcl",
-        "At least one HCL case does not decode, to show that wrong blocks are refused.",
+        "At least one HCL case fails to decode, to show that invalid blocks are rejected.",
         |trial| {
             needs(trial, "an HCL case with valid = false", |cases| {
                 cases.hcl.iter().any(|case| !case.valid)
@@ -22,7 +22,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "completeness/invalid-build",
-        "At least one HCL case decodes and does not build, to show that wrong values are refused.",
+        "At least one HCL case decodes but fails to build, to show that invalid values are rejected.",
         invalid_build,
     ),
     Check::new(
@@ -37,7 +37,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "completeness/absent-metadata",
-        "At least one metadata case has no metadata, to show that first calls work.",
+        "At least one metadata case has no metadata, as when a state is first encrypted.",
         |trial| {
             needs(trial, "a metadata case without metadata", |cases| {
                 cases.metadata.iter().any(|case| case.metadata.is_none())
@@ -47,33 +47,33 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
     Check::new(
         "completeness/provide",
-        "There is a provide case, and it decodes: keys are what a provider is for.",
+        "The case file has a provide case that decodes.",
         |trial| decodes(trial, "a provide case", trial.provide_case()),
     )
     .only(Kind::KeyProvider),
     Check::new(
         "completeness/invalid-metadata",
-        "A provider that keeps metadata has a case of invalid metadata.",
+        "A provider that stores metadata has a case with invalid metadata.",
         |trial| metadata(trial, false),
     )
     .only(Kind::KeyProvider)
     .warns(),
     Check::new(
         "completeness/valid-metadata",
-        "A provider that keeps metadata has a case of valid metadata.",
+        "A provider that stores metadata has a case with valid metadata.",
         |trial| metadata(trial, true),
     )
     .only(Kind::KeyProvider)
     .warns(),
     Check::new(
         "completeness/helper",
-        "There is a helper case, and it decodes: tokens are what a credentials helper is for.",
+        "The case file has a helper case that decodes.",
         |trial| decodes(trial, "a helper case", trial.helper_case()),
     )
     .only(Kind::CredentialsHelper),
     Check::new(
         "completeness/ephemeral",
-        "There is an ephemeral case, and it decodes: values are what an ephemeral resource is for.",
+        "The case file has an ephemeral case that decodes.",
         |trial| decodes(trial, "an ephemeral case", trial.ephemeral_case()),
     )
     .only(Kind::EphemeralResource),
@@ -94,7 +94,7 @@ fn needs(trial: &Trial<'_>, expected: &str, has: impl Fn(&Cases) -> bool) -> Jud
 
 fn invalid_build(trial: &Trial<'_>) -> Judged {
     if !trial.descriptor()?.takes_values {
-        return judged([], "the component sees no value that could be wrong");
+        return judged([], "the component has no plain attributes to validate");
     }
     let expected = "an HCL case with valid = true and valid_build = false";
     needs(trial, expected, |cases| {

@@ -8,12 +8,12 @@ use crate::trial::{Trial, told};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "credentials/answers",
-        "A client gets the promised token: the one that was stored, the configured one, or none.",
+        "The helper selects the expected token for each host.",
         answers,
     ),
     Check::new(
         "credentials/changes",
-        "A client may store and forget tokens, or is told why not where the helper is read-only.",
+        "The helper allows store and forget or, if it is read-only, rejects them with a reason.",
         changes,
     ),
 ];
@@ -21,7 +21,7 @@ pub(super) const CHECKS: &[Check] = &[
 fn answers(trial: &Trial<'_>) -> Judged {
     let (case, settings) = trial.helper_case()?;
     if case.answers.is_empty() {
-        return Err("the helper case promises no answer".to_owned());
+        return Err("the helper case has no expected answers".to_owned());
     }
     let wrong = trial.in_time(&case.answers).filter_map(|(host, promised)| {
         let answer = trial.subject.answer(&settings, host);
@@ -34,7 +34,7 @@ fn answers(trial: &Trial<'_>) -> Judged {
 fn changes(trial: &Trial<'_>) -> Judged {
     let (case, settings) = trial.helper_case()?;
     let expected = match case.read_only {
-        true => "an error that says why not",
+        true => "an error with a reason",
         false => "no error",
     };
     let changes = [("store", Change::Store), ("forget", Change::Forget)];

@@ -6,17 +6,17 @@ use crate::trial::Trial;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "descriptor/answers",
-        "The component describes itself, or no host can use it.",
+        "The component returns a descriptor.",
         answers,
     ),
     Check::new(
         "descriptor/contract",
-        "Id, attribute names, types and defaults keep to the contract, so that every host decodes the same configuration alike.",
+        "The ID, attribute names, types and defaults follow the contract.",
         contract,
     ),
     Check::new(
         "descriptor/version",
-        "The component names its version, so that people can tell builds apart.",
+        "The descriptor has a version, so that users can distinguish builds.",
         version,
     ),
 ];
@@ -33,7 +33,7 @@ fn answers(trial: &Trial<'_>) -> Judged {
 
 fn contract(trial: &Trial<'_>) -> Judged {
     let descriptor = trial.descriptor()?;
-    let expected = "a descriptor that keeps to the contract";
+    let expected = "a valid descriptor";
     let breach = descriptor.breach.as_ref();
     let breach = breach.map(|breach| Finding::new("describe", expected, breach));
     judged(breach, format!("{} attributes", descriptor.attributes))

@@ -8,52 +8,52 @@ use crate::trial::Trial;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/opens",
-        "Opening gives exactly the values that are declared: users refer to them by name.",
+        "Opening the resource returns exactly the declared outputs.",
         |trial| with(trial, |_, ephemeral| opens(ephemeral)),
     ),
     Check::new(
         "ephemeral/expected-values",
-        "Values that are always the same are the promised ones.",
+        "Deterministic outputs have the expected values.",
         |trial| with(trial, expected_values),
     ),
     Check::new(
         "ephemeral/renew-at",
-        "The time to renew is in the future, or the client renews without end.",
+        "The renewal time is in the future, so that clients do not renew in a loop.",
         |trial| with(trial, |_, ephemeral| renew_at(ephemeral)),
     ),
     Check::new(
         "ephemeral/renews",
-        "A lease is renewed by its private notes alone, in a fresh instance.",
+        "A new instance can renew a lease from its private state.",
         |trial| with(trial, |_, ephemeral| renews(ephemeral)),
     ),
     Check::new(
         "ephemeral/maximum-lifetime",
-        "Renewing ends at the promised lifetime, however often it is asked for.",
+        "Renewals do not extend a lease beyond its maximum lifetime.",
         |trial| with(trial, maximum_lifetime),
     ),
     Check::new(
         "ephemeral/closes",
-        "Closing succeeds by the private notes that opening gave, also after renewals.",
+        "A lease can be closed with the private state from open, even after renewals.",
         |trial| with(trial, |_, ephemeral| closes(ephemeral)),
     ),
     Check::new(
         "ephemeral/closes-again",
-        "Closing again succeeds: nobody knows whether the first close came through.",
+        "Closing is idempotent, so that a client can retry it.",
         |trial| with(trial, |_, ephemeral| closes_again(ephemeral)),
     ),
     Check::new(
         "ephemeral/closed-is-closed",
-        "What was closed cannot be renewed, and leaves nothing in the storage.",
+        "A closed lease cannot be renewed, and leaves nothing in the store.",
         |trial| with(trial, |_, ephemeral| closed_is_closed(ephemeral)),
     ),
     Check::new(
         "ephemeral/foreign-private",
-        "Private notes that the component did not write cause a failure, never a trap.",
+        "Invalid private state causes an error, never a trap.",
         |trial| with(trial, |_, ephemeral| foreign_private(ephemeral)),
     ),
     Check::new(
         "ephemeral/fresh",
-        "Two openings give different secrets where a lease can be revoked: one must not outlive the other.",
+        "Revocable leases have distinct secrets, so that each can be revoked separately.",
         |trial| with(trial, |_, ephemeral| fresh(ephemeral)),
     ),
 ];
@@ -67,14 +67,14 @@ fn with(trial: &Trial<'_>, check: impl FnOnce(&EphemeralCase, &dyn Ephemeral) ->
 
 /// An open resource, which another check judges.
 fn opened(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
-    ephemeral.open().map_err(|_| "opening fails".to_owned())
+    ephemeral.open().map_err(|_| "open failed".to_owned())
 }
 
 /// What opening gave, of a resource that was closed since.
 fn closed(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
     let opened = opened(ephemeral)?;
     let closed = ephemeral.close(&opened.lease.private);
-    closed.map_err(|_| "closing fails".to_owned())?;
+    closed.map_err(|_| "close failed".to_owned())?;
     Ok(opened)
 }
 
@@ -90,7 +90,7 @@ fn opens(ephemeral: &dyn Ephemeral) -> Judged {
 
 fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
     if case.values.is_empty() {
-        return Err("the case promises no value".to_owned());
+        return Err("the case has no expected values".to_owned());
     }
     let opened = opened(ephemeral)?;
     let wrong = case.values.iter().filter(|(name, expected)| {
@@ -100,13 +100,13 @@ fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
             None => opened.values.get(*name) != Some(*expected),
         }
     });
-    let wrong = wrong.map(|(name, _)| Finding::new(name, "the promised value", "another"));
+    let wrong = wrong.map(|(name, _)| Finding::new(name, "the expected value", "another"));
     judged(wrong, format!("{} values", case.values.len()))
 }
 
 fn renew_at(ephemeral: &dyn Ephemeral) -> Judged {
     let mut lease = opened(ephemeral)?.lease;
-    for call in ["open", "renew", "renew, again"] {
+    for call in ["open", "renew", "the second renewal"] {
         let Some(at) = lease.renew_at else { break };
         let now = ephemeral.now();
         if at <= now {
@@ -141,7 +141,9 @@ fn renews(ephemeral: &dyn Ephemeral) -> Judged {
 const MAXIMUM_RENEWALS: u32 = 1_000;
 
 fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
-    let maximum = case.maximum_lifetime.ok_or("the case promises no end")?;
+    let maximum = case
+        .maximum_lifetime
+        .ok_or("the case has no maximum lifetime")?;
     let mut lease = opened(ephemeral)?.lease;
     let end = ephemeral.now().saturating_add(maximum);
     let mut renewals = 0;
@@ -152,8 +154,12 @@ fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
             break;
         }
         if at > end {
-            let actual = format!("a renewal {} seconds after it", at - end);
-            findings.push(Finding::new("the end", "no renewal after it", actual));
+            let actual = format!("a renewal {} seconds later", at - end);
+            findings.push(Finding::new(
+                "the maximum lifetime",
+                "no later renewal",
+                actual,
+            ));
             break;
         }
         ephemeral.set_now(at);
@@ -164,7 +170,11 @@ fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
     }
     ephemeral.set_now(end.saturating_add(1));
     if ephemeral.renew(&lease.private).is_ok() {
-        findings.push(Finding::new("after the end", "a failure", "no error"));
+        findings.push(Finding::new(
+            "renewing an expired lease",
+            "a failure",
+            "no error",
+        ));
     }
     judged(findings, format!("{renewals} renewals"))
 }
@@ -192,10 +202,10 @@ fn closed_is_closed(ephemeral: &dyn Ephemeral) -> Judged {
     let left = ephemeral.records().len().saturating_sub(before);
     if left > 0 {
         let actual = format!("{left} records");
-        findings.push(Finding::new("the storage", "nothing of the lease", actual));
+        findings.push(Finding::new("the store", "no records of the lease", actual));
     }
     if lease.renew_at.is_some() && ephemeral.renew(&lease.private).is_ok() {
-        let case = "renewing what is closed";
+        let case = "renewing a closed lease";
         findings.push(Finding::new(case, "a failure", "no error"));
     }
     judged(findings, "1 lease")
@@ -214,7 +224,7 @@ fn foreign_private(ephemeral: &dyn Ephemeral) -> Judged {
     inputs.retain(|input| *input != own);
     let mut findings = Vec::new();
     for input in &inputs {
-        let case = format!("{} bytes that are not its own", input.len());
+        let case = format!("{} bytes of invalid private state", input.len());
         for answer in [ephemeral.renew(input).map(drop), ephemeral.close(input)] {
             if let Err(failure) = answer
                 && failure.kind == FailureKind::Trap
@@ -233,7 +243,8 @@ fn fresh(ephemeral: &dyn Ephemeral) -> Judged {
     }
     let secrets = first.secrets.iter();
     let same = secrets.filter(|secret| second.secrets.contains(secret));
-    let findings =
-        same.map(|(name, _)| Finding::new(name, "another secret", "the same at both openings"));
+    let findings = same.map(|(name, _)| {
+        Finding::new(name, "a different secret", "the same secret in both leases")
+    });
     judged(findings, "2 openings")
 }

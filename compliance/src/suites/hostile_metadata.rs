@@ -15,7 +15,7 @@ const AT_ONCE: usize = 64;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "hostile-metadata/no-trap",
-        "Whatever the metadata is, the component does not trap: it is stored where anybody may change it.",
+        "No metadata makes the component trap. An attacker can modify stored metadata.",
         |trial| {
             check(trial, "no trap", |failure| {
                 (failure.kind == FailureKind::Trap).then(|| failure.message.clone())
@@ -24,7 +24,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "hostile-metadata/typed-answer",
-        "Whatever the metadata is, the answer is a key, invalid-metadata or an exceeded limit: never another error.",
+        "Any metadata results in a key, invalid-metadata or an exceeded limit, and no other error.",
         |trial| {
             let expected = "a key, invalid-metadata or an exceeded limit";
             check(trial, expected, |failure| match failure.kind {
@@ -41,7 +41,7 @@ fn check(trial: &Trial<'_>, expected: &str, judge: impl Fn(&Failure) -> Option<S
     let answers = trial.hostile.get_or_init(|| ask(trial));
     let answers = answers.as_ref().map_err(Clone::clone)?;
     if answers.is_empty() {
-        return judged([], "the provider keeps no metadata");
+        return judged([], "the provider stores no metadata");
     }
     let wrong = answers.iter().filter_map(|(shown, answer)| {
         let actual = judge(answer.as_ref().err()?)?;

@@ -13,13 +13,13 @@ pub(super) const CHECKS: &[Check] = &[
     .warns(),
     Check::new(
         "limits/memory",
-        "The component needs little memory, so that many can run side by side.",
+        "The component stays within the memory budget, so that many instances can run in parallel.",
         |trial| check(trial, "bytes", trial.options.memory, |used| used.memory),
     )
     .only(Kind::KeyProvider),
     Check::new(
         "limits/fuel",
-        "The component needs few instructions, so that nobody waits for it.",
+        "The component stays within the instruction budget.",
         |trial| check(trial, "instructions", trial.options.fuel, |used| used.fuel),
     )
     .only(Kind::KeyProvider),
@@ -39,7 +39,7 @@ fn imports(trial: &Trial<'_>) -> Judged {
         let for_requests = requests && has(import, &FOR_REQUESTS);
         !for_requests && !has(import, &["keyhost:plugin/", "wasi:keyvalue/"])
     });
-    let findings = others.map(|import| Finding::new(import, "keyhost:plugin alone", "an import"));
+    let findings = others.map(|import| Finding::new(import, "only keyhost:plugin", "an import"));
     judged(findings, imports.join(", "))
 }
 

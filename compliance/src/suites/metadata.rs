@@ -10,25 +10,25 @@ use crate::trial::{Trial, told};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "metadata/absent",
-        "Without metadata there is a key and no error: nothing is there to decrypt.",
+        "Without metadata, the provider returns a new key.",
         |trial| gives(trial, "a key", |case| case.metadata.is_none()),
     ),
     Check::new(
         "metadata/valid",
-        "Valid metadata gives its key and no error.",
+        "With valid metadata, the provider returns a decryption key.",
         |trial| {
             let is_valid = |case: &MetadataCase| case.metadata.is_some() && case.valid;
-            gives(trial, "its key", is_valid)
+            gives(trial, "a decryption key", is_valid)
         },
     ),
     Check::new(
         "metadata/known-keys",
-        "Metadata whose key is known gives that very key: old data still opens.",
+        "Known metadata produces the expected key, so that existing data still decrypts.",
         known_keys,
     ),
     Check::new(
         "metadata/invalid",
-        "Invalid metadata fails with exactly invalid-metadata: no other error, and no key.",
+        "Invalid metadata fails with invalid-metadata and no other error.",
         invalid,
     ),
 ];

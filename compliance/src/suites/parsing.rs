@@ -8,17 +8,17 @@ use crate::trial::Trial;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "parsing/hcl",
-        "Each HCL case decodes if and only if it is marked valid: the descriptor says what its author meant.",
+        "Each HCL case decodes if and only if it is marked valid.",
         |trial| check(trial, Syntax::Hcl, &trial.cases()?.hcl),
     ),
     Check::new(
         "parsing/json",
-        "Each JSON case decodes if and only if it is marked valid: both syntaxes mean the same.",
+        "Each JSON case decodes if and only if it is marked valid.",
         |trial| check(trial, Syntax::Json, &trial.cases()?.json),
     ),
     Check::new(
         "parsing/references",
-        "A reference in JSON means the same with and without \"${…}\": users write both.",
+        "A reference in JSON decodes the same with and without \"${…}\".",
         references,
     ),
 ];
@@ -51,7 +51,7 @@ fn references(trial: &Trial<'_>) -> Judged {
             };
             looked_at += 1;
             if let Err(failure) = trial.decode(Syntax::Json, &other) {
-                let expected = format!("{address} in the other spelling, decoded");
+                let expected = format!("{address} to decode in both forms");
                 findings.push(Finding::new(&case.name, expected, failure.message));
             }
         }

@@ -8,27 +8,27 @@ use crate::trial::{Trial, is_object, with_decryption};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "provide/first-call",
-        "A first call gives a key, and metadata that is a JSON object where there is some.",
+        "The first call returns a key. Its metadata, if any, is a JSON object.",
         first_call,
     ),
     Check::new(
         "provide/may-encrypt",
-        "Nobody else can know the key for new data: it is the operator's, or derived with a fresh salt and enough iterations.",
+        "The encryption key is secret: it is the operator's key, or is derived with a new salt and a sufficient cost.",
         may_encrypt,
     ),
     Check::new(
         "provide/round-trip",
-        "On a second instance, metadata that went through JSON gives the same key again.",
+        "A new instance derives the same key from the stored metadata.",
         round_trip,
     ),
     Check::new(
         "provide/key-length",
-        "The key has the promised length: a cipher refuses any other.",
+        "The key has the expected length.",
         key_length,
     ),
     Check::new(
         "provide/expected-key",
-        "A provider whose key is always the same gives the promised one.",
+        "A deterministic provider returns the expected key.",
         expected_key,
     ),
 ];
@@ -68,7 +68,7 @@ fn round_trip(trial: &Trial<'_>) -> Judged {
         .provide(&with_decryption(&settings), metadata.as_deref());
     let actual = match second {
         Ok(second) if second.key == first.key => None,
-        Ok(_) => Some("another key".to_owned()),
+        Ok(_) => Some("a different key".to_owned()),
         Err(failure) => Some(failure.to_string()),
     };
     judged(
@@ -90,7 +90,7 @@ fn expected_key(trial: &Trial<'_>) -> Judged {
     let (case, _) = trial.provide_case()?;
     let (_, first) = trial.first_answer()?;
     let Some(expected) = &case.encryption_key else {
-        return judged([], "no key is promised");
+        return judged([], "the case has no expected key");
     };
     let wrong = *expected != first.key;
     let wrong = wrong.then(|| finding(hex::encode(expected), hex::encode(&first.key)));

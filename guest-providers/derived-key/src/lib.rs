@@ -23,13 +23,13 @@ impl Plugin for DerivedKey {
     type Attributes = Attributes;
 
     fn describe() -> Descriptor {
-        let context = "What the subkey is for: another context, another subkey.";
+        let context = "The purpose of the subkey. Each context has a different subkey.";
         let length = "The length of the subkey in bytes, from 16 to 64.";
         Descriptor {
             id: "derived-key".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             attributes: vec![
-                Attribute::key_provider("key", "The key provider of the key.").required(),
+                Attribute::key_provider("key", "The key provider of the root key.").required(),
                 Attribute::new("context", AttributeType::String, context).required(),
                 Attribute::new("length", AttributeType::Number, length).with_default(32),
             ],
@@ -42,7 +42,7 @@ impl Plugin for DerivedKey {
         }
         match attributes.length {
             16..=64 => Ok(()),
-            _ => Err("length is from 16 to 64 bytes".to_owned()),
+            _ => Err("length must be from 16 to 64 bytes".to_owned()),
         }
     }
 }

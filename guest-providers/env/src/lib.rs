@@ -24,7 +24,7 @@ impl CredentialsHelper for Env {
 
     fn may_change(_: NoAttributes, host: &str) -> Result<(), String> {
         Err(format!(
-            "tokens are read from keyhost's configuration: change the variable for {host} there"
+            "this helper is read-only; change the token for {host} in keyhost's configuration"
         ))
     }
 }

@@ -52,9 +52,14 @@ impl Plugin for OpenBao {
                     "The server, such as https://bao.example.com:8200.",
                 )
                 .required(),
-                Attribute::passphrase("token", "What the server knows this helper by.").required(),
-                text("mount", "Where the key-value store is mounted.").with_default("secret"),
-                text("path", "Where in the store the hosts are.").with_default("terraform"),
+                Attribute::passphrase(
+                    "token",
+                    "The OpenBao token that this helper authenticates with.",
+                )
+                .required(),
+                text("mount", "The mount path of the key-value engine.").with_default("secret"),
+                text("path", "The path that contains one entry per host.")
+                    .with_default("terraform"),
                 text("namespace", "The namespace that contains the mount."),
             ],
         }
@@ -93,8 +98,10 @@ impl CredentialsHelper for OpenBao {
             )),
             // A missing mount comes with an error message, and a missing secret without.
             (404, None) => Ok(Answer::Unknown),
-            (403, _) => Err(format!("{address} does not let this token read {entry}")),
-            (300..400, _) => Err(format!("{address} leads to another server: name that one")),
+            (403, _) => Err(format!("{address} denied this token access to {entry}")),
+            (300..400, _) => Err(format!(
+                "{address} redirects to another server; set address to that server"
+            )),
             (status, Some(errors)) => Err(format!("{address} returned status {status}: {errors}")),
             (status, None) => Err(format!("{address} returned status {status}")),
         }
@@ -104,7 +111,7 @@ impl CredentialsHelper for OpenBao {
         let Attributes { mount, path, .. } = attributes;
         let entry = join(&[&path, host]);
         Err(format!(
-            "tokens are read from OpenBao: change this one with `bao kv put -mount={mount} {entry} token=…`"
+            "this helper is read-only; change the token with `bao kv put -mount={mount} {entry} token=…`"
         ))
     }
 }

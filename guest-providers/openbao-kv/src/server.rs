@@ -53,7 +53,7 @@ impl Server<'_> {
 pub(crate) fn check_address(address: &str) -> Result<(), String> {
     match address.trim_end_matches('/').split_once("://") {
         Some(("http" | "https", host)) if !host.contains(['/', '?', '#', '@']) => Ok(()),
-        _ => Err("address has the form https://bao.example.com:8200".to_owned()),
+        _ => Err("address must have the form https://bao.example.com:8200".to_owned()),
     }
 }
 

@@ -6,18 +6,12 @@ pub(crate) fn descriptor() -> Descriptor {
         id: "pbkdf2".to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
         attributes: vec![
-            Attribute::passphrase(
-                "passphrase",
-                "The passphrase, at least 16 bytes; either this or chain.",
-            ),
-            Attribute::key_provider(
-                "chain",
-                "A key provider whose key takes the passphrase's place.",
-            ),
+            Attribute::passphrase("passphrase", "At least 16 bytes. Set this or chain."),
+            Attribute::key_provider("chain", "A key provider to use instead of a passphrase."),
             Attribute::new(
                 "iterations",
                 Number,
-                "How often the hash function is applied, at least 200000.",
+                "The number of iterations, at least 200000.",
             )
             .with_default(600_000),
             Attribute::new("key_length", Number, "The length of the key in bytes.")

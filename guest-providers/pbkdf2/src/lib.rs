@@ -45,14 +45,14 @@ impl Plugin for Pbkdf2 {
 
     fn check(attributes: &Attributes) -> Result<(), String> {
         match (attributes.passphrase, attributes.chain) {
-            (true, true) => return Err("passphrase and chain exclude each other".to_owned()),
-            (false, false) => return Err("either passphrase or chain is needed".to_owned()),
+            (true, true) => return Err("set either passphrase or chain, not both".to_owned()),
+            (false, false) => return Err("either passphrase or chain is required".to_owned()),
             _ => {}
         }
         let iterations = attributes.iterations.get();
         if iterations < MINIMUM_ITERATIONS {
             return Err(format!(
-                "iterations is {iterations}, dangerously low: at least {MINIMUM_ITERATIONS} are needed"
+                "iterations must be at least {MINIMUM_ITERATIONS}, not {iterations}"
             ));
         }
         Ok(())

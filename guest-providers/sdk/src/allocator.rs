@@ -1,4 +1,4 @@
-//! Memory for instances that live for one call.
+//! A bump allocator for instances that last for one call.
 
 use core::alloc::{GlobalAlloc, Layout};
 use core::arch::wasm32::{memory_grow, memory_size};
@@ -8,16 +8,15 @@ use core::sync::atomic::{AtomicUsize, Ordering};
 const PAGE: usize = 64 << 10;
 
 unsafe extern "C" {
-    /// Where the linker's data ends.
+    /// The end of the static data.
     static __heap_base: u8;
 }
 
-/// An allocator that hands memory out and takes only the last piece back: an
-/// instance lives for one call, and all its memory goes with it. It is smaller
-/// and quicker than a general one, and usual calls need no new memory.
+/// A bump allocator, which can free only its last allocation. It is smaller and faster than
+/// the default allocator, and all memory is released when the call ends.
 ///
-/// A guest that makes and drops much, in loops, is better off without it, and so
-/// is one of which another part grows the memory.
+/// Do not use it if the component allocates heavily in loops, or if other code grows the
+/// memory.
 ///
 /// ```ignore
 /// #[cfg(target_arch = "wasm32")]
@@ -31,7 +30,7 @@ pub struct CallAllocator {
 }
 
 impl CallAllocator {
-    /// An allocator that has handed out nothing.
+    /// Creates an empty allocator.
     pub const fn new() -> Self {
         Self {
             top: AtomicUsize::new(0),

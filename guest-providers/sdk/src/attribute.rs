@@ -1,4 +1,4 @@
-//! Attributes, declared with few words.
+//! Constructors for attributes.
 
 use serde_json::Value;
 
@@ -36,7 +36,7 @@ impl Attribute {
         Self::new(name, AttributeType::KeyProvider, description)
     }
 
-    /// The same attribute, required.
+    /// Makes the attribute required.
     pub fn required(self) -> Self {
         Self {
             required: true,
@@ -44,7 +44,7 @@ impl Attribute {
         }
     }
 
-    /// The same attribute with the value that it has where the user writes none.
+    /// Sets the default value.
     pub fn with_default(self, value: impl Into<Value>) -> Self {
         Self {
             default: Some(value.into().to_string()),

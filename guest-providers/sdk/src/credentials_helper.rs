@@ -1,4 +1,4 @@
-//! What a credentials helper is written with.
+//! The API for credentials helpers.
 
 use crate::plugin::read;
 use crate::{Adapter, Key, Keys, Plugin};
@@ -6,18 +6,18 @@ use crate::{Adapter, Key, Keys, Plugin};
 pub use crate::bindings::credentials_helper::exports::keyhost::plugin::credentials_helper as exported;
 pub use exported::Answer;
 
-/// Decides which tokens clients get. Hosts come in comparison form.
+/// Selects the tokens that clients receive. Host names are normalized.
 pub trait CredentialsHelper: Plugin {
-    /// Which token a client gets for a host.
+    /// Selects the token for a host.
     ///
     /// # Errors
-    /// Why that cannot be said.
+    /// If the lookup fails.
     fn get(attributes: Self::Attributes, keys: Keys, host: &str) -> Result<Answer, String>;
 
-    /// Whether a client may store a token, and delete it.
+    /// Allows a client to store or delete a token.
     ///
     /// # Errors
-    /// Why not.
+    /// The reason for refusing, which is shown to the user.
     fn may_change(_: Self::Attributes, _host: &str) -> Result<(), String> {
         Ok(())
     }

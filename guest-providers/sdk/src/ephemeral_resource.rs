@@ -1,4 +1,4 @@
-//! What an ephemeral resource is written with.
+//! The API for ephemeral resources.
 
 use serde::Serialize;
 
@@ -9,36 +9,36 @@ use crate::{Adapter, Key, Keys, Plugin, Secret};
 pub use crate::bindings::ephemeral_resource::exports::keyhost::plugin::ephemeral_resource as exported;
 pub use exported::{Lease, Opened, Output, OutputType, Part};
 
-/// A value that lives for one operation. Times are in seconds since 1970.
+/// Provides values that last for one operation. Times are Unix times in seconds.
 pub trait EphemeralResource: Plugin {
-    /// The values.
+    /// Declares the outputs.
     fn outputs() -> Vec<Output>;
 
-    /// Makes the values and begins a lease.
+    /// Produces the outputs and starts a lease.
     ///
     /// # Errors
-    /// Why there are none.
+    /// If the outputs cannot be produced.
     fn open(attributes: Self::Attributes, keys: Keys, now: u64) -> Result<Opened, String>;
 
     /// Extends a lease.
     ///
     /// # Errors
-    /// Why it stays as it is.
+    /// If the lease cannot be extended.
     fn renew(_private: &str, _now: u64) -> Result<Lease, String> {
         Err("there is no lease to renew".to_owned())
     }
 
-    /// Ends a lease. Once ended, it succeeds again.
+    /// Ends a lease. Must also succeed if the lease has already ended.
     ///
     /// # Errors
-    /// Why it may live on.
+    /// If the lease may still be active.
     fn close(_private: &str) -> Result<(), String> {
         Ok(())
     }
 }
 
 impl Output {
-    /// A value.
+    /// Declares an output.
     pub fn new(name: &str, kind: OutputType, description: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -47,18 +47,17 @@ impl Output {
         }
     }
 
-    /// A text that the component does not see.
+    /// Declares a secret string, which the component cannot read.
     pub fn secret(name: &str, description: &str) -> Self {
         Self::new(name, OutputType::SecretText, description)
     }
 }
 
 impl Opened {
-    /// The values, and the secret texts by their names. `values` has a field for each
-    /// value that is not secret.
+    /// Combines the outputs. `values` has a field for each output that is not secret.
     ///
     /// # Errors
-    /// Where the values are no JSON.
+    /// If `values` cannot be serialized as JSON.
     pub fn new<const N: usize>(
         values: &impl Serialize,
         secrets: [(&str, Vec<Part>); N],
@@ -76,7 +75,7 @@ impl Opened {
 }
 
 impl Lease {
-    /// A lease that nobody renews or ends.
+    /// A lease that needs no renewal and never expires.
     pub fn endless() -> Self {
         Self {
             private: String::new(),
@@ -101,14 +100,14 @@ impl From<String> for Part {
 /// The component's own bucket, for components that are granted `storage`.
 ///
 /// # Errors
-/// That it is not granted.
+/// If the bucket cannot be opened.
 pub fn open_bucket() -> Result<Bucket, String> {
     Ok(store::open("default")?)
 }
 
 impl From<store::Error> for String {
     fn from(error: store::Error) -> Self {
-        format!("the storage: {error:?}")
+        format!("storage error: {error:?}")
     }
 }
 

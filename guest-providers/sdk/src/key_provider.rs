@@ -1,4 +1,4 @@
-//! What a key provider is written with.
+//! The API for key providers.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -12,15 +12,14 @@ pub use exported::Error;
 
 /// A source of keys.
 pub trait KeyProvider: Plugin {
-    /// What is stored beside what is encrypted, and comes back to decrypt it: a
-    /// type with serde's `Serialize` and `Deserialize`, whose JSON is an
-    /// object, or [`NoMetadata`].
+    /// The metadata to store with the encrypted data: [`NoMetadata`], or a type that serde
+    /// converts to and from a JSON object.
     type Metadata: Metadata;
 
-    /// Decides how a key is made, and what is stored to make it again.
+    /// Returns a key, and the metadata needed to derive it again.
     ///
-    /// With `stored`, it is the key of the call that gave this. It has the right form,
-    /// and anybody may have written it.
+    /// With `stored`, returns the key of the call that produced that metadata. It has been
+    /// deserialized, but an attacker may have written it.
     ///
     /// # Errors
     /// [`Error::InvalidMetadata`] when the stored metadata is damaged or
@@ -32,19 +31,19 @@ pub trait KeyProvider: Plugin {
     ) -> Result<(Key, Self::Metadata), Error>;
 }
 
-/// What a key provider stores beside what is encrypted. Every type with serde's
-/// `Serialize` and `Deserialize` is one.
+/// Metadata that is stored with the encrypted data. Implemented for every type with serde's
+/// `Serialize` and `Deserialize`.
 pub trait Metadata: Sized {
-    /// Reads what is stored. Anybody may have written it.
+    /// Parses untrusted metadata.
     ///
     /// # Errors
-    /// What is wrong with it, for people.
+    /// If the metadata is invalid.
     fn read(text: &str) -> Result<Self, String>;
 
     /// The JSON to store.
     ///
     /// # Errors
-    /// Why there is none, for people.
+    /// If serialization fails.
     fn write(&self) -> Result<Option<String>, String>;
 }
 

@@ -1,9 +1,9 @@
-//! What plugins for keyhost are written with: the bindings of the contract in
-//! `wit/`, traits to implement, and macros that export them.
+//! The Rust SDK for keyhost plugins: bindings for `wit/`, a trait for each kind of plugin,
+//! and macros that export an implementation.
 //!
-//! A component decides, and sees no secret. Nothing of the contract is hidden:
-//! [`derivation`], [`kdf`], [`handles`], [`outputs`], [`log`] and, for components that the
-//! operator allows more, [`secrets`] and [`store`] are what the host has.
+//! The host's functions are in [`derivation`], [`kdf`], [`handles`], [`outputs`] and
+//! [`log`]. They work on opaque handles, so a component sees no secrets. [`secrets`] and
+//! [`store`] require a grant.
 //!
 //! ```
 //! use keyhost_guest::derivation::pbkdf2;
@@ -30,7 +30,7 @@
 //!     }
 //! }
 //!
-//! /// Kept beside what is encrypted, where anybody can change it.
+//! /// Stored with the encrypted data, where an attacker can change it.
 //! #[derive(Serialize, Deserialize)]
 //! struct Salt {
 //!     salt: Vec<u8>,
@@ -87,7 +87,7 @@ pub use bindings::plugin::wasi::keyvalue::store;
 #[doc(hidden)]
 pub use plugin::Adapter;
 
-/// What `wit-bindgen` makes of the contract. A test compares them.
+/// The output of `wit-bindgen`. A test checks that it is current.
 #[doc(hidden)]
 #[rustfmt::skip]
 #[allow(missing_docs, unreachable_pub, unused_qualifications)]

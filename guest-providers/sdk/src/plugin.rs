@@ -1,4 +1,4 @@
-//! What components of every kind have.
+//! The API that all kinds of component share.
 
 use core::marker::PhantomData;
 use std::collections::BTreeMap;
@@ -12,23 +12,23 @@ use crate::{Descriptor, Key};
 
 /// A component and its configuration. Every call gets a fresh instance.
 pub trait Plugin: Sized + 'static {
-    /// What the user wrote, with defaults: a type with serde's `Deserialize`. Of a
-    /// secret or a key provider there is `true`.
+    /// The block's attributes, with defaults filled in. Secrets and key providers
+    /// deserialize as `true`.
     type Attributes: DeserializeOwned;
 
-    /// Id, version and attributes.
+    /// Returns the component's ID, version and attributes.
     fn describe() -> Descriptor;
 
-    /// Checks what the types do not say.
+    /// Validates the attributes beyond their types.
     ///
     /// # Errors
-    /// What is wrong, for the person who wrote it.
+    /// A message for the user if the block is invalid.
     fn check(_: &Self::Attributes) -> Result<(), String> {
         Ok(())
     }
 }
 
-/// The attributes of a component that looks at none.
+/// For a component that reads no attributes.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 pub struct NoAttributes {}
 
@@ -36,16 +36,16 @@ pub struct NoAttributes {}
 pub struct Keys(pub(crate) Vec<(String, Key)>);
 
 impl Keys {
-    /// Takes the key of an attribute, if the user gave it.
+    /// Takes the key of an optional attribute.
     pub fn take_if_given(&mut self, attribute: &str) -> Option<Key> {
         let position = self.0.iter().position(|(name, _)| name == attribute)?;
         Some(self.0.swap_remove(position).1)
     }
 
-    /// Takes the key of an attribute that must be given.
+    /// Takes the key of a required attribute.
     ///
     /// # Errors
-    /// That it is not.
+    /// If the attribute is not set.
     pub fn take(&mut self, attribute: &str) -> Result<Key, String> {
         let missing = || format!("{attribute} is missing");
         self.take_if_given(attribute).ok_or_else(missing)
@@ -75,7 +75,7 @@ pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, String> {
         let attributes: BTreeMap<String, Value> = serde_json::from_str(text).unwrap_or_default();
         let is_odd = |value: &Value| value.is_number() && !value.is_u64();
         match attributes.iter().find(|(_, value)| is_odd(value)) {
-            Some((name, value)) => format!("{name} takes a whole number, 0 or more, not {value}"),
+            Some((name, value)) => format!("{name} must be a non-negative integer, not {value}"),
             // Nobody wrote the line that it counts columns of.
             None => {
                 let message = error.to_string();

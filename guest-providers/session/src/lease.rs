@@ -37,7 +37,7 @@ pub(crate) fn renew(private: &str, now: u64) -> Result<Lease, String> {
     let record = stored.and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
     let mut record = record
         .filter(|record| now < record.expires_at)
-        .ok_or("the lease has ended")?;
+        .ok_or("the lease has expired or was closed")?;
     record.extend(now);
     record.keep(private)
 }
@@ -84,6 +84,6 @@ fn id(private: &str) -> Result<&str, String> {
         && private.bytes().all(|byte| byte.is_ascii_hexdigit());
     match is_id {
         true => Ok(private),
-        false => Err("these are no notes of a session".to_owned()),
+        false => Err("invalid private state for a session".to_owned()),
     }
 }

@@ -40,18 +40,18 @@ impl Plugin for Session {
             id: "session".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             attributes: vec![
-                Attribute::key_provider("key", "The key provider whose key signs.").required(),
-                text("subject", "Who the token is for: sub.").required(),
-                text("issuer", "Who made it: iss.").with_default("keyhost"),
-                text("audience", "Who is to take it: aud."),
+                Attribute::key_provider("key", "The key provider of the signing key.").required(),
+                text("subject", "The token's subject (sub).").required(),
+                text("issuer", "The token's issuer (iss).").with_default("keyhost"),
+                text("audience", "The token's audience (aud)."),
                 time(
                     "lifetime",
-                    "How long the lease lives without being renewed, in seconds.",
+                    "The lifetime of the lease without renewal, in seconds.",
                 )
                 .with_default(300),
                 time(
                     "maximum_lifetime",
-                    "How long the token is valid, however often the lease is renewed, in seconds.",
+                    "The lifetime of the token, in seconds. Renewals do not extend it.",
                 )
                 .with_default(3600),
             ],
@@ -68,7 +68,7 @@ impl Plugin for Session {
         let mistake = if subject.is_empty() {
             "subject is empty"
         } else if *lifetime < 2 {
-            "lifetime is at least 2 seconds"
+            "lifetime must be at least 2 seconds"
         } else if maximum_lifetime < lifetime {
             "maximum_lifetime is shorter than lifetime"
         } else if *maximum_lifetime > LONGEST {
@@ -82,10 +82,10 @@ impl Plugin for Session {
 
 impl EphemeralResource for Session {
     fn outputs() -> Vec<Output> {
-        let ends = "When the token ends at the latest, in seconds since 1970: exp.";
+        let ends = "The token's expiry (exp), in Unix time.";
         vec![
             Output::secret("token", "The token."),
-            Output::new("id", OutputType::String, "The name of the lease: jti."),
+            Output::new("id", OutputType::String, "The ID of the lease (jti)."),
             Output::new("expires_at", OutputType::Number, ends),
         ]
     }

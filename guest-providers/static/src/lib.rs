@@ -36,7 +36,7 @@ impl KeyProvider for Static {
     ) -> Result<(Key, Metadata), Error> {
         if stored.is_some_and(|stored| stored.magic != MAGIC) {
             return Err(Error::invalid_metadata(
-                "magic is not that of the static key provider",
+                "invalid magic string for the static key provider",
             ));
         }
         let magic = MAGIC.to_owned();

@@ -9,6 +9,6 @@ pub(crate) fn start<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> anyhow::Result<()> {
     let started = thread::Builder::new().spawn(work);
-    started.context("no thread can be started")?;
+    started.context("failed to start a thread")?;
     Ok(())
 }

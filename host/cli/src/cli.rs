@@ -50,16 +50,16 @@ pub(crate) struct Cli {
 #[derive(Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// The configuration: a file in HCL or, where its name ends in .json, in
-    /// JSON, or the directory of an OpenTofu module with a keyhost.hcl in it;
-    /// - is standard input [default: the nearest keyhost.hcl in the repository] [env: KEYHOST_CONFIG]
+    /// An HCL or .json configuration file, a module directory that contains keyhost.hcl, or -
+    /// for standard input [default: the nearest keyhost.hcl in the repository] [env:
+    /// KEYHOST_CONFIG]
     #[arg(long, global = true, value_name = "PATH")]
     pub(crate) config: Option<PathBuf>,
-    /// Set a variable. Other users can see the value while keyhost runs: for
-    /// secrets, use KEYHOST_VAR_NAME or --var-file
+    /// Set a variable. Other users can see command-line arguments, so use KEYHOST_VAR_NAME or
+    /// --var-file for secrets
     #[arg(long, global = true, value_name = "NAME=VALUE")]
     pub(crate) var: Vec<String>,
-    /// A file of variables' values, in HCL or JSON
+    /// Read variables from an HCL or JSON file
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) var_file: Vec<PathBuf>,
     /// Decrypt with the private key of a recipient in the `recovery` block
@@ -69,10 +69,10 @@ pub(crate) struct Global {
     /// The lowest level of component messages to show
     #[arg(long, global = true, value_name = "LEVEL", default_value = "warn")]
     pub(crate) log: LogLevel,
-    /// Where compiled components are kept [default: ~/.cache/keyhost] [env: KEYHOST_CACHE_DIR]
+    /// The cache directory [default: ~/.cache/keyhost] [env: KEYHOST_CACHE_DIR]
     #[arg(long, global = true, value_name = "DIRECTORY")]
     pub(crate) cache_dir: Option<PathBuf>,
-    /// Whether messages are coloured
+    /// When to use color in messages
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: clap::ColorChoice,
 }
@@ -91,49 +91,46 @@ pub(crate) enum LogLevel {
 pub(crate) enum Command {
     /// Set up encryption for the module in the working directory
     Init(Init),
-    /// Check configuration, components, variables and storage, and say what to do
+    /// Check the configuration, keys, components and storage
     Doctor,
-    /// Print the metadata of a key provider and, with --reveal, its keys, as JSON
+    /// Run a key provider and print its metadata as JSON
     Provide(Provide),
-    /// Speak OpenTofu's external key provider protocol on standard input and
-    /// output
+    /// Act as an external key provider for OpenTofu
     External(External),
-    /// Show what a component is, wants and declares
+    /// Show a component's type, imports and attributes
     Inspect(Inspect),
-    /// List the components and key providers that come with keyhost
+    /// List the bundled components and built-in key providers
     Components,
-    /// Write the digests of components into the configuration
+    /// Write component digests and KMS grants to the configuration
     Pin(Pin),
     #[cfg(feature = "oci")]
     #[command(flatten)]
     Oci(oci::Oci),
-    /// Compile components into the cache, before they are first needed
+    /// Compile components into the cache ahead of time
     #[cfg(feature = "compiler")]
     Precompile(Precompile),
-    /// Work with encrypted states and plans
+    /// Inspect, decrypt and re-encrypt state and plan files
     #[command(subcommand)]
     State(State),
     /// Show how the states of modules are encrypted, and who can read them
     Status(Status),
     /// Re-encrypt the states of modules in their backends, with a new key
     Rekey(Rekey),
-    /// Keep tokens for hosts, by Terraform's and OpenTofu's credentials helper
-    /// protocol
+    /// Manage tokens as a credentials helper for OpenTofu and Terraform
     Credentials(Credentials),
     /// Run tofu with its state encrypted, or any command with ephemeral values
     Exec(Exec),
-    /// Judge components: OpenTofu's compliance suite, and secrecy, limits and
-    /// hostile metadata
+    /// Run the compliance suite on components
     Compliance(Compliance),
     /// Create a component project in the language of your choice
     New(New),
     /// Generate C or Go bindings for the plugin API
     Bindings(Bindings),
-    /// Turn a core WebAssembly module into a component
+    /// Convert a core WebAssembly module to a component
     Componentize(Componentize),
-    /// List where keyhost differs from OpenTofu on purpose
+    /// List the known differences from OpenTofu
     Differences,
-    /// Print a shell's completions
+    /// Print a shell completion script
     Completions(Completions),
     /// Print the manual page
     Man,
@@ -187,17 +184,17 @@ pub(crate) struct Provide {
     /// The key provider: key_provider.TYPE.NAME
     #[arg(value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
     pub(crate) address: Address,
-    /// Stored metadata to decrypt with: a JSON object of metadata by key, as in
-    /// this command's output; - is standard input
+    /// Get the decryption key for this metadata: a JSON object in the format that this command
+    /// prints; - is standard input
     #[arg(long, value_name = "FILE", conflicts_with = "state")]
     pub(crate) metadata: Option<PathBuf>,
-    /// An encrypted state whose metadata to decrypt with
+    /// Get the decryption key for this encrypted state
     #[arg(long, value_name = "FILE")]
     pub(crate) state: Option<PathBuf>,
     /// Show the keys, in hexadecimal
     #[arg(long)]
     pub(crate) reveal: bool,
-    /// Say how the keys would be made, and make none
+    /// Describe how the keys are derived, without deriving them
     #[arg(long, conflicts_with = "reveal")]
     pub(crate) explain: bool,
 }
@@ -217,7 +214,7 @@ pub(crate) struct External {
 
 #[derive(Args)]
 pub(crate) struct Inspect {
-    /// The component: a file, or the type of one that comes with keyhost
+    /// A component file, or the type of a bundled component
     #[arg(value_name = "WASM")]
     pub(crate) path: PathBuf,
     /// Output format
@@ -242,26 +239,26 @@ pub(crate) struct Precompile {
 
 #[derive(Args)]
 pub(crate) struct Exec {
-    /// Ephemeral resources for the command, opened in this order, renewed while it runs and
-    /// closed after: ephemeral_resource.TYPE.NAME
+    /// Ephemeral resources (ephemeral_resource.TYPE.NAME) to open in order, renew while the
+    /// command runs, and close afterwards
     #[arg(
         value_name = "ADDRESS",
         value_parser = parse_resource
     )]
     pub(crate) addresses: Vec<Address>,
-    /// A variable of the command, and the value that it gets: an output, or ADDRESS.output
+    /// Set an environment variable to a resource's OUTPUT or ADDRESS.OUTPUT
     #[arg(long, value_name = "NAME=OUTPUT", value_parser = parse_variable)]
     pub(crate) env: Vec<(String, String)>,
-    /// Pass all values in a file in memory, as JSON, in place of variables;
-    /// KEYHOST_VALUES is its path
+    /// Pass all outputs as JSON in an in-memory file, whose path is in KEYHOST_VALUES
     #[arg(long, conflicts_with = "env")]
     pub(crate) file_descriptor: bool,
-    /// Have tofu read states that another method encrypted, and encrypt them with the next
-    /// change: unencrypted, a method of the module (method.TYPE.NAME), or opentofu (OpenTofu's
-    /// own key provider with the configured settings; this gives tofu the passphrase)
+    /// Also read states that use METHOD, and re-encrypt them on the next write: unencrypted, a
+    /// method of the module (method.TYPE.NAME), or opentofu (OpenTofu's own key provider with
+    /// the configured settings, which gives tofu the passphrase)
     #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_to")]
     pub(crate) migrate_from: Option<OtherMethod>,
-    /// The way back: have tofu write states with this method
+    /// Write states with METHOD instead, to stop using keyhost; takes the same values as
+    /// --migrate-from
     #[arg(long, value_name = "METHOD", value_parser = parse_method)]
     pub(crate) migrate_to: Option<OtherMethod>,
     /// Keep KEYHOST_VAR_NAME and sensitive TF_VAR_NAME in the command's environment
@@ -280,7 +277,7 @@ pub(crate) struct Exec {
 
 fn parse_resource(text: &str) -> Result<Address, String> {
     let address = Address::parse(PluginKind::EphemeralResource, text);
-    address.map_err(|error| format!("{error}; a command comes after --"))
+    address.map_err(|error| format!("{error}; put the command after --"))
 }
 
 fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
@@ -288,7 +285,7 @@ fn parse_variable(text: &str) -> Result<(String, String), &'static str> {
         Some((name, output)) if !name.is_empty() && !output.is_empty() => {
             Ok((name.to_owned(), output.to_owned()))
         }
-        _ => Err("it has the form NAME=OUTPUT"),
+        _ => Err("expected NAME=OUTPUT"),
     }
 }
 

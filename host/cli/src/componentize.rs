@@ -42,7 +42,7 @@ pub(crate) fn componentize(
     };
     let component = encode(&described, &module, wasi).map_err(|error| {
         let reason = shown_text::fit(&format!("{error:#}"));
-        anyhow::anyhow!("it does not fit its world: {reason}")
+        anyhow::anyhow!("the module does not match its WIT world\n  {reason}")
     })?;
     check_kind(&component, kind)?;
     Ok(component)
@@ -64,7 +64,7 @@ fn encode(described: &[u8], module: &Module, wasi: Wasi) -> anyhow::Result<Vec<u
 
 /// A module that brings its own description can describe anything.
 fn check_kind(component: &[u8], wanted: Option<Kind>) -> anyhow::Result<()> {
-    let interface = Interface::of(component).context("it does not fit its world")?;
+    let interface = Interface::of(component).context("the module does not match its WIT world")?;
     let found = interface
         .kind(None)
         .ok()
@@ -74,7 +74,7 @@ fn check_kind(component: &[u8], wanted: Option<Kind>) -> anyhow::Result<()> {
         (Some(_), None) => Ok(()),
         (None, Some(wanted)) => {
             let article = wanted.article();
-            bail!("it is not {article} {wanted}, nor any other kind of plugin")
+            bail!("the module is not {article} {wanted} or any other kind of plugin")
         }
         (None, None) => Err(world::no_kind()),
     }

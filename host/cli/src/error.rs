@@ -1,5 +1,7 @@
 //! Which exit code an error has.
 
+pub(crate) mod text;
+
 use std::io;
 
 use keyhost::error::Blame;
@@ -16,7 +18,7 @@ pub(crate) struct UsageError(pub(crate) String);
 
 /// A command does not start.
 #[derive(Debug, thiserror::Error)]
-#[error("{program} cannot be run: {cause}")]
+#[error("failed to run {program}\n  {cause}")]
 pub(crate) struct NotRun {
     pub(crate) program: String,
     pub(crate) cause: io::Error,
@@ -24,7 +26,7 @@ pub(crate) struct NotRun {
 
 /// A command that keyhost ran ended with a code, or told its error itself.
 #[derive(Debug, thiserror::Error)]
-#[error("the command ended with {0}")]
+#[error("the command exited with code {0}")]
 pub(crate) struct CommandEnded(pub(crate) u8);
 
 /// A component does not hold its checks, or was refused; the report says more.
@@ -75,11 +77,11 @@ pub(crate) fn fail_if_any(errors: &[anyhow::Error]) -> anyhow::Result<()> {
 /// What the exit codes mean, at the end of the help.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
-  0  done
-  1  a component or its input failed
-  2  wrong usage
-  3  the configuration is wrong
-  4  a component cannot be loaded (file, digest, imports, world)";
+  0  success
+  1  an operation or check failed
+  2  invalid usage
+  3  invalid configuration
+  4  a component cannot be loaded (file, digest, signature, imports or world)";
 
 const FAILED: u8 = 1;
 const USAGE: u8 = 2;

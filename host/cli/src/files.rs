@@ -31,7 +31,7 @@ pub(crate) fn replace(path: &Path, bytes: &[u8], access: Access) -> anyhow::Resu
 pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     ensure!(
         !path.is_symlink() || path.starts_with("/dev"),
-        "{} is a link: name the file that it leads to",
+        "{} is a symbolic link\nhelp: pass the path of its target",
         shown(path)
     );
     replace(path, bytes, Access::Kept(0o644))
@@ -72,7 +72,7 @@ fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
                 && path != Path::new("/dev/null")
                 && fs::canonicalize(path)? == Path::new("/dev/null") =>
         {
-            return Err(io::Error::other("it is closed"));
+            return Err(io::Error::other("the stream is closed"));
         }
         Ok(_) => return content(&mut OpenOptions::new().write(true).open(path)?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}

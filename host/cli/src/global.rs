@@ -54,7 +54,8 @@ impl Global {
                 Path::new("PATH")
             };
             ConfigError::new(format!(
-                "there is no {} here: pass --config {} or set KEYHOST_CONFIG",
+                "cannot find {}\n\
+                 help: run `keyhost init`, pass --config {} or set KEYHOST_CONFIG",
                 defaults::CONFIG,
                 example.display()
             ))
@@ -292,6 +293,6 @@ pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
 /// Splits `NAME=VALUE`. What is wrong is not shown: it may be a secret.
 pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
     let split = text.split_once('=').filter(|(name, _)| is_name(name));
-    let (name, value) = split.ok_or(UsageError("-var takes NAME=VALUE".to_owned()))?;
+    let (name, value) = split.ok_or(UsageError("expected NAME=VALUE after -var".to_owned()))?;
     Ok((name.to_owned(), value.to_owned()))
 }

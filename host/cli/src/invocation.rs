@@ -38,7 +38,7 @@ impl Invocation {
 
 /// The configured arguments can be anything: the last two are the protocol's.
 fn helper_arguments(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, UsageError> {
-    let wrong = "a credentials helper is called with get, store or forget, and a host";
+    let wrong = "expected get, store or forget, followed by a host";
     if arguments.len() < 3 {
         return Err(UsageError(wrong.to_owned()));
     }

@@ -39,7 +39,7 @@ pub(crate) fn set_color(choice: clap::ColorChoice) {
 
 /// Shows why a command ends.
 pub(crate) fn error(error: &anyhow::Error) {
-    say("error", "31", &format!("{error:#}"));
+    say("error", "31", &crate::error::text::with_help(error));
 }
 
 /// Shows what does not end a command.

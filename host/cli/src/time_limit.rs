@@ -14,7 +14,7 @@ pub(crate) struct Running(#[allow(dead_code)] Sender<()>);
 pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<Running> {
     start_with_message(
         limit,
-        format!("{action} timed out after {limit:?} (--time-limit)"),
+        format!("{action} timed out after {limit:?}\nhelp: to wait longer, raise --time-limit"),
     )
 }
 

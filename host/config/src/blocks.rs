@@ -72,7 +72,7 @@ fn text(sources: &Sources, alias: &Attribute) -> Result<String, ConfigError> {
     let text = expression.as_str().map(str::to_owned);
     text.or_else(|| expression.as_number().map(ToString::to_string))
         .ok_or_else(|| {
-            let message = format!("{METADATA_ALIAS_ATTRIBUTE} takes a text without variables");
+            let message = format!("{METADATA_ALIAS_ATTRIBUTE} must be a string without variables");
             sources.error(&alias.span, message)
         })
 }
@@ -87,7 +87,6 @@ pub(super) fn only_plugins(sources: &Sources, body: &Body) -> Result<(), ConfigE
         let mut kinds = PluginKind::ALL.iter();
         kinds.all(|kind| kind.block() != block.name)
     });
-    let wrong =
-        |block: &Block| sources.error(&block.span, "only blocks of plugins are allowed here");
+    let wrong = |block: &Block| sources.error(&block.span, "only plugin blocks are allowed here");
     others.next().map_or(Ok(()), |block| Err(wrong(block)))
 }

@@ -135,7 +135,7 @@ impl Reader<'_> {
     fn text(&self, attribute: &Attribute) -> Result<String, ConfigError> {
         match self.0.evaluate(&attribute.value)? {
             Value::String(text) => Ok(text),
-            _ => Err(self.error(attribute, format!("{} takes a string", attribute.name))),
+            _ => Err(self.error(attribute, format!("{} must be a string", attribute.name))),
         }
     }
 
@@ -148,7 +148,7 @@ impl Reader<'_> {
         text.parse().map(Some).map_err(|error| {
             self.error(
                 attribute,
-                format!("{error}: take it out, and `keyhost pin` writes the right one"),
+                format!("{error}\nhelp: remove `sha256`, then run `keyhost pin`"),
             )
         })
     }
@@ -172,12 +172,12 @@ impl Reader<'_> {
         }
         let Some(place) = grants.by_name(name) else {
             let known = Grants::NAMES.join(", ");
-            let message = format!("there is no grant \"{name}\", only {known}, kms");
+            let message = format!("unknown grant \"{name}\"\nhelp: the grants are {known}, kms");
             return Err(self.error(attribute, message));
         };
         let granted = value.as_bool();
         *place = granted.ok_or_else(|| {
-            self.error(attribute, format!("the grant {name} takes true or false"))
+            self.error(attribute, format!("the grant {name} must be true or false"))
         })?;
         Ok(())
     }
@@ -185,7 +185,7 @@ impl Reader<'_> {
     /// Hosts in comparison form.
     fn hosts(&self, attribute: &Attribute, value: &Value) -> Result<Vec<String>, ConfigError> {
         let hosts = value.as_array().ok_or_else(|| {
-            let message = "the grant network takes a list of hosts, such as [\"example.com\"]";
+            let message = "the grant network must be a list of hosts, such as [\"example.com\"]";
             self.error(attribute, message.to_owned())
         })?;
         let host = |host: &Value| {
@@ -200,7 +200,7 @@ impl Reader<'_> {
         let name = &attribute.name;
         let Some(limit) = Limit::ALL.into_iter().find(|limit| limit.name() == name) else {
             let known = Limit::ALL.map(Limit::name).join(", ");
-            let message = format!("there is no limit \"{name}\", only {known}");
+            let message = format!("unknown limit \"{name}\"\nhelp: the limits are {known}");
             return Err(self.error(attribute, message));
         };
         let text = match self.0.evaluate(&attribute.value)? {
@@ -216,7 +216,10 @@ impl Reader<'_> {
                 highest => format!("from 1 to {highest}"),
             };
             let form = limit.unit().form();
-            self.error(attribute, format!("the limit {name} takes {form}, {range}"))
+            self.error(
+                attribute,
+                format!("the limit {name} must be {form}, {range}"),
+            )
         })?;
         limits.set(limit, amount);
         Ok(())

@@ -218,7 +218,10 @@ impl Config {
                 "the component \"{name}\" has no sha256\nhelp: run `keyhost add` with its source"
             ),
             None => {
-                format!("the component \"{name}\" has no sha256: vet {path} and run `keyhost pin`")
+                format!(
+                    "the component \"{name}\" has no sha256\n\
+                     help: review {path}, then run `keyhost pin`"
+                )
             }
         };
         Err(match &component.span {
@@ -231,7 +234,7 @@ impl Config {
     pub fn place(&self, component: &ComponentConfig) -> String {
         match &component.span {
             Some(span) => self.sources.of(span).place(span),
-            None => format!("the component \"{}\" of keyhost", component.name),
+            None => format!("the bundled component \"{}\"", component.name),
         }
     }
 

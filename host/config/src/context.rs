@@ -80,7 +80,7 @@ impl Context {
             .is_some_and(|cutoff| changed_at(path).is_none_or(|time| time > cutoff))
         {
             return Err(ConfigError::new(format!(
-                "{name} was written after keyhost started"
+                "{name} was modified after keyhost started"
             )));
         }
         texts.insert(path.to_owned(), source.text().to_owned().into());

@@ -31,7 +31,9 @@ pub(super) fn convert(value: &Value, wanted: AttributeType) -> Result<Json, &'st
                     .iter()
                     .map(|element| text(element).map(Json::String));
                 let texts = texts.collect::<Option<_>>();
-                texts.map(Json::Array).ok_or("a list with other elements")
+                texts
+                    .map(Json::Array)
+                    .ok_or("a list with elements of another type")
             }
             _ => Err(mismatch),
         },
@@ -41,7 +43,9 @@ pub(super) fn convert(value: &Value, wanted: AttributeType) -> Result<Json, &'st
                     .iter()
                     .map(|(name, field)| Some((name.clone(), Json::String(text(field)?))));
                 let texts = texts.collect::<Option<_>>();
-                texts.map(Json::Object).ok_or("an object with other values")
+                texts
+                    .map(Json::Object)
+                    .ok_or("an object with values of another type")
             }
             _ => Err(mismatch),
         },
@@ -132,7 +136,7 @@ pub(super) fn type_of(value: &Value) -> &'static str {
         Value::Null => "null",
         Value::Bool(_) => "true or false",
         Value::Number(number) if number_text(number).is_none() => {
-            "a number of more digits than are kept (put it in quotes)"
+            "a number with too many digits (put it in quotes)"
         }
         Value::Number(_) => "a number",
         Value::String(_) => "a string",

@@ -95,10 +95,10 @@ impl Decoder<'_> {
         };
         let (block, name) = (&self.name, &unknown.name);
         let known = match known {
-            [] => "and takes none".to_owned(),
-            known => format!("only {}", known.join(", ")),
+            [] => "this block has no attributes".to_owned(),
+            known => format!("the attributes are {}", known.join(", ")),
         };
-        let message = format!("{block} has no attribute \"{name}\", {known}");
+        let message = format!("{block} has no attribute \"{name}\"\nhelp: {known}");
         Err(self.evaluator.error(&unknown.span, message))
     }
 
@@ -108,7 +108,10 @@ impl Decoder<'_> {
     }
 
     fn missing(&self, name: &str, description: &str) -> ConfigError {
-        let message = format!("{} needs the attribute \"{name}\"{description}", self.name);
+        let message = format!(
+            "{} requires the attribute \"{name}\"{description}",
+            self.name
+        );
         self.evaluator.error(&self.block.span, message)
     }
 
@@ -118,13 +121,15 @@ impl Decoder<'_> {
             && let Some(secret) = self.evaluator.secret_in(&written.value)
         {
             let message = format!(
-                "the attribute \"{name}\" of {block} is not secret, but refers to {secret}: if that is intended, write nonsensitive(…)"
+                "the attribute \"{name}\" of {block} is not secret, but refers to {secret}\n\
+                 help: if the component may see this value, wrap it in nonsensitive(…)"
             );
             return Err(self.evaluator.error(&written.value.span, message));
         }
         let value = self.evaluator.evaluate(&written.value)?;
         convert(&value, kind).map_err(|found| {
-            let message = format!("the attribute \"{name}\" of {block} takes {kind}, not {found}");
+            let message =
+                format!("the attribute \"{name}\" of {block} must be {kind}, not {found}");
             match kind.is_hidden() {
                 true => self.evaluator.error(&written.value.span, message),
                 false => self.evaluator.error_showing(written, true, message),
@@ -138,7 +143,7 @@ impl Decoder<'_> {
         if let Some(address) = reference::address(value) {
             return match self.known {
                 Some(known) if !known.contains_key(&address) => {
-                    Err(error(&format!("there is no {address}")))
+                    Err(error(&format!("{address} is not declared")))
                 }
                 _ => Ok(KeySource::Provider(address)),
             };
@@ -152,11 +157,11 @@ impl Decoder<'_> {
             let chosen = match convert(&condition, AttributeType::Bool) {
                 Ok(Json::Bool(true)) => &conditional.true_expr,
                 Ok(Json::Bool(false)) => &conditional.false_expr,
-                _ => return Err(error("the condition is neither true nor false")),
+                _ => return Err(error("the condition must be true or false")),
             };
             return self.key(&part(chosen));
         }
-        let wanted = "a reference to a key provider is needed here: key_provider.TYPE.NAME";
+        let wanted = "expected a reference of the form key_provider.TYPE.NAME";
         if reference::path(value).is_some_and(|path| path[0] == "key_provider") {
             return Err(error(wanted));
         }
@@ -167,7 +172,7 @@ impl Decoder<'_> {
         };
         let names = ["encryption_key", "decryption_key"];
         if fields.keys().any(|name| !names.contains(&name.as_str())) {
-            let message = "keys have an encryption_key and a decryption_key, and no other field";
+            let message = "literal keys can have only the fields encryption_key and decryption_key";
             return Err(error(message));
         }
         let key = |name: &str| {
@@ -175,12 +180,13 @@ impl Decoder<'_> {
             let Some(field) = field else {
                 return Ok(None);
             };
-            let message = format!("{name} is a list of bytes: whole numbers from 0 to 255");
+            let message = format!("{name} must be a list of integers from 0 to 255");
             let key = bytes(field).map(Secret::new);
             key.map(Some).ok_or_else(|| error(&message))
         };
         Ok(KeySource::Literal(KeyPair {
-            encryption_key: key(names[0])?.ok_or_else(|| error("keys need an encryption_key"))?,
+            encryption_key: key(names[0])?
+                .ok_or_else(|| error("literal keys require an encryption_key"))?,
             decryption_key: key(names[1])?,
         }))
     }

@@ -59,6 +59,6 @@ fn is_enforced(sources: &Sources, target: &Block) -> Result<bool, ConfigError> {
     let value = Evaluator::new(sources, &scope).evaluate(&attribute.value)?;
     match convert(&value, AttributeType::Bool) {
         Ok(Json::Bool(enforced)) => Ok(enforced),
-        _ => Err(sources.error(&attribute.span, "enforced takes true or false")),
+        _ => Err(sources.error(&attribute.span, "enforced must be true or false")),
     }
 }

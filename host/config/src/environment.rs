@@ -52,7 +52,7 @@ pub(super) fn parse(source: &Source) -> Result<Body, ConfigError> {
         None => Ok(body),
         Some(beside) => {
             let message = format!(
-                "a {} block stands beside an encryption block here: it belongs inside",
+                "the {} block must be inside the encryption block",
                 beside.name
             );
             Err(source.error(&beside.span, message))
@@ -74,7 +74,7 @@ pub(super) fn with(there: &Source, over: &str) -> Result<String, ConfigError> {
     let inside = body.blocks.iter().flat_map(|block| &block.body.blocks);
     let inside: hcl::Body = inside.map(written).collect();
     hcl::format::to_string(&inside)
-        .map_err(|error| ConfigError::new(format!("{TF_ENCRYPTION} cannot be written: {error}")))
+        .map_err(|error| ConfigError::new(format!("failed to generate {TF_ENCRYPTION}: {error}")))
 }
 
 fn written(block: &Block) -> hcl::Block {

@@ -148,7 +148,7 @@ impl<'a> Evaluator<'a> {
     pub(super) fn command(self, attribute: &Attribute) -> Result<Vec<String>, ConfigError> {
         command(&self.evaluate(&attribute.value)?).ok_or_else(|| {
             let name = &attribute.name;
-            let message = format!("{name} takes a list of strings, a program and its arguments");
+            let message = format!("{name} must be a list of strings: a program and its arguments");
             self.error(&attribute.value.span, message)
         })
     }
@@ -165,7 +165,8 @@ impl<'a> Evaluator<'a> {
         text: String,
     ) -> Result<Secret, ConfigError> {
         if reference::names_variable(&text) {
-            let message = "this secret is the name of a variable, in quotes: write ${…} around it";
+            let message = "this secret is a quoted variable name\n\
+                 help: remove the quotes or, in JSON, write \"${…}\"";
             return Err(self.error(&written.span, message));
         }
         Ok(Secret::from(text))
@@ -199,7 +200,12 @@ impl<'a> Evaluator<'a> {
     }
 
     fn unset(self, name: &str, span: &Span, cause: &str) -> ConfigError {
-        self.error(span, format!("the variable {name} has no value: {cause}"))
+        let message = format!("the variable {name} has no value\n  {cause}");
+        let help = format!("check its `command` or `file`, or set {OWN_PREFIX}{name}");
+        self.error(
+            span,
+            keyhost_secrets::message::with_help(&message, Some(&help)),
+        )
     }
 
     /// Whether an expression refers to a variable.
@@ -235,10 +241,12 @@ impl<'a> Evaluator<'a> {
             (Err(_), true) => return Ok(()),
             (Err(cause), false) => return Err(self.unset(name, span, &cause)),
             (Ok(_), true) => format!(
-                "the variable {name} was given a different secret: unset {OWN_PREFIX}{name}, or change it here"
+                "the value given for the variable {name} differs from this source\n\
+                 help: unset {OWN_PREFIX}{name}, or update the source"
             ),
             (Ok(_), false) => format!(
-                "this gave two different secrets for the variable {name}: what is encrypted with one could not be decrypted with the other"
+                "the variable {name} had a different value when it was read again\n\
+                 help: if you typed it, try again; a command must print the same secret every time"
             ),
         };
         Err(self.error(span, message))
@@ -303,22 +311,22 @@ fn paths(directory: &Path, working: &Path) -> Value {
 fn describe(error: &ErrorKind) -> String {
     match error {
         ErrorKind::UndefinedVar(_) => names::UNKNOWN.to_owned(),
-        ErrorKind::UndefinedFunc(_) => "there is no such function".to_owned(),
+        ErrorKind::UndefinedFunc(_) => "unknown function".to_owned(),
         ErrorKind::FuncCall(name, message) => match name.name.starts_with(operators::PREFIX) {
             true => message.clone(),
             false => format!("{name}: {message}"),
         },
         ErrorKind::Unexpected(value, expected) => {
-            format!("{expected} is needed here, not {}", type_of(value))
+            format!("expected {expected}, found {}", type_of(value))
         }
-        ErrorKind::Index(index) => format!("there is no element {index}"),
-        ErrorKind::NoSuchKey(_) => "there is no such element".to_owned(),
-        ErrorKind::KeyExists(_) => "an object has the same key twice".to_owned(),
+        ErrorKind::Index(index) => format!("index {index} is out of range"),
+        ErrorKind::NoSuchKey(_) => "the object has no such key".to_owned(),
+        ErrorKind::KeyExists(_) => "duplicate key in an object".to_owned(),
         ErrorKind::UnaryOp(operator, value) => {
-            format!("{operator} does not apply to {}", type_of(value))
+            format!("cannot apply {operator} to {}", type_of(value))
         }
         ErrorKind::BinaryOp(left, operator, right) => format!(
-            "{operator} does not apply to {} and {}",
+            "cannot apply {operator} to {} and {}",
             type_of(left),
             type_of(right)
         ),

@@ -12,7 +12,7 @@ use super::source::{ConfigError, Source, Span};
 pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
     let body =
         parser::parse::<structure::Body>(&without_false_ends(source.text())).map_err(|error| {
-            let message = format!("not valid HCL: {}", error.message);
+            let message = format!("invalid HCL: {}", error.message);
             source.error_at(error.line, error.column, message)
         })?;
     lower(source, &body, layout)

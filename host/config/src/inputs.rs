@@ -66,7 +66,8 @@ impl Inputs {
                 let value = value.into_string().map_err(|_| {
                     let name = shown_text::fit(&name);
                     ConfigError::new(format!(
-                        "the environment variable {name} is not UTF-8: correct it, or unset it"
+                        "the environment variable {name} is not UTF-8\n\
+                         help: correct or unset it"
                     ))
                 })?;
                 pairs.push((name, value));

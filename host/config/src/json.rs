@@ -32,15 +32,15 @@ pub(super) const STRICT: ParseOptions = ParseOptions {
 pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
     let parsed = jsonc_parser::parse_to_ast(source.text(), &CollectOptions::default(), &STRICT)
         .map_err(|error| {
-            let message = format!("not valid JSON: {}", error.kind());
+            let message = format!("invalid JSON: {}", error.kind());
             source.error_at(error.line_display(), error.column_display(), message)
         })?;
     match &parsed.value {
         Some(Value::Object(object)) => body(source, object, layout),
-        Some(other) => Err(source.error(&span(source, other), "a JSON object is needed here")),
+        Some(other) => Err(source.error(&span(source, other), "expected a JSON object")),
         None => Err(source.error(
             &(source.start..source.start),
-            "not valid JSON: the text is empty",
+            "invalid JSON: the input is empty",
         )),
     }
 }
@@ -113,7 +113,7 @@ fn blocks(
         // As if it were not there.
         Value::NullKeyword(_) => {}
         other => {
-            let message = format!("a {} block is written as a JSON object", layout.name);
+            let message = format!("a {} block must be a JSON object", layout.name);
             return Err(source.error(&span(source, other), message));
         }
     }
@@ -167,7 +167,7 @@ fn template(
     literal: &ast::StringLit<'_>,
 ) -> Result<expr::Expression, ConfigError> {
     let template = parser::parse::<Template>(&literal.value).map_err(|error| {
-        let message = format!("not a valid template: {}", error.message);
+        let message = format!("invalid template: {}", error.message);
         source.error(&span(source, literal), message)
     })?;
     let elements: Vec<Element> = template.into_iter().collect();

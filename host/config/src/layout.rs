@@ -218,7 +218,7 @@ impl Layout {
                 let blocks = self.blocks.iter().map(|block| block.name);
                 let known: Vec<_> = names.iter().copied().chain(blocks).collect();
                 let message = format!(
-                    "an argument named \"{name}\" is not expected here, only {}",
+                    "unexpected argument \"{name}\"\nhelp: the arguments here are {}",
                     known.join(", ")
                 );
                 return Err(source.error(&attribute.span, message));
@@ -246,12 +246,12 @@ impl Layout {
             let known: Vec<_> = self.blocks.iter().map(|block| block.name).collect();
             let known = known.join(", ");
             return Err(format!(
-                "blocks of type \"{name}\" are not expected here, only {known}"
+                "unexpected block type \"{name}\"\nhelp: the block types here are {known}"
             ));
         };
         if labels.len() != layout.labels.len() {
             return Err(format!(
-                "a {name} block has {} labels ({}), not {}",
+                "a {name} block must have {} labels ({}), not {}",
                 layout.labels.len(),
                 layout.labels.join(", "),
                 labels.len()
@@ -261,7 +261,8 @@ impl Layout {
         match parts.find(|(_, label)| !is_name(label)) {
             // These make an address.
             Some((part, label)) if layout.labels[0] == "type" => Err(format!(
-                "the {part} of a {name} block is made of letters, digits, _ and -, not \"{label}\""
+                "invalid {part} \"{label}\" for a {name} block\n\
+                 help: use only letters, digits, _ and -"
             )),
             _ => Ok(layout),
         }

@@ -91,7 +91,7 @@ fn associated_data(decoder: &Decoder<'_>, value: &Expression) -> Result<Vec<u8>,
         return Ok(Vec::new());
     }
     bytes(&evaluated).ok_or_else(|| {
-        let wanted = "a list of bytes is needed here: whole numbers from 0 to 255";
+        let wanted = "expected a list of integers from 0 to 255";
         decoder.evaluator.error(&value.span, wanted)
     })
 }

@@ -52,14 +52,14 @@ impl ModuleFiles {
             .collect();
         if own.len() > 1 {
             return Err(ConfigError::new(format!(
-                "{} has both {}: keep one of them",
+                "{} has both {}\nhelp: remove one of them",
                 shown_text::path(directory),
                 OWN_FILES.join(" and ")
             )));
         }
         if files == Self::default() {
             return Err(ConfigError::new(format!(
-                "{} has neither {} nor a file of an OpenTofu module",
+                "{} contains neither {} nor an OpenTofu module",
                 shown_text::path(directory),
                 OWN_FILES.join(" nor ")
             )));
@@ -113,7 +113,7 @@ impl ModuleFiles {
 fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
     if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(ConfigError::new(format!(
-            "{} is not a regular file: remove it from the directory",
+            "{} is not a regular file\nhelp: remove it from the directory",
             shown_text::path(path)
         )));
     }
@@ -140,7 +140,7 @@ pub fn own_file(path: &Path) -> Result<PathBuf, ConfigError> {
     }
     ModuleFiles::find(path)?.own.ok_or_else(|| {
         ConfigError::new(format!(
-            "{} has no {}, where components are configured",
+            "{} has no {}, which holds the component blocks",
             shown_text::path(path),
             OWN_FILES.join(" or ")
         ))

@@ -16,10 +16,10 @@ use super::uses::{Uses, first_name};
 use super::variable::Variable;
 
 /// The name is not told: it may be a secret whose quotes were forgotten.
-pub(super) const UNKNOWN: &str =
-    "unknown name: put strings in quotes; use var.NAME, local.NAME, path.NAME or a function";
+pub(super) const UNKNOWN: &str = "unknown name\n\
+     help: put strings in quotes, or use var.NAME, local.NAME, path.NAME or a function";
 
-const LOCAL_BY_NAME: &str = "a local value is named as it is defined: local.NAME";
+const LOCAL_BY_NAME: &str = "expected a reference of the form local.NAME";
 
 const EARLY: &str = "neither variables nor local values can be used here";
 
@@ -74,7 +74,7 @@ impl Known {
                 return Some(format!("the sensitive variable {name}"));
             }
             let name = self.sensitive().next().filter(|_| uses.any_variable)?;
-            Some(format!("all variables, with the sensitive {name}"))
+            Some(format!("all variables, including the sensitive {name}"))
         })
     }
 
@@ -110,21 +110,22 @@ impl Known {
             "var" => match self.variables.get(name) {
                 Some(variable) if variable.has_value() => return None,
                 Some(_) => format!(
-                    "the variable {name} has no value: set KEYHOST_VAR_{name} or TF_VAR_{name}, pass -var or -var-file, or give it a default"
+                    "the variable {name} has no value\n\
+                     help: set KEYHOST_VAR_{name} or TF_VAR_{name}, pass -var or -var-file, or add a default"
                 ),
                 None => {
-                    format!("there is no variable \"{name}\" block: declare it to use var.{name}")
+                    format!("var.{name} is not declared\nhelp: add a variable \"{name}\" block")
                 }
             },
             "local" if self.locals.contains_key(name) => return None,
-            "local" => format!("there is no local value \"{name}\""),
+            "local" => format!("local.{name} is not defined"),
             "path" => return None,
             "terraform" if name == "workspace" => return None,
-            "key_provider" => format!(
-                "{root}.{name} is a key provider: only an attribute that takes keys can refer to one"
-            ),
+            "key_provider" => {
+                format!("{root}.{name} is a key provider, but this attribute does not take keys")
+            }
             "data" | "module" | "each" | "count" | "self" | "terraform" => format!(
-                "{root} cannot be used here: encryption is set up before anything is planned"
+                "{root} cannot be used here, because encryption is configured before planning"
             ),
             _ => UNKNOWN.to_owned(),
         })
@@ -197,7 +198,7 @@ impl Visit for Names<'_> {
             _ => {}
         }
         if node.operators.len() > MOST_PARTS {
-            self.refuse(format!("a reference has at most {MOST_PARTS} parts"));
+            self.refuse(format!("a reference can have at most {MOST_PARTS} parts"));
         }
         for operator in &node.operators {
             self.visit_traversal_operator(operator.value());
@@ -215,9 +216,9 @@ impl Visit for Names<'_> {
         } else if !node.name.namespace.is_empty() || !functions::is_known(name) {
             // The name is not told: it may be a secret whose quotes were forgotten.
             let known = functions::names();
-            self.refuse(format!("there is no such function, only {known}"));
+            self.refuse(format!("unknown function\nhelp: the functions are {known}"));
         } else if [TRY, CAN].contains(&name) && !self.bound.is_empty() {
-            self.refuse(format!("{name} does not work inside a for"));
+            self.refuse(format!("{name} is not supported inside a `for` expression"));
         }
         visit::visit_func_call(self, node);
     }

@@ -38,9 +38,9 @@ where
     parsed.map_or_else(
         || {
             Err(ParseError {
-                message:
-                    "it takes too long to read: look for a bracket that is not closed, or nest less"
-                        .to_owned(),
+                message: "parsing timed out\n\
+                     help: look for an unclosed bracket, or reduce the nesting"
+                    .to_owned(),
                 line: 1,
                 column: 1,
             })
@@ -66,7 +66,7 @@ fn depth(text: &str) -> usize {
 impl ParseError {
     fn new(error: hcl_edit::parser::Error) -> Self {
         let message = match error.message() {
-            UNEXPECTED => "something here is incomplete or unexpected",
+            UNEXPECTED => "incomplete or unexpected syntax",
             message => message,
         };
         Self {
@@ -96,9 +96,9 @@ mod tests {
     #[test]
     fn what_is_not_closed_is_refused_soon() {
         let body = format!("a = {}", "x * { y. e * ".repeat(40));
-        assert!(refused::<Body>(&body).contains("not closed"));
+        assert!(refused::<Body>(&body).contains("unclosed bracket"));
         let template = format!("${{{}", "x * { y. e * ".repeat(40));
-        assert!(refused::<Template>(&template).contains("not closed"));
+        assert!(refused::<Template>(&template).contains("unclosed bracket"));
         assert!(refused::<Expression>("{ a = 1").contains("incomplete"));
     }
 

@@ -56,7 +56,7 @@ fn missing(name: &str) -> ConfigError {
 fn hcl_edits(text: &str, digests: &[(String, Digest)]) -> Result<Vec<Edit>, ConfigError> {
     let body: Body = text
         .parse()
-        .map_err(|_| ConfigError::new("the file is not valid HCL any more"))?;
+        .map_err(|_| ConfigError::new("the file is no longer valid HCL"))?;
     let edit = |(name, digest): &(String, Digest)| {
         let mut blocks = body.get_blocks("component");
         let block = blocks.find(|block| block.has_exact_labels(&[name.as_str()]));
@@ -104,7 +104,7 @@ fn hcl_edit(text: &str, block: &Block, digest: &Digest) -> Option<Edit> {
 
 fn json_edits(text: &str, digests: &[(String, Digest)]) -> Result<Vec<Edit>, ConfigError> {
     let parsed = jsonc_parser::parse_to_ast(text, &CollectOptions::default(), &STRICT)
-        .map_err(|_| ConfigError::new("the file is not valid JSON any more"))?;
+        .map_err(|_| ConfigError::new("the file is no longer valid JSON"))?;
     let files: Vec<_> = parsed.value.iter().flat_map(objects).collect();
     let edit = |(name, digest): &(String, Digest)| {
         let components = files.iter().flat_map(|file| properties(file, "component"));

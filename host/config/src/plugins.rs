@@ -41,7 +41,8 @@ impl Config {
                 return self.sources.error(&block.span, message);
             }
             let message = format!(
-                "{address}: keyhost has no {} \"{kind}\": see `keyhost components`, or add a component block",
+                "{address}: unknown {} type \"{kind}\"\n\
+                 help: choose one from `keyhost components`, or add a component block",
                 address.plugin()
             );
             self.sources.error(&block.span, message)
@@ -91,7 +92,7 @@ impl Config {
             let value = serde_json::to_value(self.evaluator().evaluate(&attribute.value)?);
             let invalid = |_| {
                 self.sources
-                    .error(&attribute.span, "this value has no JSON form")
+                    .error(&attribute.span, "this value cannot be represented as JSON")
             };
             decoded.attributes.insert(name, value.map_err(invalid)?);
         }
@@ -165,8 +166,7 @@ impl Config {
         let wrong = |message: String| self.sources.error(&written.value.span, message);
         let value = self.evaluator().evaluate(&written.value)?;
         let Ok(Value::Object(fields)) = convert(&value, AttributeType::MapOfString) else {
-            let message =
-                "tokens takes a map of tokens by host, such as { \"example.com\" = var.token }";
+            let message = "tokens must map hosts to tokens, as in { \"example.com\" = var.token }";
             return Err(wrong(message.to_owned()));
         };
         let mut tokens = BTreeMap::new();

@@ -37,9 +37,9 @@ impl Config {
                 _ => AttributeType::String,
             };
             let value = convert(&self.evaluator().evaluate(&attribute.value)?, kind);
-            match value
-                .map_err(|found| invalid(format!("{} takes {kind}, not {found}", attribute.name)))?
-            {
+            match value.map_err(|found| {
+                invalid(format!("{} must be {kind}, not {found}", attribute.name))
+            })? {
                 Value::Array(keys) => {
                     recovery
                         .recipients

@@ -73,7 +73,7 @@ impl fmt::Display for Address {
 
 /// The text is not an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("an address has the form {0}.TYPE.NAME, of letters, digits, _ and -")]
+#[error("expected {0}.TYPE.NAME, using only letters, digits, _ and -")]
 pub struct ParseAddressError(&'static str);
 
 impl std::str::FromStr for Address {

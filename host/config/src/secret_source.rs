@@ -83,7 +83,8 @@ fn read_file(path: &Path, is_local: bool) -> Result<Zeroizing<Vec<u8>>, String> 
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
     // Git makes such files, and whoever can send a commit would choose the secret.
     if is_local && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
-        return Err("is open to other users: if it came with the repository, it is no secret; otherwise run `chmod 600`".to_owned());
+        return Err("is readable by other users\n\
+             help: run `chmod 600` on it; if it came with the repository, it is not secret, so replace it".to_owned());
     }
     Ok(secret)
 }
@@ -118,7 +119,7 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String>
         Ok(status) => format!("failed with {status}"),
         Err(Failure::Start(error)) => format!("cannot be run: {error}"),
         Err(Failure::TimeLimit) => {
-            format!("took longer than {} minutes", TIME_LIMIT.as_secs() / 60)
+            format!("timed out after {} minutes", TIME_LIMIT.as_secs() / 60)
         }
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
@@ -134,6 +135,6 @@ fn said(complaint: &[u8], secret: &[u8]) -> String {
     let lines: Vec<_> = lines.map(|line| redactions.fit(line)).collect();
     match lines[lines.len().saturating_sub(3)..].join("; ") {
         text if text.is_empty() => text,
-        text => format!("; it said: {text}"),
+        text => format!("\n  stderr: {text}"),
     }
 }

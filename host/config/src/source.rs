@@ -4,6 +4,7 @@ use std::fmt;
 use std::io;
 use std::ops::Range;
 
+use keyhost_secrets::message;
 use zeroize::Zeroizing;
 
 /// What can stand before a text in UTF-8, and says nothing.
@@ -163,7 +164,7 @@ impl ConfigError {
     pub(crate) fn unreadable(name: impl fmt::Display, cause: &io::Error) -> Self {
         Self {
             is_unreadable: true,
-            ..Self::new(format!("{name} cannot be read: {cause}"))
+            ..Self::new(format!("{name} cannot be read\n  {cause}"))
         }
     }
 
@@ -191,7 +192,10 @@ impl fmt::Display for ConfigError {
         if let Some((source, line, column)) = &self.place {
             write!(formatter, "{source}:{line}:{column}: ")?;
         }
-        write!(formatter, "{}{}", self.message, self.shown)
+        formatter.write_str(&message::arrange(&format!(
+            "{}{}",
+            self.message, self.shown
+        )))
     }
 }
 

@@ -64,7 +64,8 @@ pub(super) fn storage(
 ) -> Result<(StorageConfig, Option<ClientCertificate>), ConfigError> {
     let kind = block.labels.concat();
     let Some((_, known)) = ATTRIBUTES.iter().find(|(known, _)| *known == kind) else {
-        let message = format!("there is no storage \"{kind}\", only file and redis");
+        let message =
+            format!("unknown storage type \"{kind}\"\nhelp: the types are file and redis");
         return Err(evaluator.error(&block.span, message));
     };
     let decoder = Decoder {
@@ -77,7 +78,7 @@ pub(super) fn storage(
     let text = |attribute: &Attribute| match evaluator.evaluate(&attribute.value)? {
         Value::String(text) if !text.is_empty() => Ok(text),
         _ => {
-            let message = format!("{} takes a string, not empty", attribute.name);
+            let message = format!("{} must be a non-empty string", attribute.name);
             Err(evaluator.error(&attribute.span, message))
         }
     };

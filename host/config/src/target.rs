@@ -95,7 +95,8 @@ impl Config {
             let file = self.sources.name();
             return Err(ConfigError::new(match name {
                 TargetName::Storage => format!(
-                    "{file} has no storage block with a method, and without one nothing is stored: write `storage \"file\" {{ method = method.TYPE.NAME }}`"
+                    "{file} has no storage block with an encryption method\n\
+                     help: add `storage \"file\" {{ method = method.TYPE.NAME }}`"
                 ),
                 _ => format!("{file} has no {name} block in an encryption block"),
             }));
@@ -109,25 +110,27 @@ impl Config {
             let error = |message: String| self.sources.error(&value.span, message);
             let path = reference::path(value).filter(|path| path.len() == 3 && path[0] == "method");
             let address = path.map(|path| path.join(".")).ok_or_else(|| {
-                error("a reference to a method is needed here: method.TYPE.NAME".to_owned())
+                error("expected a reference of the form method.TYPE.NAME".to_owned())
             })?;
             let Some((written, _)) = self.encryption.get(&address) else {
-                return Err(error(format!("there is no {address}")));
+                return Err(error(format!("{address} is not declared")));
             };
             let method = Method::decode(&self.decoder(address.clone(), written))?;
             match &method {
                 Method::Unknown(kind) if methods.is_empty() => {
                     let known = Method::TYPES;
-                    let message = format!("there is no method \"{kind}\", only {known}");
+                    let message =
+                        format!("unknown method type \"{kind}\"\nhelp: the types are {known}");
                     return Err(self.sources.error(&written.span, message));
                 }
                 Method::Unencrypted if *enforced => {
                     return Err(error(match name {
                         TargetName::Storage => {
-                            format!("the storage is always encrypted, so it cannot use {address}")
+                            format!("the store is always encrypted, so it cannot use {address}")
                         }
                         _ => format!(
-                            "the {name} target is enforced, so it cannot use {address}: remove one of the two"
+                            "the {name} target is enforced, so it cannot use {address}\n\
+                             help: remove `enforced` or the unencrypted method"
                         ),
                     }));
                 }

@@ -39,7 +39,7 @@ pub(super) fn fitting(kind: Option<&Type>, name: &str, value: Value) -> Result<V
         None => Ok(value),
         Some(kind) => {
             let fitting = kind.fit(value);
-            fitting.map_err(|wanted| format!("the variable {name} takes {wanted}"))
+            fitting.map_err(|wanted| format!("the variable {name} must be {wanted}"))
         }
     }
 }

@@ -99,7 +99,11 @@ impl Type {
             }
             (Self::Tuple(kinds), Value::Array(elements)) => {
                 if kinds.len() != elements.len() {
-                    return Err(format!("{} elements, not {}", kinds.len(), elements.len()));
+                    return Err(format!(
+                        "a tuple of {} elements, not {}",
+                        kinds.len(),
+                        elements.len()
+                    ));
                 }
                 let elements = kinds.iter().zip(elements);
                 let elements = elements.map(|(kind, element)| kind.fit(element));

@@ -64,7 +64,8 @@ pub(super) fn variables(
         if let Some(variable) = variables.get_mut(name) {
             if text.is_empty() && variable.source.is_some() {
                 let message = format!(
-                    "{OWN_PREFIX}{name} is empty; set it, or unset it to use the variable's `command` or `file`"
+                    "{OWN_PREFIX}{name} is empty\n\
+                     help: set it, or unset it to use the variable's `command` or `file`"
                 );
                 return Err(ConfigError::new(message));
             }
@@ -106,7 +107,8 @@ fn declared(
     let kind = match block.body.attribute("type") {
         None => None,
         Some(kind) => Some(Type::of(&kind.value.expression).ok_or_else(|| {
-            let message = "there is no such type: use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)";
+            let message = "unknown type\n\
+                 help: use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)";
             evaluator.error(&kind.value.span, message)
         })?),
     };
@@ -149,9 +151,8 @@ fn secret_source(
         (None, Some(file), None) => {
             let path = evaluator.evaluate(&file.value)?;
             let path = path.as_str().filter(|path| !path.is_empty());
-            let path = path.ok_or_else(|| {
-                evaluator.error(&file.value.span, "file takes the path of a file")
-            })?;
+            let path =
+                path.ok_or_else(|| evaluator.error(&file.value.span, "file must be a path"))?;
             let path = expanded(path);
             let path = path.map_err(|problem| evaluator.error(&file.value.span, problem))?;
             let is_local = path.is_relative();
@@ -196,7 +197,7 @@ fn give(variable: &mut Variable, name: &str, text: &str, scope: &Scope) -> Resul
     let sources = Sources::new(format!("the value of variable {name}"));
     let span = 0..0;
     let expression = parser::parse::<Expression>(text).map_err(|error| {
-        let message = format!("not a valid expression: {}", error.message);
+        let message = format!("invalid expression: {}", error.message);
         let source = sources.of(&span);
         source.error_at(error.line, error.column, message)
     })?;

@@ -17,6 +17,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     let again = providers.provide(&address.parse()?, &Purpose::Decrypt(made.metadata))?;
     let is_same = again.keys.decryption_key == Some(made.keys.encryption_key);
     let length = again.keys.encryption_key.len();
-    writeln!(io::stdout(), "{length} bytes, the same again: {is_same}")?;
+    writeln!(io::stdout(), "{length} bytes, round-trips: {is_same}")?;
     Ok(())
 }

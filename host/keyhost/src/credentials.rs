@@ -106,7 +106,7 @@ impl<'a> Credentials<'a> {
     pub fn get(&self, host: &HostName) -> Result<Option<CredentialsObject>> {
         let helper = self.services.load(self.address)?;
         let answered = helper.component.get(&helper.given(), host);
-        let answered = answered.map_err(|cause| self.refused("give", host, cause))?;
+        let answered = answered.map_err(|cause| self.refused("get", host, cause))?;
         let unusable = |problem: String| Error::Token {
             host: host.clone(),
             problem,
@@ -115,8 +115,8 @@ impl<'a> Credentials<'a> {
             Answer::Unknown => return Ok(None),
             Answer::Stored if !self.has_token(host)? => {
                 if self.legacy(legacy::DEFAULT_NAME).contains(host)? {
-                    let problem = "read: an earlier version of keyhost stored it\n\
-                                   help: run `keyhost credentials migrate`";
+                    let problem = "read\n  an earlier version of keyhost stored it\n\
+                         help: run `keyhost credentials migrate`";
                     return Err(unusable(problem.to_owned()));
                 }
                 return Ok(None);
@@ -132,12 +132,12 @@ impl<'a> Credentials<'a> {
             }
             Answer::Fetched(text) => {
                 let token = helper.texts(answered.made).compute(text);
-                let token = token.map_err(|cause| unusable(format!("made: {cause}")))?;
+                let token = token.map_err(|cause| unusable(format!("computed\n  {cause}")))?;
                 Some(CredentialsObject::from_token(&token))
             }
         };
         let object = object.transpose();
-        object.map_err(|cause| unusable(format!("used: {cause}")))
+        object.map_err(|cause| unusable(format!("used\n  {cause}")))
     }
 
     /// Keeps the credentials of a host, in place of those before.
@@ -198,7 +198,7 @@ impl<'a> Credentials<'a> {
             let tokens = self.services.sealed()?.bucket(&self.bucket);
             let is_new = tokens.set_if_absent(host.as_str(), object.secret().expose())?;
             if self.get(host)?.is_none() {
-                let problem = "migrated: this helper does not return stored tokens".to_owned();
+                let problem = "migrated\n  this helper does not return stored tokens".to_owned();
                 let host = host.clone();
                 return Err(Error::Token { host, problem });
             }
@@ -248,7 +248,7 @@ impl<'a> Credentials<'a> {
     fn refused(&self, action: &str, host: &HostName, cause: CallError) -> Error {
         Error::Call {
             user: format!("the credentials helper \"{}\"", self.address.kind()),
-            action: format!("{action} the token of {host}"),
+            action: format!("{action} the token for {host}"),
             cause,
         }
     }

@@ -1,4 +1,6 @@
-//! Why keyhost did not do what it was asked.
+//! The library's error type.
+
+mod help;
 
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
@@ -6,6 +8,7 @@ use keyhost_policy::host_name::HostName;
 use keyhost_sandbox::component::Refused;
 use keyhost_sandbox::engine::EngineError;
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message;
 use keyhost_storage::StorageError;
 use serde::{Deserialize, Serialize};
 
@@ -28,7 +31,8 @@ pub enum Blame {
     Other,
 }
 
-/// Why keyhost did not do what it was asked. No message has a secret in it.
+/// A failed operation. It displays as a summary, an indented line per cause and optional `help:`
+/// lines, and never contains a secret.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -51,7 +55,7 @@ pub enum Error {
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// A component does not say what it is, or does not accept its block.
-    #[error("{user} cannot be used: {cause}")]
+    #[error("{user} cannot be used\n  {cause}")]
     Unusable {
         /// The component or the block.
         user: String,
@@ -59,7 +63,7 @@ pub enum Error {
         cause: CallError,
     },
     /// A component refused, failed, or was stopped.
-    #[error("{user} failed to {action}: {cause}")]
+    #[error("{user} failed to {action}\n  {cause}")]
     Call {
         /// The component or its block.
         user: String,
@@ -69,7 +73,7 @@ pub enum Error {
         cause: CallError,
     },
     /// A lease ended while its values were in use.
-    #[error("{user} has ended, and its values are still in use: give it a longer lifetime")]
+    #[error("{user} expired while its values were in use\nhelp: give it a longer lifetime")]
     Ended {
         /// The block.
         user: String,
@@ -78,7 +82,7 @@ pub enum Error {
     #[error("{0}")]
     Lease(String),
     /// A component violated the contract.
-    #[error("the component \"{}\" violated the contract for {address}: {breach}", address.kind())]
+    #[error("the component \"{}\" violated the contract for {address}\n  {breach}", address.kind())]
     Contract {
         /// The key provider.
         address: Address,
@@ -96,7 +100,7 @@ pub enum Error {
     },
     /// The key for new data is one that somebody else could know.
     #[error(
-        "the key that the component \"{}\" makes for {address} may not encrypt new data: {weakness}",
+        "the key from the component \"{}\" for {address} may not encrypt new data\n  {weakness}",
         address.kind()
     )]
     Weak {
@@ -107,7 +111,8 @@ pub enum Error {
     },
     /// A key provider whose keys somebody else could have made is to protect a storage.
     #[error(
-        "{0} cannot protect a storage: whoever has its public keys could put a key that they know in place of the storage's"
+        "{0} cannot protect the store\n  anyone with its public keys could replace the store's key\n\
+         help: use a passphrase or a symmetric KMS key in the storage block's method"
     )]
     PublicKeys(Address),
     /// A native key provider has no key.
@@ -119,7 +124,7 @@ pub enum Error {
         cause: keyhost_native::Error,
     },
     /// A key cannot be computed.
-    #[error("{address} has no key: {cause}")]
+    #[error("cannot compute the key for {address}\n  {cause}")]
     Key {
         /// The key provider.
         address: Address,
@@ -128,7 +133,8 @@ pub enum Error {
     },
     /// A key is not the one that it was.
     #[error(
-        "the key of {address} has changed: restore its old passphrase, or use the new one in a key provider with another name"
+        "the key of {address} has changed\n\
+         help: restore the old passphrase, or use the new one in a key provider with another name"
     )]
     ChangedKey {
         /// The key provider.
@@ -139,13 +145,16 @@ pub enum Error {
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The storage's key does not open.
-    #[error("cannot decrypt the storage's key, which another configuration may have made: {0}")]
+    #[error("cannot decrypt the store's key, which may belong to another configuration\n  {0}")]
     StorageKey(Box<Error>),
     /// What encrypts the storage's key is no key of a storage.
-    #[error("the storage's key is damaged: restore the storage from a backup, or start over")]
+    #[error(
+        "the store's key is damaged\n\
+         help: restore the store from a backup, or delete it and store the tokens again"
+    )]
     DamagedStorage,
     /// What was stored, configured or fetched for a host is no token.
-    #[error("the token of {host} cannot be {problem}")]
+    #[error("the token for {host} cannot be {problem}")]
     Token {
         /// The host.
         host: HostName,
@@ -157,13 +166,16 @@ pub enum Error {
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
     /// It is not encrypted, and no `unencrypted` method allows that.
-    #[error("it is not encrypted, and the configuration has no unencrypted method")]
+    #[error(
+        "the file is not encrypted, and the configuration has no unencrypted method\n\
+         help: encrypt it with `keyhost state encrypt`, or add an `unencrypted` fallback"
+    )]
     Plain,
     /// One method does not open it.
     #[error("{0}")]
     Method(String),
     /// No method opens it.
-    #[error("no method can decrypt it: {}", list(attempts, metadata_keys))]
+    #[error("{}", describe_attempts(attempts, metadata_keys))]
     Closed {
         /// Every method that was tried, and why it failed.
         attempts: Vec<(String, Error)>,
@@ -171,7 +183,7 @@ pub enum Error {
         metadata_keys: Vec<String>,
     },
     /// There is no key to encrypt with.
-    #[error("{method} has no key: {cause}")]
+    #[error("{method} has no key\n  {cause}")]
     NoKey {
         /// The method.
         method: String,
@@ -179,7 +191,7 @@ pub enum Error {
         cause: Box<Error>,
     },
     /// The method does not encrypt.
-    #[error("{method} cannot encrypt it: {cause}")]
+    #[error("{method} failed to encrypt\n  {cause}")]
     Seal {
         /// The method.
         method: String,
@@ -203,11 +215,11 @@ pub enum Error {
     /// This user could not recover a new key from its metadata.
     #[error(
         "refusing to encrypt with a key that you cannot recover\n  {}",
-        with_help(.0, "check that you may decrypt with this key provider, and that it supports all of its settings")
+        message::with_help(&.0.to_string(), Some("check that you may decrypt with this key provider, and that it supports all of its settings"))
     )]
     Unrecoverable(Box<Error>),
     /// The recovery identity cannot decrypt the data key.
-    #[error("recovery failed: {0}")]
+    #[error("recovery failed\n  {0}")]
     Recovery(String),
 }
 
@@ -244,40 +256,21 @@ impl Error {
     }
 }
 
-fn list(attempts: &[(String, Error)], keys: &[String]) -> String {
-    let (mut causes, mut help) = (Vec::new(), String::new());
+fn describe_attempts(attempts: &[(String, Error)], keys: &[String]) -> String {
+    let mut text = "no configured method can decrypt the data".to_owned();
+    let mut lists_keys = false;
     for (method, error) in attempts {
-        let mut cause = format!("{method}: {error}");
-        // Help lines follow all the causes.
-        let advice = cause.split_off(cause.find(HELP).unwrap_or(cause.len()));
-        if !help.contains(&advice) {
-            help += &advice;
-        }
-        causes.push(cause);
+        text += &format!("\n  {method}: {error}");
+        lists_keys |= matches!(
+            error,
+            Error::Metadata {
+                cause: MetadataError::Missing { .. },
+                ..
+            }
+        );
     }
-    causes.join("; ") + &have(attempts, keys) + &help
-}
-
-const HELP: &str = "\nhelp: ";
-
-/// Adds general advice to a cause that has none of its own.
-fn with_help(cause: &Error, help: &str) -> String {
-    match cause.to_string() {
-        text if text.contains(HELP) => text,
-        text => text + HELP + help,
+    if !lists_keys && !keys.is_empty() {
+        text += &format!("\n  stored metadata: {}", listed(keys));
     }
-}
-
-/// Which metadata there is, unless that was told already.
-fn have(attempts: &[(String, Error)], keys: &[String]) -> String {
-    let tells = |(_, error): &(String, Error)| {
-        let Error::Metadata { cause, .. } = error else {
-            return false;
-        };
-        matches!(cause, MetadataError::Missing { .. })
-    };
-    if attempts.iter().any(tells) || keys.is_empty() {
-        return String::new();
-    }
-    format!(" (the file has metadata under {})", listed(keys))
+    message::arrange(&text)
 }

@@ -29,16 +29,16 @@ const MAXIMUM_INPUT_SIZE: u64 = 4 << 20;
 #[non_exhaustive]
 pub enum ExternalError {
     /// Reading failed.
-    #[error("standard input cannot be read: {0}")]
+    #[error("standard input cannot be read\n  {0}")]
     Read(io::Error),
     /// There was no input.
-    #[error("standard input is empty: OpenTofu sends null, or the metadata that it stored")]
+    #[error("standard input is empty; expected null or the stored metadata")]
     Empty,
     /// There was too much.
     #[error("standard input is longer than {} MiB", MAXIMUM_INPUT_SIZE >> 20)]
     TooLong,
     /// It is not JSON.
-    #[error("standard input is not one JSON value: line {line}, column {column}")]
+    #[error("invalid JSON on standard input at line {line}, column {column}")]
     Syntax {
         /// The line.
         line: usize,
@@ -46,11 +46,12 @@ pub enum ExternalError {
         column: usize,
     },
     /// It is JSON of another shape.
-    #[error("standard input is not what OpenTofu sends: {0}")]
+    #[error("invalid request on standard input\n  {0}")]
     Shape(&'static str),
     /// The metadata is not ours.
     #[error(
-        "the stored metadata is not keyhost's: {0}; was this data encrypted by another program?"
+        "the stored metadata was not written by keyhost\n  {0}\n\
+         help: check whether another external key provider encrypted this data"
     )]
     Foreign(String),
 }
@@ -97,7 +98,7 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
     if bytes.is_empty() {
         return Err(ExternalError::Empty);
     }
-    let shape = "it is neither null nor an object with external_data alone";
+    let shape = "expected null, or an object containing only external_data";
     let request: Option<Request<'_>> =
         serde_json::from_slice(bytes).map_err(|error| match error.classify() {
             Category::Data => ExternalError::Shape(shape),
@@ -125,12 +126,11 @@ fn stored(data: &str) -> Result<StoredMetadata, ExternalError> {
     }
     let version = serde_json::from_str(data).map(|version: Version| version.format_version);
     if version.is_ok_and(|version| version.is_some_and(|version| version != FORMAT_VERSION)) {
-        let message = format!("its format_version is not {FORMAT_VERSION}");
+        let message = format!("unsupported format_version; expected {FORMAT_VERSION}");
         return Err(ExternalError::Foreign(message));
     }
-    let data: ExternalData = serde_json::from_str(data).map_err(|_| {
-        ExternalError::Foreign("it has other fields than keyhost writes".to_owned())
-    })?;
+    let data: ExternalData = serde_json::from_str(data)
+        .map_err(|_| ExternalError::Foreign("unexpected or missing fields".to_owned()))?;
     Ok(data.metadata)
 }
 

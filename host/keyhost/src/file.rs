@@ -25,7 +25,7 @@ pub fn replace(path: &Path, content: Content<'_>, access: Access) -> io::Result<
         return LockedFile::open(path)?.replace(content, access);
     }
     if path.is_symlink() {
-        return Err(io::Error::other("it is a dangling symbolic link"));
+        return Err(io::Error::other("the path is a dangling symbolic link"));
     }
     let mode = match access {
         Access::OwnerOnly => atomic::OWNER_ONLY,

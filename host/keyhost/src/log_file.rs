@@ -11,7 +11,7 @@ use std::sync::Once;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use chrono::DateTime;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{message, shown_text};
 use rustix::fs::OFlags;
 
 /// The variable that names the file.
@@ -36,6 +36,7 @@ pub fn append(text: &str, warn: impl FnOnce(&str)) {
 }
 
 fn write(path: &Path, text: &str) -> io::Result<()> {
+    let text = message::one_line(text);
     let line = format!("{} {} {text}\n", time(), process::id());
     let mut file = open(path)?;
     if file.metadata()?.len() + line.len() as u64 > MAXIMUM_SIZE {
@@ -60,7 +61,7 @@ fn open(path: &Path) -> io::Result<fs::File> {
         .open(path)?;
     let metadata = file.metadata()?;
     if !metadata.is_file() || metadata.uid() != rustix::process::geteuid().as_raw() {
-        return Err(io::Error::other("not a file of ours"));
+        return Err(io::Error::other("not a regular file that you own"));
     }
     if metadata.mode() & 0o077 != 0 {
         file.set_permissions(fs::Permissions::from_mode(0o600))?;

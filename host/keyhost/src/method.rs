@@ -16,7 +16,7 @@ pub(crate) use keys::{Find, FreshKey, fresh};
 pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: Find<'_>) -> Result<Secret> {
     let key = |source| keys::stored(source, find);
     match method {
-        Method::Unencrypted => Err(Error::Method("it is encrypted".to_owned())),
+        Method::Unencrypted => Err(Error::Method("the data is encrypted".to_owned())),
         Method::Unknown(kind) => Err(unknown(kind)),
         Method::AesGcm { keys, aad } => aes_gcm::open(data, aad, || key(keys)),
         Method::External(external) => {
@@ -35,7 +35,9 @@ pub(crate) fn seal(
     fresh: &FreshKey,
 ) -> Result<Vec<u8>> {
     let sealed = match method {
-        Method::Unencrypted => return Err(Error::Method("it does not encrypt".to_owned())),
+        Method::Unencrypted => {
+            return Err(Error::Method("this method does not encrypt".to_owned()));
+        }
         Method::Unknown(kind) => return Err(unknown(kind)),
         Method::AesGcm { aad, .. } => aes_gcm::seal(plaintext, fresh, aad),
         Method::External(external) => external::seal(&plaintext, fresh, external),
@@ -49,5 +51,5 @@ pub(crate) fn seal(
 }
 
 fn unknown(kind: &str) -> Error {
-    Error::Method(format!("there is no method \"{kind}\""))
+    Error::Method(format!("unknown method type \"{kind}\""))
 }

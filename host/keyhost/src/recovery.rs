@@ -121,5 +121,5 @@ fn check_size(entry: &str) -> std::result::Result<(), String> {
 }
 
 fn invalid(reason: impl std::fmt::Display) -> Error {
-    ConfigError::new(format!("cannot use the recovery block: {reason}")).into()
+    ConfigError::new(format!("cannot use the recovery block\n  {reason}")).into()
 }

@@ -43,7 +43,7 @@ pub fn configured(config: &Config) -> Result<Arc<dyn Storage>, ConfigError> {
         }
         #[cfg(not(feature = "redis"))]
         StorageConfig::Redis { .. } => {
-            let message = "this keyhost is built without the storage \"redis\"";
+            let message = "keyhost was built without the `redis` feature";
             return Err(ConfigError::new(message.to_owned()));
         }
     })

@@ -51,5 +51,5 @@ fn a_state_is_decrypted() {
 #[test]
 fn a_key_is_made_and_comes_back() {
     let told = run("new_key", "key_provider.static.a");
-    assert_eq!(told, "32 bytes, the same again: true\n");
+    assert_eq!(told, "32 bytes, round-trips: true\n");
 }

@@ -215,7 +215,7 @@ fn an_explanation_contacts_no_service() {
     with_providers(|providers, calls| {
         let explained = providers.explain(&address("xor.denied_good"), &Purpose::Encrypt);
         let (new, _) = explained.expect("an explanation");
-        assert_eq!(new, "the exclusive or of a denied key and a good key");
+        assert_eq!(new, "the XOR of a denied key and a good key");
         assert!(calls().is_empty());
     });
 }

@@ -91,10 +91,11 @@ impl AwsKms {
             let who = self.account.name(&credentials);
             return Err(match refusal.is_denied() {
                 true => Error::AccessDenied(format!(
-                    "{who} may not call kms:{action} for {key}: {refusal}"
+                    "{who} may not call kms:{action} for {key}\n  {refusal}\n\
+                     help: allow that action in the IAM policy and the key policy"
                 )),
                 false => Error::Failed(format!(
-                    "{service} refused kms:{action} for {key} to {who}: {refusal}"
+                    "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
                 )),
             });
         }
@@ -140,6 +141,6 @@ impl KeyProvider for AwsKms {
     }
 
     fn explain(&self) -> String {
-        format!("a data key of AWS KMS, wrapped by {}", self.key_id)
+        format!("a data key from AWS KMS, wrapped by {}", self.key_id)
     }
 }

@@ -42,11 +42,11 @@ fn attributes() -> Vec<Attribute> {
             required: true,
             ..optional("key_name", String, "The transit key that wraps new keys.")
         },
-        optional("address", String, "The server; by default BAO_ADDR."),
+        optional("address", String, "The server's URL. Defaults to BAO_ADDR."),
         optional(
             "token",
             Passphrase,
-            "A token; by default BAO_TOKEN or that of `bao login`.",
+            "Defaults to BAO_TOKEN, then the token from `bao login`.",
         ),
         with_default(
             "key_length",
@@ -58,25 +58,29 @@ fn attributes() -> Vec<Attribute> {
             "transit_engine_path",
             String,
             DEFAULT_MOUNT.into(),
-            "Where the transit engine is mounted.",
+            "The mount path of the transit engine.",
         ),
         optional(
             "associated_data",
             String,
             "Base64 data to bind to new keys. Needs OpenBao 2.5 or later.",
         ),
-        optional("role_id", String, "To log in by AppRole."),
-        optional("secret_id", Passphrase, "The secret of that AppRole."),
-        optional("role", String, "To log in by JWT, or as a Kubernetes pod."),
+        optional("role_id", String, "The role ID for an AppRole login."),
+        optional(
+            "secret_id",
+            Passphrase,
+            "The secret ID for an AppRole login.",
+        ),
+        optional("role", String, "The role for a JWT or Kubernetes login."),
         optional(
             "jwt",
             Passphrase,
-            "The JWT, such as the token of a CI job; by default that of the pod.",
+            "The JWT, such as a CI job's token. Defaults to the pod's token.",
         ),
         optional(
             "auth_path",
             String,
-            "Where the login is mounted; by default approle, jwt or kubernetes.",
+            "The mount path of the auth method. Defaults to approle, jwt or kubernetes.",
         ),
     ]
 }
@@ -231,7 +235,7 @@ impl KeyProvider for OpenBao {
 
     fn explain(&self) -> String {
         format!(
-            "a data key of {}, wrapped by {}/{}",
+            "a data key from {}, wrapped by {}/{}",
             self.server, self.mount, self.key_name
         )
     }

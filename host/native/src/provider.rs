@@ -20,7 +20,7 @@ pub enum Error {
     #[error("{0}")]
     Configuration(String),
     /// The stored metadata is not its own.
-    #[error("its metadata is damaged: {0}")]
+    #[error("invalid metadata: {0}")]
     Metadata(String),
     /// A key cannot be made, or not be had back.
     #[error("{0}")]

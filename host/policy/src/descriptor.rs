@@ -121,7 +121,7 @@ pub struct Output {
 
 /// A descriptor breaks the contract.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("its descriptor violates the contract: {0}")]
+#[error("invalid descriptor: {0}")]
 pub struct InvalidDescriptor(String);
 
 /// Enough for any provider, few enough to bound the host's work.
@@ -183,13 +183,12 @@ impl Attribute {
             None => None,
             Some(text) if text.len() > MAXIMUM_DEFAULT => {
                 return Err(InvalidDescriptor(format!(
-                    "the default of {name} is longer than {MAXIMUM_DEFAULT} bytes"
+                    "the default for {name} is longer than {MAXIMUM_DEFAULT} bytes"
                 )));
             }
-            Some(text) => Some(
-                serde_json::from_str(text)
-                    .map_err(|_| InvalidDescriptor(format!("the default of {name} is no JSON")))?,
-            ),
+            Some(text) => Some(serde_json::from_str(text).map_err(|_| {
+                InvalidDescriptor(format!("the default for {name} is not valid JSON"))
+            })?),
         };
         Ok(Self {
             name,
@@ -234,19 +233,19 @@ impl Descriptor {
     pub fn check(&self) -> Result<(), InvalidDescriptor> {
         let breach = |text: String| Err(InvalidDescriptor(text));
         if !is_name(&self.id) {
-            return breach("the id is not made of letters, digits, _ and -".to_owned());
+            return breach("the id must contain only letters, digits, _ and -".to_owned());
         }
         let mut names = BTreeSet::new();
         for attribute in &self.attributes {
             let name = &attribute.name;
             if !is_attribute_name(name) {
-                return breach("an attribute name is not of the form [a-z][a-z0-9_]*".to_owned());
+                return breach("attribute names must match [a-z][a-z0-9_]*".to_owned());
             }
             if OWN_ATTRIBUTES.contains(&name.as_str()) {
-                return breach(format!("{name} is the host's own attribute"));
+                return breach(format!("the attribute {name} is reserved for the host"));
             }
             if !names.insert(name) {
-                return breach(format!("two attributes are called {name}"));
+                return breach(format!("duplicate attribute {name}"));
             }
             if attribute.shows_a_secret() {
                 return breach(format!(
@@ -257,10 +256,10 @@ impl Descriptor {
                 continue;
             };
             if attribute.required || attribute.kind.is_hidden() {
-                return breach(format!("{name} can have no default"));
+                return breach(format!("{name} cannot have a default"));
             }
             if !attribute.kind.accepts(default) {
-                return breach(format!("the default of {name} is not {}", attribute.kind));
+                return breach(format!("the default for {name} is not {}", attribute.kind));
             }
         }
         if self.outputs.len() > MAXIMUM_ATTRIBUTES {
@@ -268,7 +267,7 @@ impl Descriptor {
         }
         for Output { name, .. } in &self.outputs {
             if !is_attribute_name(name) {
-                return breach("an output's name is not of the form [a-z][a-z0-9_]*".to_owned());
+                return breach("output names must match [a-z][a-z0-9_]*".to_owned());
             }
             if !names.insert(name) {
                 return breach(format!("{name} is declared twice"));

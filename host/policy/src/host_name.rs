@@ -16,7 +16,7 @@ pub struct HostName(String);
 /// The text is no host that a token could be for.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "\"{}\" is not a host: {reason}; it has the form example.com or example.com:8443",
+    "invalid host \"{}\": {reason}\nhelp: use the form example.com or example.com:8443",
     keyhost_secrets::shown_text::fit(text)
 )]
 pub struct InvalidHost {
@@ -46,7 +46,7 @@ impl std::str::FromStr for HostName {
             reason,
         };
         if text.contains("://") {
-            return Err(invalid("it is a URL"));
+            return Err(invalid("expected a host name, found a URL"));
         }
         let (name, port) = match text.split_once(':') {
             None => (text, None),
@@ -62,12 +62,11 @@ impl std::str::FromStr for HostName {
                 Hyphens::Check,
                 DnsLength::VerifyAllowRootDot,
             )
-            .map_err(|_| invalid("it is not a DNS name"))?;
+            .map_err(|_| invalid("not a DNS name"))?;
         let port = match port {
             None => None,
             Some(digits) => Some(
-                port_number(digits)
-                    .ok_or_else(|| invalid("the port is not a number from 1 to 65535"))?,
+                port_number(digits).ok_or_else(|| invalid("the port must be from 1 to 65535"))?,
             ),
         };
         Ok(Self(match port {

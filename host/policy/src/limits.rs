@@ -48,9 +48,9 @@ impl Unit {
     /// What an amount looks like, for messages.
     pub const fn form(self) -> &'static str {
         match self {
-            Self::Bytes => "bytes, such as 65536, 64KiB or 64MiB",
-            Self::Milliseconds => "a time, such as 500ms, 10s or 5m",
-            Self::Count(_) => "a whole number",
+            Self::Bytes => "a size, such as 65536, 64KiB or 64MiB",
+            Self::Milliseconds => "a duration, such as 500ms, 10s or 5m",
+            Self::Count(_) => "an integer",
         }
     }
 
@@ -104,7 +104,7 @@ impl Limit {
             Self::SecretBytes => ("secret_bytes", Unit::Bytes, 1 << 20),
             Self::Log => ("log", Unit::Bytes, 64 << 10),
             Self::ComponentSize => ("component_size", Unit::Bytes, 64 << 20),
-            Self::HostCalls => ("host_calls", Unit::Count("calls of the host"), 100_000),
+            Self::HostCalls => ("host_calls", Unit::Count("host calls"), 100_000),
             Self::Storage => ("storage", Unit::Bytes, 4 << 20),
         }
     }
@@ -198,11 +198,15 @@ impl std::fmt::Display for LimitExceeded {
             Some(wanted) => {
                 let wanted = limit.describe(wanted);
                 let maximum = with_commas(self.maximum);
-                write!(formatter, "it needs {wanted}, but the limit is {maximum}")?;
+                write!(formatter, "requested {wanted}, but the limit is {maximum}")?;
             }
-            None => write!(formatter, "it needs more than {maximum}")?,
+            None => write!(formatter, "exceeded the limit of {maximum}")?,
         }
-        write!(formatter, " (`limits {{ {name} = … }}`)")
+        write!(
+            formatter,
+            "\n\
+             help: if this is expected, raise `limits {{ {name} = … }}` in the component block"
+        )
     }
 }
 
@@ -245,7 +249,7 @@ mod tests {
             .check(Limit::KeyDerivation, 4_000_000_000)
             .expect_err("above")
             .to_string();
-        let told = "it needs 4,000,000,000 iterations, but the limit is 10,000,000 (`limits { key_derivation = … }`)";
+        let told = "requested 4,000,000,000 iterations, but the limit is 10,000,000\nhelp: if this is expected, raise `limits { key_derivation = … }` in the component block";
         assert_eq!(error, told);
     }
 

@@ -40,7 +40,8 @@ pub enum Refused {
     Source(PathBuf, String),
     /// The file is not the one that was vetted.
     #[error(
-        "the component {path} is not the file that was pinned: its SHA-256 digest is {actual}, the configuration says {expected}; if you vetted the new file, run `keyhost pin`",
+        "the component {path} does not match its pinned digest\n  expected {expected}\n  found    {actual}\n\
+         help: review the new file, then run `keyhost pin`",
         path = shown_text::path(path)
     )]
     Pin {
@@ -58,7 +59,7 @@ pub enum Refused {
     #[error("{0}")]
     Cache(String),
     /// It does not compile, or imports a function that the host does not have.
-    #[error("{path} cannot be used: {1}", path = shown_text::path(.0))]
+    #[error("{path} cannot be used\n  {1}", path = shown_text::path(.0))]
     Invalid(PathBuf, String),
     /// The component store does not have the pinned component.
     #[error("the component has not been downloaded\nhelp: run `keyhost pull`")]
@@ -166,7 +167,7 @@ impl<'a> Request<'a> {
     }
 
     fn invalid(&self, error: &wasmtime::Error) -> Refused {
-        let reason = shown_text::fit(&format!("{error:#}"));
+        let reason = shown_text::fit(&keyhost_secrets::message::one_line(&format!("{error:#}")));
         Refused::Invalid(self.path.to_owned(), reason)
     }
 }
@@ -262,13 +263,16 @@ pub fn kind_of(request: &Request<'_>) -> Result<PluginKind, Refused> {
 pub fn precompile(cache: &Cache, request: &Request<'_>) -> Result<PathBuf, Refused> {
     let (bytes, contents) = request.vet()?;
     let entry = cache.entry(contents.digest).ok_or_else(|| {
-        Refused::Cache("no directory for the compile cache: pass --cache-dir DIRECTORY".to_owned())
+        Refused::Cache(
+            "cannot locate the compile cache\nhelp: pass --cache-dir DIRECTORY".to_owned(),
+        )
     })?;
     let code = cache::compile(&bytes).map_err(|error| request.invalid(&error))?;
     entry.write(&code).map_err(|reason| {
         let directory = shown_text::path(entry.directory);
         Refused::Cache(format!(
-            "the compile cache {directory} cannot be written: {reason}"
+            "the compile cache {directory} cannot be written\n  {reason}\n\
+             help: pass a writable --cache-dir"
         ))
     })?;
     Ok(entry.path)

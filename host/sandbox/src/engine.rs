@@ -22,7 +22,7 @@ const WASM_PAGE: u64 = 64 << 10;
 
 /// The engine could not be set up.
 #[derive(Debug, thiserror::Error)]
-#[error("the WebAssembly engine cannot start: {0}")]
+#[error("failed to start the WebAssembly engine\n  {0}")]
 pub struct EngineError(String);
 
 /// The runtime of guests. Cheap to clone.
@@ -144,6 +144,7 @@ fn interpreted() -> wasmtime::Result<Config> {
     let mut config = config();
     config
         .target("pulley64")?
+        .debug_symbols(false)
         .max_wasm_stack(INTERPRETED_STACK_SIZE)
         .signals_based_traps(false)
         .memory_init_cow(false)

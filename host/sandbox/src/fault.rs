@@ -19,7 +19,7 @@ pub enum Fault {
     #[error(transparent)]
     Limit(#[from] LimitExceeded),
     /// It trapped.
-    #[error("it trapped: {reason}{}", in_function(function.as_deref()))]
+    #[error("the component trapped: {reason}{}", in_function(function.as_deref()))]
     Trap {
         /// What happened.
         reason: String,
@@ -30,7 +30,7 @@ pub enum Fault {
     #[error("{0}")]
     Storage(String),
     /// The host could not run it.
-    #[error("it cannot run: {0}")]
+    #[error("failed to run the component: {0}")]
     Internal(String),
     /// A derivation exceeds the memory budget of the process.
     #[error(transparent)]
@@ -38,7 +38,7 @@ pub enum Fault {
 }
 
 fn in_function(function: Option<&str>) -> String {
-    function.map_or_else(String::new, |name| format!(", in its function {name}"))
+    function.map_or_else(String::new, |name| format!(", in the function {name}"))
 }
 
 impl Fault {
@@ -69,7 +69,7 @@ impl Fault {
                 return Self::Limit(meter.exceeded_without_value(Limit::Deadline));
             }
             (Some(trap), _) => describe(*trap),
-            (None, Some(I32Exit(status))) => format!("it called exit, with the status {status}"),
+            (None, Some(I32Exit(status))) => format!("exit was called with status {status}"),
             (None, None) if error.root_cause().is::<io::Error>() => return Self::internal(error),
             (None, None) => store.data().fit(&error.root_cause().to_string()),
         };
@@ -84,7 +84,7 @@ fn describe(trap: Trap) -> String {
     match trap {
         Trap::StackOverflow => "call stack exhausted".to_owned(),
         Trap::UnreachableCodeReached => {
-            "it reached code that it declared unreachable (a panic or an abort)".to_owned()
+            "unreachable code was executed (a panic or abort)".to_owned()
         }
         other => other
             .to_string()

@@ -101,7 +101,11 @@ impl WasiHttpHooks for Hooks {
             };
             let answer = answer.map_err(|error| {
                 // The component gets a code. Only the operator can mend it.
-                log.record(&component, Level::Warn, &error.to_string());
+                log.record(
+                    &component,
+                    Level::Warn,
+                    &keyhost_secrets::message::one_line(&error.to_string()),
+                );
                 Error::from(error)
             })?;
             if let Some(observer) = observer {

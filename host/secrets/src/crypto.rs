@@ -51,6 +51,6 @@ pub enum CryptoError {
     #[error("{0}")]
     InvalidParameter(String),
     /// A sealed message was changed, or sealed under another key.
-    #[error("authentication failed: another key, other associated data, or changed data")]
+    #[error("authentication failed: wrong key, wrong associated data, or changed data")]
     AuthenticationFailed,
 }

@@ -34,7 +34,7 @@ const WRITER_TIMEOUT: Duration = Duration::from_secs(1);
 pub fn read(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     let file = open(path)?;
     if !file.metadata()?.is_file() {
-        return Err(io::Error::other("it is not a regular file"));
+        return Err(io::Error::other("not a regular file"));
     }
     read_open(&file, maximum)
 }
@@ -48,7 +48,7 @@ pub fn read_stream(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>
     let kind = file.metadata()?.file_type();
     // A repository can hold a link to a device that never ends, or waits for input.
     if kind.is_char_device() || kind.is_block_device() {
-        return Err(io::Error::other("it is a device"));
+        return Err(io::Error::other("the path is a device"));
     }
     if !kind.is_fifo() {
         return read_open(&file, maximum);
@@ -95,7 +95,7 @@ fn read_to_end(
     maximum: usize,
 ) -> io::Result<Zeroizing<Vec<u8>>> {
     let too_large = || {
-        let message = format!("it is larger than {maximum} bytes");
+        let message = format!("the input is larger than {maximum} bytes");
         io::Error::new(ErrorKind::FileTooLarge, message)
     };
     if expected > maximum {

@@ -3,6 +3,8 @@
 
 pub mod crypto;
 pub mod file;
+#[doc(hidden)]
+pub mod message;
 pub mod process;
 pub mod secret;
 pub mod sha256;

@@ -30,7 +30,7 @@ impl fmt::Display for Digest {
 
 /// The text is not a digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a SHA-256 digest is 64 hexadecimal digits")]
+#[error("a SHA-256 digest must be 64 hexadecimal digits")]
 pub struct ParseDigestError;
 
 impl FromStr for Digest {

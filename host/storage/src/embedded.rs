@@ -166,7 +166,7 @@ impl EmbeddedStorage {
             initialise().map_err(|error| self.explain(error))
         })?;
         self.open_to_write()?.ok_or_else(|| {
-            let reason = "the file was removed a moment after it was made; try again";
+            let reason = "the file was removed while it was being created\nhelp: try again";
             failure::failed(&self.path, reason)
         })
     }
@@ -176,7 +176,7 @@ impl EmbeddedStorage {
     fn guard<T>(&self, work: impl FnOnce() -> Result<T, StorageError>) -> Result<T, StorageError> {
         // Nothing outlives the panic: database and file belong to `work`.
         quietly(|| catch_unwind(AssertUnwindSafe(work))).unwrap_or_else(|_| {
-            let reason = "its inner structure is wrong".to_owned();
+            let reason = "the database structure is corrupt".to_owned();
             Err(StorageError::Damaged(self.place(), reason))
         })
     }

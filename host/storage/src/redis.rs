@@ -50,7 +50,7 @@ impl RedisStorage {
     pub fn new(url: &str) -> Result<Self, StorageError> {
         let info = address::parse(url)?;
         let place = address::place(info.addr());
-        let client = Client::open(info).map_err(|_| address::wrong("it is no address of redis"))?;
+        let client = Client::open(info).map_err(|_| address::wrong("the URL is malformed"))?;
         if address::is_tls(client.get_connection_info().addr()) {
             install_cryptography();
         }
@@ -78,7 +78,7 @@ impl RedisStorage {
         let pem = tls::read_pem::<CertificateDer<'_>>(path, "certificate").map_err(unusable)?;
         self.certificates.root_cert = Some(pem);
         self.rebuild_client()
-            .map_err(|_| unusable("a certificate in it is damaged".to_owned()))
+            .map_err(|_| unusable("the file contains an invalid certificate".to_owned()))
     }
 
     /// Authenticates with a PEM certificate chain and its PEM private key.

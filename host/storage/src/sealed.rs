@@ -136,7 +136,10 @@ mod tests {
             storage.set(bucket, key, value).expect("set");
             let opened = sealed(&storage, 1).bucket(bucket).get(key);
             let error = opened.expect_err("another place").to_string();
-            assert!(error.contains("does not decrypt"), "{error}");
+            assert!(
+                error.contains("cannot decrypt the store's entry"),
+                "{error}"
+            );
         }
         storage.set("a", "k", &record).expect("set");
         assert!(sealed(&storage, 2).bucket("a").get("k").is_err());

@@ -25,12 +25,12 @@ pub(crate) fn resource_type() -> ResourceType {
     };
     ResourceType {
         name: TYPE.to_owned(),
-        description: "The key of a key provider in keyhost's configuration. It stays the same from run to run; there is no lease.".to_owned(),
+        description: "The key of a key provider in keyhost's configuration. It is the same in every run, and has no lease.".to_owned(),
         attributes: vec![
             Attribute {
                 role: Role::Required,
                 sensitive: false,
-                ..attribute(PROVIDER, "Its address: \"key_provider.TYPE.NAME\".")
+                ..attribute(PROVIDER, "The key provider's address: \"key_provider.TYPE.NAME\".")
             },
             attribute("hex", "The key in hexadecimal."),
             attribute("base64", "The key in standard base64 with padding."),
@@ -44,18 +44,18 @@ pub(crate) fn address(config: &Map<String, Value>) -> Result<Option<Address>, Di
     };
     Address::parse(PluginKind::KeyProvider, text)
         .map(Some)
-        .map_err(|error| Diagnostic::error("Wrong address", format!("{error}.")).about(PROVIDER))
+        .map_err(|error| Diagnostic::error("Invalid address", error.to_string()).about(PROVIDER))
 }
 
 pub(crate) fn open(
     resources: &EphemeralResources<'_>,
     config: &Map<String, Value>,
 ) -> Result<Opened, Diagnostic> {
-    let missing = || Diagnostic::error("No key provider", "").about(PROVIDER);
+    let missing = || Diagnostic::error("Missing key provider", "").about(PROVIDER);
     let address = address(config)?.ok_or_else(missing)?;
-    let key = resources
-        .key(&address)
-        .map_err(|error| Diagnostic::error("No key", format!("{error}.")).about(PROVIDER))?;
+    let key = resources.key(&address).map_err(|error| {
+        Diagnostic::error("Cannot get the key", error.to_string()).about(PROVIDER)
+    })?;
     let encodings = [("hex", Encoding::Hex), ("base64", Encoding::Base64)];
     let values = encodings.map(|(name, encoding)| (name.to_owned(), text(&encode(&key, encoding))));
     Ok(Opened {

@@ -23,10 +23,10 @@ use crate::resources::Provider;
 use crate::schema::PROVIDER;
 
 const USAGE: &str = "\
-Terraform starts this plugin. For people:
+Terraform starts this plugin. It also has these commands:
 
-  terraform-provider-keyhost dev-overrides   print how Terraform finds it
-  terraform-provider-keyhost docs            print the reference of every type";
+  terraform-provider-keyhost dev-overrides   print the CLI configuration that locates the plugin
+  terraform-provider-keyhost docs            print the reference for each resource type";
 
 keyhost_secrets::detect_closed_output!();
 
@@ -56,11 +56,11 @@ fn for_people(command: Option<&str>) -> Result<(), String> {
             errors.join("\n")
         })?,
         Some("--help" | "-h" | "help") => format!("{USAGE}\n"),
-        _ => return Err(format!("no such command\n\n{USAGE}")),
+        _ => return Err(format!("unknown command\n\n{USAGE}")),
     };
     let mut stdout = io::stdout();
     let written = match is_output_closed() {
-        true => Err(io::Error::other("it is closed")),
+        true => Err(io::Error::other("the stream is closed")),
         false => stdout.write_all(text.as_bytes()),
     };
     written

@@ -10,7 +10,8 @@ pub(crate) fn text() -> io::Result<String> {
     let program = env::current_exe()?.canonicalize()?;
     let directory = program.parent().unwrap_or(&program).display().to_string();
     if directory.contains('$') {
-        let problem = "has a $, which Terraform takes for a variable: install the plugin elsewhere";
+        let problem = "contains a $, which Terraform expands as a variable\n\
+             help: install the plugin in another directory";
         return Err(io::Error::other(format!("{directory} {problem}")));
     }
     let directory = directory.replace('\\', "\\\\").replace('"', "\\\"");

@@ -80,10 +80,13 @@ impl Provider {
     pub(crate) fn new(config: Result<Config, ConfigError>) -> Self {
         let wrong = |error: ConfigError| match error.is_unreadable() {
             true => Diagnostic::error(
-                "No configuration",
-                format!("{error}. Set KEYHOST_CONFIG, or put keyhost.hcl beside the module."),
+                "Missing configuration",
+                format!(
+                    "{error}\n\
+                     help: set KEYHOST_CONFIG, or put keyhost.hcl in the module's directory"
+                ),
             ),
-            false => Diagnostic::error("Wrong configuration", format!("{error}.")),
+            false => Diagnostic::error("Invalid configuration", error.to_string()),
         };
         let log = Arc::new(PluginLog::default());
         let components = config.map_err(wrong);
@@ -122,7 +125,8 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
         Cache::new(directory, Box::new(warn))
     });
     let storage = storage::configured(config);
-    let storage = storage.map_err(|error| Diagnostic::error("No storage", format!("{error}.")))?;
+    let storage =
+        storage.map_err(|error| Diagnostic::error("Cannot open the store", error.to_string()))?;
     let agent = Client::from_environment(&defaults::config());
     let providers = KeyProviders::new(config, cache, log).with_agent(agent);
     Ok(Components::new(providers, storage))
@@ -158,7 +162,7 @@ impl EphemeralResources for Provider {
                 let reserved = attributes.find(|one| RESERVED.contains(&one.name.as_str()));
                 if let Some(reserved) = reserved {
                     let detail = format!(
-                        "The component \"{name}\" has an attribute or value named {}, which Terraform keeps for itself.",
+                        "The component \"{name}\" has an attribute or output named {}, which Terraform reserves.",
                         reserved.name
                     );
                     return Err(Diagnostic::error("Reserved name", detail));
@@ -227,9 +231,9 @@ fn same_type(name: &str, other: &str, served: &str) -> Diagnostic {
         other => format!("the component \"{other}\""),
     };
     let detail = format!(
-        "The component \"{name}\" and {other} would both be keyhost_{served}: rename the component."
+        "The component \"{name}\" and {other} would both be keyhost_{served}. Rename the component."
     );
-    Diagnostic::error("Two types of one name", detail)
+    Diagnostic::error("Duplicate resource type", detail)
 }
 
 /// What terraform kept in memory for the component.
@@ -257,8 +261,8 @@ fn told(error: Error) -> Diagnostic {
     match error {
         Error::Attribute(error) => {
             let attribute = error.attribute.clone();
-            Diagnostic::error("Wrong attribute", format!("{error}.")).about(attribute)
+            Diagnostic::error("Invalid attribute", error.to_string()).about(attribute)
         }
-        other => Diagnostic::error("keyhost failed", format!("{other}.")),
+        other => Diagnostic::error("keyhost failed", other.to_string()),
     }
 }

@@ -29,7 +29,7 @@ pub(crate) fn resource_type(component: &str, descriptor: &Descriptor) -> Resourc
 
 fn argument(declared: &Declared) -> Attribute {
     let form = match declared.kind {
-        Kind::KeyProvider => " As text: \"key_provider.TYPE.NAME\".",
+        Kind::KeyProvider => " Write it as a string: \"key_provider.TYPE.NAME\".",
         _ => "",
     };
     let default = match &declared.default {

@@ -10,12 +10,12 @@ use crate::bindings::plugin::keyhost::plugin::handles as __with_name0;
 pub mod exports {
     pub mod keyhost {
         pub mod plugin {
-            /// Decides about the tokens that Terraform and OpenTofu ask for. It follows the
-            /// verbs of their credentials helper protocol. The host keeps the tokens, and hands
-            /// each out for its own host alone.
+            /// Selects the tokens that OpenTofu and Terraform request through their credentials
+            /// helper protocol. keyhost stores the tokens, and returns each one only for its own
+            /// host name.
             ///
-            /// `attributes` and `keys` are those of the block, as for key providers. `host` is in
-            /// comparison form: lower case, punycode, without the port 443.
+            /// `attributes` and `keys` describe the block, as for key providers. `host` is
+            /// normalized: lowercase, in punycode, and without the default port 443.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod credentials_helper {
                 #[used]
@@ -24,15 +24,15 @@ pub mod exports {
                 use super::super::super::super::_rt;
                 pub type Key = super::super::super::super::__with_name0::Key;
                 pub type Secret = super::super::super::super::__with_name0::Secret;
-                /// Which token the client gets for a host.
+                /// The source of the token to return.
                 pub enum Answer {
-                    /// None.
+                    /// There is no token for this host.
                     Unknown,
-                    /// The one that a client stored, if there is one.
+                    /// The token that a client stored, if any.
                     Stored,
-                    /// The one that the operator wrote into `tokens`, if there is one.
+                    /// The token in the block's `tokens` attribute, if any.
                     Configured,
-                    /// One that the component got, by `secrets.conceal-text`.
+                    /// A token that the component fetched and passed to `secrets.conceal-text`.
                     Fetched(Secret),
                 }
                 impl ::core::fmt::Debug for Answer {
@@ -322,19 +322,20 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
+                    /// Selects the token for a host.
                     #[allow(async_fn_in_trait)]
                     fn get(
                         attributes: _rt::String,
                         keys: _rt::Vec<(_rt::String, Key)>,
                         host: _rt::String,
                     ) -> Result<Answer, _rt::String>;
-                    /// Whether the host may keep what the client stores. The error says why not.
+                    /// Allows a client to store a token, or returns the reason for refusing.
                     #[allow(async_fn_in_trait)]
                     fn may_store(
                         attributes: _rt::String,
                         host: _rt::String,
                     ) -> Result<(), _rt::String>;
-                    /// Whether the host may delete what it keeps. The error says why not.
+                    /// Allows a client to delete a stored token, or returns the reason for refusing.
                     #[allow(async_fn_in_trait)]
                     fn may_forget(
                         attributes: _rt::String,

@@ -10,9 +10,9 @@ use crate::bindings::plugin::keyhost::plugin::handles as __with_name0;
 pub mod exports {
     pub mod keyhost {
         pub mod plugin {
-            /// Values that live for one operation. It mirrors Terraform's ephemeral resources.
+            /// Provides values that last for one operation, like Terraform's ephemeral resources.
             ///
-            /// `now` is in seconds since 1970.
+            /// All times are Unix times in seconds.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod ephemeral_resource {
                 #[used]
@@ -21,7 +21,7 @@ pub mod exports {
                 use super::super::super::super::_rt;
                 pub type Key = super::super::super::super::__with_name0::Key;
                 pub type Secret = super::super::super::super::__with_name0::Secret;
-                /// The type of a value.
+                /// The type of an output.
                 #[repr(u8)]
                 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
                 pub enum OutputType {
@@ -30,7 +30,7 @@ pub mod exports {
                     Bool,
                     ListOfString,
                     MapOfString,
-                    /// A text that the component does not see.
+                    /// A secret string, which the component cannot read.
                     SecretText,
                 }
                 impl ::core::fmt::Debug for OutputType {
@@ -77,13 +77,13 @@ pub mod exports {
                         }
                     }
                 }
-                /// A value that the resource gives.
+                /// Declares one output.
                 #[derive(Clone)]
                 pub struct Output {
-                    /// `[a-z][a-z0-9_]*`, and no attribute's name.
+                    /// Must match `[a-z][a-z0-9_]*`, and differ from every attribute name.
                     pub name: _rt::String,
                     pub kind: OutputType,
-                    /// One sentence for the person who uses the value.
+                    /// One sentence of documentation, shown by `keyhost inspect`.
                     pub description: _rt::String,
                 }
                 impl ::core::fmt::Debug for Output {
@@ -98,9 +98,9 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// A piece of a secret text, which the host puts together.
+                /// A part of a secret output. The host concatenates the parts.
                 pub enum Part {
-                    /// Public text: letters, digits and `-._~=`.
+                    /// A public string of letters, digits and `-._~=`.
                     Text(_rt::String),
                     Secret(Secret),
                 }
@@ -119,14 +119,14 @@ pub mod exports {
                         }
                     }
                 }
-                /// What is kept between calls.
+                /// The state that the host keeps between calls.
                 #[derive(Clone)]
                 pub struct Lease {
-                    /// The component's own notes, for `renew` and `close`.
+                    /// The component's private state, which is passed to `renew` and `close`.
                     pub private: _rt::String,
-                    /// When to renew, in seconds since 1970. Absent: never.
+                    /// When to call `renew`. If absent, the lease is never renewed.
                     pub renew_at: Option<u64>,
-                    /// When it ends if it is not renewed, in seconds since 1970. Absent: never.
+                    /// When the lease expires unless it is renewed. If absent, it never expires.
                     pub ends_at: Option<u64>,
                 }
                 impl ::core::fmt::Debug for Lease {
@@ -141,11 +141,11 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// What `open` gives.
+                /// The result of `open`.
                 pub struct Opened {
-                    /// A JSON object of the values that are not secret.
+                    /// The non-secret outputs, as a JSON object.
                     pub values: _rt::String,
-                    /// The secret texts by name. Each has a part that is secret.
+                    /// The secret outputs by name. Each must have at least one secret part.
                     pub secrets: _rt::Vec<(_rt::String, _rt::Vec<Part>)>,
                     pub lease: Lease,
                 }
@@ -714,24 +714,24 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// The values, the same at every call.
+                    /// Declares the outputs. Must be deterministic.
                     #[allow(async_fn_in_trait)]
                     fn outputs() -> _rt::Vec<Output>;
-                    /// Makes the values and begins a lease. `attributes` and `keys` are those of the
-                    /// block, as for key providers. The keys are the same at every call.
+                    /// Produces the outputs and starts a lease. `attributes` and `keys` describe the
+                    /// block, as for key providers. The keys are the same in every call.
                     #[allow(async_fn_in_trait)]
                     fn open(
                         attributes: _rt::String,
                         keys: _rt::Vec<(_rt::String, Key)>,
                         now: u64,
                     ) -> Result<Opened, _rt::String>;
-                    /// Extends a lease. The values stay what they are.
+                    /// Extends a lease. The outputs do not change.
                     #[allow(async_fn_in_trait)]
                     fn renew(
                         private: _rt::String,
                         now: u64,
                     ) -> Result<Lease, _rt::String>;
-                    /// Ends a lease. Once ended, it succeeds again.
+                    /// Ends a lease. Must also succeed if the lease has already ended.
                     #[allow(async_fn_in_trait)]
                     fn close(private: _rt::String) -> Result<(), _rt::String>;
                 }

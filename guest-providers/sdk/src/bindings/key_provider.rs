@@ -10,9 +10,8 @@ use crate::bindings::plugin::keyhost::plugin::handles as __with_name0;
 pub mod exports {
     pub mod keyhost {
         pub mod plugin {
-            /// A source of encryption keys. It mirrors OpenTofu's key providers: `describe`
-            /// is the `Descriptor`, `check` what `Config.Build` refuses, `provide` is
-            /// `KeyProvider.Provide`.
+            /// A source of encryption keys. In OpenTofu's terms, `describe` is the `Descriptor`,
+            /// `check` is the validation in `Config.Build`, and `provide` is `KeyProvider.Provide`.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod key_provider {
                 #[used]
@@ -20,12 +19,12 @@ pub mod exports {
                 static __FORCE_SECTION_REF: fn() = super::super::super::super::__link_custom_section_describing_imports;
                 use super::super::super::super::_rt;
                 pub type Key = super::super::super::super::__with_name0::Key;
-                /// Why there are no keys.
+                /// An error from `provide`.
                 #[derive(Clone)]
                 pub enum Error {
-                    /// The stored metadata is damaged, or not this provider's.
+                    /// The stored metadata is damaged, or belongs to another provider.
                     InvalidMetadata(_rt::String),
-                    /// Anything else that kept the provider from its keys.
+                    /// Any other failure.
                     KeyProviderFailure(_rt::String),
                 }
                 impl ::core::fmt::Debug for Error {
@@ -52,11 +51,10 @@ pub mod exports {
                     }
                 }
                 impl ::core::error::Error for Error {}
-                /// What `provide` gives.
+                /// The result of `provide`.
                 pub struct Provided {
                     pub key: Key,
-                    /// A JSON object to store beside what is encrypted. Absent where the provider
-                    /// needs none.
+                    /// A JSON object to store with the encrypted data, if the provider needs one.
                     pub metadata: Option<_rt::String>,
                 }
                 impl ::core::fmt::Debug for Provided {
@@ -269,14 +267,15 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// Gives a new key or, with the metadata of an earlier call, the key of that call.
+                    /// Returns a new key or, given the metadata of an earlier call, that call's key.
                     ///
-                    /// `check` has accepted the attributes. `keys` has the secrets and the keys of other
-                    /// providers, by attribute. A new key has to depend on all of them, and to come back
-                    /// by its metadata.
+                    /// `check` has accepted the attributes. `keys` maps attribute names to secrets and to
+                    /// the keys of other providers. A new key must depend on all of them, and its
+                    /// metadata must produce the same key again.
                     ///
-                    /// Metadata is a JSON object, each field of it once, that was stored in the clear: an
-                    /// attacker may have written it. What is returned along with an earlier key is ignored.
+                    /// `metadata` is a JSON object without duplicate fields. It was stored unencrypted,
+                    /// so an attacker may have written it. When it is present, the host ignores the
+                    /// metadata in the result.
                     #[allow(async_fn_in_trait)]
                     fn provide(
                         attributes: _rt::String,

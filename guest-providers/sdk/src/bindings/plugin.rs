@@ -6,7 +6,7 @@
 #[allow(dead_code, clippy::all)]
 pub mod keyhost {
     pub mod plugin {
-        /// Messages to the operator. The host bounds their number of bytes.
+        /// Logging for the operator. The host limits the total size of the messages.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod log {
             #[used]
@@ -49,7 +49,7 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Writes one message, a single line of text.
+            /// Logs a single-line message.
             #[allow(async_fn_in_trait)]
             pub fn write(level: Level, message: &str) -> () {
                 unsafe {
@@ -70,20 +70,18 @@ pub mod keyhost {
                 }
             }
         }
-        /// Secrets, which stay in the host's memory. A component holds handles to them
-        /// and learns nothing about them.
+        /// Opaque handles to secrets, which stay in the host's memory.
         ///
-        /// The host computes them after the component has returned, and only those that
-        /// are used. So no function on them has an error: a wrong parameter ends the
-        /// call, a computation that fails later discards its result, and only the
-        /// operator is told.
+        /// The host computes a secret only if it is used, and only after the component has
+        /// returned. Functions on handles therefore return no errors. An invalid parameter
+        /// traps, and a computation that fails later is reported only to the operator.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod handles {
             #[used]
             #[doc(hidden)]
             static __FORCE_SECTION_REF: fn() = super::super::super::__link_custom_section_describing_imports;
             use super::super::super::_rt;
-            /// A hash function of FIPS 180-4.
+            /// A hash function from FIPS 180-4.
             #[repr(u8)]
             #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
             pub enum HashFunction {
@@ -158,7 +156,7 @@ pub mod keyhost {
                     }
                 }
             }
-            /// A secret text. It is good for nothing but to be returned.
+            /// An opaque secret string. It can only be returned to the host.
             #[derive(Debug)]
             #[repr(transparent)]
             pub struct Secret {
@@ -199,8 +197,9 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// Public random bytes. A key provider gets new ones where it is asked for a new
-            /// key; everywhere else they repeat, so that a question has one answer.
+            /// Returns public random bytes, such as a salt. The bytes repeat in `describe`, in
+            /// `check`, and in `provide` with stored metadata, so that these calls are
+            /// deterministic.
             #[allow(async_fn_in_trait)]
             pub fn random_bytes(length: u32) -> _rt::Vec<u8> {
                 unsafe {
@@ -239,7 +238,7 @@ pub mod keyhost {
                 }
             }
         }
-        /// What key providers do with keys.
+        /// Key derivation for key providers. See also the `kdf` interface.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod derivation {
             #[used]
@@ -249,10 +248,10 @@ pub mod keyhost {
             pub type Key = super::super::super::keyhost::plugin::handles::Key;
             pub type HashFunction = super::super::super::keyhost::plugin::handles::HashFunction;
             #[allow(unused_unsafe, clippy::all)]
-            /// PBKDF2-HMAC (RFC 8018, section 5.2) of at least 16 secret bytes.
+            /// PBKDF2-HMAC (RFC 8018, section 5.2). The password must have at least 16 bytes.
             ///
-            /// To encrypt new data, the key needs at least 16 bytes, 200,000 iterations,
-            /// and as its salt a whole answer of `random-bytes` in this call, at least 16
+            /// To encrypt new data, the key needs at least 16 bytes and 200,000 iterations. Its
+            /// salt must be the unmodified output of `random-bytes` from this call, at least 16
             /// bytes long.
             #[allow(async_fn_in_trait)]
             pub fn pbkdf2(
@@ -304,8 +303,8 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// The bitwise exclusive or of two keys of the same length. All zeros is a
-            /// failure. To encrypt new data, the two must not depend on the same secret.
+            /// The XOR of two keys of equal length. An all-zero result is an error. To encrypt
+            /// new data, the keys must not depend on the same secret.
             #[allow(async_fn_in_trait)]
             pub fn xor(a: &Key, b: &Key) -> Key {
                 unsafe {
@@ -326,9 +325,9 @@ pub mod keyhost {
                 }
             }
         }
-        /// Secret texts that ephemeral resources make for the operator's command.
+        /// Computes the secret outputs of ephemeral resources.
         ///
-        /// The keys have to be such as may encrypt new data.
+        /// Keys must meet the same requirements as keys that encrypt new data.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod outputs {
             #[used]
@@ -338,11 +337,11 @@ pub mod keyhost {
             pub type Key = super::super::super::keyhost::plugin::handles::Key;
             pub type Secret = super::super::super::keyhost::plugin::handles::Secret;
             pub type HashFunction = super::super::super::keyhost::plugin::handles::HashFunction;
-            /// How bytes are spelled as text.
+            /// The encoding of the resulting string.
             #[repr(u8)]
             #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
             pub enum Encoding {
-                /// Lower case.
+                /// Lowercase.
                 Hex,
                 /// With padding (RFC 4648, section 4).
                 Base64,
@@ -378,8 +377,9 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// The HMAC (RFC 2104) of a public message: a whole digest. The key is at least
-            /// as long as that. Another type of resource with the same key can make the same.
+            /// The untruncated HMAC (RFC 2104) of a public message. The key must be at least as
+            /// long as the digest. Other resource types with the same key can compute the same
+            /// value.
             #[allow(async_fn_in_trait)]
             pub fn hmac(
                 key: &Key,
@@ -426,10 +426,11 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// A subkey of 16 bytes or more by HKDF-SHA-256 (RFC 5869), without a salt.
+            /// Derives a subkey of at least 16 bytes with HKDF-SHA-256 (RFC 5869), without a
+            /// salt.
             ///
-            /// The host puts `keyhost TYPE 1` and a zero byte before `info`, with the type of
-            /// the block: no other type of resource can make the same subkey.
+            /// The host prefixes `info` with `keyhost TYPE 1` and a zero byte, where TYPE is the
+            /// block's type, so other resource types cannot derive the same subkey.
             #[allow(async_fn_in_trait)]
             pub fn hkdf(
                 key: &Key,
@@ -476,7 +477,7 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// 16 random bytes or more.
+            /// Generates a random secret of at least 16 bytes.
             #[allow(async_fn_in_trait)]
             pub fn random(length: u32, encoding: Encoding) -> Secret {
                 unsafe {
@@ -497,7 +498,7 @@ pub mod keyhost {
                 }
             }
         }
-        /// Secrets in the clear, for components with `grants { secrets = true }`.
+        /// Access to plaintext secrets. Requires `grants { secrets = true }`.
         #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
         pub mod secrets {
             #[used]
@@ -507,7 +508,7 @@ pub mod keyhost {
             pub type Key = super::super::super::keyhost::plugin::handles::Key;
             pub type Secret = super::super::super::keyhost::plugin::handles::Secret;
             #[allow(unused_unsafe, clippy::all)]
-            /// The bytes of a key, which the host computes now.
+            /// Computes a key immediately and returns its bytes.
             #[allow(async_fn_in_trait)]
             pub fn reveal(key: &Key) -> _rt::Vec<u8> {
                 unsafe {
@@ -546,7 +547,8 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// A key that only decrypts, unless the operator also grants `choose_keys`.
+            /// Creates a key from bytes. It can only decrypt, unless the operator also grants
+            /// `choose_keys`.
             #[allow(async_fn_in_trait)]
             pub fn conceal_key(bytes: &[u8]) -> Key {
                 unsafe {
@@ -570,7 +572,7 @@ pub mod keyhost {
                 }
             }
             #[allow(unused_unsafe, clippy::all)]
-            /// A text that the component got, such as a token from a secret manager.
+            /// Creates a secret from a string, such as a token from a secret manager.
             #[allow(async_fn_in_trait)]
             pub fn conceal_text(text: &str) -> Secret {
                 unsafe {
@@ -1294,29 +1296,31 @@ pub mod wasi {
 pub mod exports {
     pub mod keyhost {
         pub mod plugin {
-            /// What users write in a component's block. Every component exports it.
+            /// Describes and validates a component's configuration block. Every component exports
+            /// this interface.
             ///
-            /// Every call, here and elsewhere, gets a fresh instance of the component.
+            /// Each call to any export runs in a new instance of the component.
             #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
             pub mod configuration {
                 #[used]
                 #[doc(hidden)]
                 static __FORCE_SECTION_REF: fn() = super::super::super::super::__link_custom_section_describing_imports;
                 use super::super::super::super::_rt;
-                /// The type of an attribute's value. Components see values of the first five
-                /// types only.
+                /// The type of an attribute. A component sees the values of only the first five
+                /// types.
                 #[repr(u8)]
                 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
                 pub enum AttributeType {
                     String,
-                    /// A JSON number: whole where the user wrote a whole number.
+                    /// A JSON number. Integers are written without a fraction.
                     Number,
                     Bool,
                     ListOfString,
                     MapOfString,
-                    /// Secret: a text of at least 16 bytes, from which a key has to be derived.
+                    /// A secret string of at least 16 bytes. It must go through PBKDF2 or Argon2id
+                    /// before it is used as a key.
                     Passphrase,
-                    /// Secret: a key in hexadecimal.
+                    /// A secret key, written in hexadecimal.
                     Key,
                     /// The keys of another block, written `key_provider.TYPE.NAME`.
                     KeyProvider,
@@ -1376,14 +1380,14 @@ pub mod exports {
                 /// One attribute of the block.
                 #[derive(Clone)]
                 pub struct Attribute {
-                    /// `[a-z][a-z0-9_]*`; `encrypted_metadata_alias` and `tokens` are the host's own.
+                    /// Must match `[a-z][a-z0-9_]*`. The host reserves `encrypted_metadata_alias` and
+                    /// `tokens`.
                     pub name: _rt::String,
                     pub kind: AttributeType,
                     pub required: bool,
-                    /// The value when the attribute is absent, as JSON. Only for values that the
-                    /// component sees.
+                    /// The default value as JSON. Secrets and key providers cannot have one.
                     pub default: Option<_rt::String>,
-                    /// One sentence for the person who writes the configuration.
+                    /// One sentence of documentation, shown by `keyhost inspect`.
                     pub description: _rt::String,
                 }
                 impl ::core::fmt::Debug for Attribute {
@@ -1400,12 +1404,12 @@ pub mod exports {
                             .finish()
                     }
                 }
-                /// What a component is. It mirrors OpenTofu's `Descriptor`.
+                /// A component's identity and attributes, like OpenTofu's `Descriptor`.
                 #[derive(Clone)]
                 pub struct Descriptor {
-                    /// The type that users write: `key_provider "ID" "name"`; `[a-zA-Z_0-9-]+`.
+                    /// The block type, as in `key_provider "ID" "name"`. Must match `[a-zA-Z_0-9-]+`.
                     pub id: _rt::String,
-                    /// The component's own version, for people.
+                    /// The component's version, for display only.
                     pub version: _rt::String,
                     pub attributes: _rt::Vec<Attribute>,
                 }
@@ -1658,14 +1662,14 @@ pub mod exports {
                     }
                 }
                 pub trait Guest {
-                    /// The same at every call, without effects.
+                    /// Returns the descriptor. Must be deterministic and have no side effects.
                     #[allow(async_fn_in_trait)]
                     fn describe() -> Descriptor;
-                    /// Checks a configuration. The error tells its author what is wrong.
+                    /// Validates a block. The error message is shown to the user.
                     ///
-                    /// `attributes`, here and elsewhere, is a JSON object of what the user wrote,
-                    /// with defaults filled in, checked by the host against `describe`. A secret
-                    /// and a key provider are `true` in it.
+                    /// In every interface, `attributes` is the block as a JSON object. The host has
+                    /// checked it against the descriptor and filled in the defaults. Secrets and key
+                    /// providers appear as `true`.
                     #[allow(async_fn_in_trait)]
                     fn check(attributes: _rt::String) -> Result<(), _rt::String>;
                 }

@@ -10,13 +10,13 @@ use super::values::{parse_bytes, parse_time};
 
 #[derive(Args)]
 pub(crate) struct Compliance {
-    /// The components
+    /// The components to test
     #[arg(value_name = "WASM", required_unless_present = "schema")]
     pub(crate) components: Vec<PathBuf>,
     /// The case file [default: NAME.compliance.toml beside NAME.wasm]
     #[arg(long, value_name = "FILE")]
     pub(crate) cases: Option<PathBuf>,
-    /// Run these suites and checks alone, such as provide or provide/round-trip
+    /// Run only these suites or checks, such as provide or provide/round-trip
     #[arg(long, value_name = "NAME")]
     pub(crate) suite: Vec<String>,
     /// Output format; in-toto is a test-result predicate for `cosign attest`
@@ -25,22 +25,22 @@ pub(crate) struct Compliance {
     /// Where to write the report [default: standard output]
     #[arg(long, short, value_name = "FILE")]
     pub(crate) output: Option<PathBuf>,
-    /// Judge the K-th of N parts of the components, such as 2/5
+    /// Split the components into N shards and test shard K, such as 2/5
     #[arg(long, value_name = "K/N", value_parser = parse_shard)]
     pub(crate) shard: Option<(usize, usize)>,
-    /// How many components to judge at once
+    /// Number of components to test in parallel
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) jobs: usize,
-    /// The seed of hostile metadata
+    /// Random seed for the hostile-metadata suite
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
-    /// The most memory that a component may use
+    /// Memory budget for each component
     #[arg(long, value_name = "BYTES", default_value = "32MiB", value_parser = parse_bytes)]
     pub(crate) memory: u64,
-    /// Time limit for all checks of a component
+    /// Timeout for all checks of one component
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = parse_time)]
     pub(crate) time_limit: Duration,
-    /// Grant what an operator would: secrets, choose_keys or network
+    /// Run the components with this grant
     #[arg(long, value_name = "NAME", value_parser = ["secrets", "choose_keys", "network"])]
     pub(crate) grant: Vec<String>,
     /// Alias for --grant secrets
@@ -49,10 +49,10 @@ pub(crate) struct Compliance {
     /// Grant network access to this loopback server, which is {{mock}} in case files
     #[arg(long, value_name = "URL")]
     pub(crate) mock: Option<Mock>,
-    /// Fail on warnings, too
+    /// Treat warnings as failures
     #[arg(long)]
     pub(crate) strict: bool,
-    /// Print the JSON Schema of case files, and judge nothing
+    /// Print the JSON Schema for case files and exit
     #[arg(long)]
     pub(crate) schema: bool,
 }
@@ -77,7 +77,7 @@ pub(crate) enum ReportFormat {
 }
 
 fn parse_shard(text: &str) -> Result<(usize, usize), &'static str> {
-    let wanted = "it has the form K/N, with K from 1 to N";
+    let wanted = "expected K/N, with K from 1 to N";
     let (part, parts) = text.split_once('/').ok_or(wanted)?;
     match (part.parse(), parts.parse()) {
         (Ok(part), Ok(parts)) if 1 <= part && part <= parts => Ok((part, parts)),

@@ -11,10 +11,10 @@ use super::values::parse_time;
 
 #[derive(Args)]
 pub(crate) struct Credentials {
-    /// The credentials helper, where several are configured
+    /// The credentials helper to use, if several are configured
     #[arg(long, global = true, value_name = "TYPE")]
     pub(crate) helper: Option<String>,
-    /// The most time that a call takes
+    /// Timeout for each call
     #[arg(long, global = true, value_name = "TIME", default_value = "30s", value_parser = parse_time)]
     pub(crate) time_limit: Duration,
     #[command(subcommand)]
@@ -23,22 +23,22 @@ pub(crate) struct Credentials {
 
 #[derive(Subcommand)]
 pub(crate) enum CredentialsCommand {
-    /// Print the credentials object of a host, or {}
+    /// Print a host's credentials as JSON, or {} if there are none
     Get {
         /// The host, such as example.com or example.com:8443
         host: String,
     },
-    /// Keep the credentials object on standard input for a host
+    /// Store a host's credentials, read as JSON from standard input
     Store {
         /// The host, such as example.com or example.com:8443
         host: String,
     },
-    /// Delete the credentials of a host
+    /// Delete a host's credentials
     Forget {
         /// The host, such as example.com or example.com:8443
         host: String,
     },
-    /// Print the hosts that have credentials
+    /// List the hosts that have credentials
     List,
     /// Re-encrypt the tokens that the `vault` helper of an earlier keyhost stored
     Migrate {
@@ -50,7 +50,7 @@ pub(crate) enum CredentialsCommand {
         #[arg(long, value_name = "ADDRESS", value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
         key: Option<Address>,
     },
-    /// Put a link to keyhost where Terraform and OpenTofu look for helpers
+    /// Link keyhost into the plugin directory of OpenTofu and Terraform
     Install(Install),
 }
 

@@ -9,7 +9,7 @@ use super::values::Format;
 
 #[derive(Subcommand)]
 pub(crate) enum State {
-    /// Show what files say without any key: serial, lineage, metadata
+    /// Show each file's serial, lineage and metadata; needs no key
     Inspect(StateInspect),
     /// Decrypt a file, or several in place
     Decrypt(StateDecrypt),
@@ -17,7 +17,7 @@ pub(crate) enum State {
     Encrypt(StateEncrypt),
     /// Re-encrypt files in place, each with a new key
     Rotate(StateRotate),
-    /// Show which method opens each file
+    /// Check that each file decrypts, and show with which method
     Verify(StateVerify),
     /// Print a state as indented JSON for `git diff`, decrypting it if necessary
     Textconv(StateTextconv),
@@ -35,11 +35,12 @@ pub(crate) struct StateFiles {
     /// The states or plans; - is standard input
     #[arg(required = true, value_name = "FILE")]
     pub(crate) files: Vec<PathBuf>,
-    /// What the files are: state, plan, or remote:NAME for the remote state that
-    /// the data source NAME reads [default: state or plan, as each file says]
+    /// The target whose methods to use: state, plan, or remote:NAME for a remote state data
+    /// source [default: detected from each file]
     #[arg(long, value_name = "TARGET", value_parser = parse_target)]
     pub(crate) target: Option<TargetName>,
-    /// How many files to process at once [default: one per core, or up to four with pbkdf2]
+    /// Number of files to process in parallel [default: one per core, or up to four per core
+    /// with pbkdf2]
     #[arg(long, value_name = "N")]
     pub(crate) jobs: Option<usize>,
 }
@@ -49,7 +50,7 @@ fn parse_target(text: &str) -> Result<TargetName, &'static str> {
         ("state", _) => Ok(TargetName::State),
         ("plan", _) => Ok(TargetName::Plan),
         (_, Some(("remote", name))) if !name.is_empty() => Ok(TargetName::Remote(name.to_owned())),
-        _ => Err("it is state, plan or remote:NAME"),
+        _ => Err("expected state, plan or remote:NAME"),
     }
 }
 
@@ -66,11 +67,10 @@ pub(crate) struct StateInspect {
 /// Where to write what becomes of files.
 #[derive(Args)]
 pub(crate) struct Destination {
-    /// Write to this file; if it is new, only you can read it [default:
-    /// standard output]
+    /// Write to this file; a new file gets mode 600 [default: standard output]
     #[arg(long, short, value_name = "FILE", conflicts_with = "in_place")]
     pub(crate) output: Option<PathBuf>,
-    /// Replace the files; their modes and owners stay
+    /// Replace the files, preserving their modes and owners
     #[arg(long)]
     pub(crate) in_place: bool,
 }
@@ -89,8 +89,8 @@ pub(crate) struct StateEncrypt {
     pub(crate) files: StateFiles,
     #[command(flatten)]
     pub(crate) destination: Destination,
-    /// Write nothing; print the files that are not encrypted, and fail if there
-    /// are any. Needs neither configuration nor key
+    /// Only list the unencrypted files, and fail if there are any; needs no configuration or
+    /// key
     #[arg(long, conflicts_with_all = ["output", "in_place"])]
     pub(crate) check: bool,
 }
@@ -99,8 +99,7 @@ pub(crate) struct StateEncrypt {
 pub(crate) struct StateRotate {
     #[command(flatten)]
     pub(crate) files: StateFiles,
-    /// Write nothing; print the files that are to be rotated, and fail if there
-    /// are any
+    /// Only list the files that need rotation, and fail if there are any
     #[arg(long)]
     pub(crate) check: bool,
 }

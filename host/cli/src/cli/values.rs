@@ -30,11 +30,11 @@ pub(super) fn parse_method(text: &str) -> Result<OtherMethod, &'static str> {
         ["method", kind, name] if is_name(kind) && is_name(name) => {
             Ok(OtherMethod::Module(text.to_owned()))
         }
-        _ => Err("it takes unencrypted, opentofu, or a method of the module: method.TYPE.NAME"),
+        _ => Err("expected unencrypted, opentofu or method.TYPE.NAME"),
     }
 }
 
 fn parse(unit: Unit, text: &str) -> Result<u64, String> {
     let amount = unit.parse(text).filter(|amount| *amount > 0);
-    amount.ok_or_else(|| format!("it takes {}", unit.form()))
+    amount.ok_or_else(|| format!("expected {}", unit.form()))
 }

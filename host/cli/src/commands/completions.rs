@@ -9,7 +9,7 @@ pub(crate) fn run(command: &Completions) -> anyhow::Result<()> {
     let shells = Shells::builtins();
     let shell = shells.completer(&command.shell.to_string());
     let mut script = Vec::new();
-    let registration = shell.context("the shell is not known")?;
+    let registration = shell.context("unsupported shell")?;
     registration.write_registration(
         COMPLETION_VARIABLE,
         "keyhost",

@@ -90,7 +90,8 @@ fn keeps_what_is_judged(command: &Compliance) -> Result<(), UsageError> {
     let mut judged = judged.chain(command.cases.clone());
     match judged.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
         true => Err(UsageError(format!(
-            "the report would overwrite {}, which is judged: name another file",
+            "the report would overwrite the input file {}\n\
+             help: choose another path for --output",
             files::shown(output)
         ))),
         false => Ok(()),
@@ -114,7 +115,9 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
 /// terminal shows nor whether a report can be read.
 fn fit(outcome: &mut Outcome) {
     match outcome {
-        Outcome::Passed(text) | Outcome::Skipped(text) => *text = shown_text::fit(text),
+        Outcome::Passed(text) | Outcome::Skipped(text) => {
+            *text = shown_text::fit(&keyhost_secrets::message::one_line(text))
+        }
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
             for finding in findings {
                 for text in [
@@ -122,7 +125,7 @@ fn fit(outcome: &mut Outcome) {
                     &mut finding.expected,
                     &mut finding.actual,
                 ] {
-                    *text = shown_text::fit(text);
+                    *text = shown_text::fit(&keyhost_secrets::message::one_line(text));
                 }
             }
         }
@@ -148,7 +151,8 @@ impl Judge {
         let verdict = Verdict {
             component: files::shown(path),
             cases: self.cases.as_ref().map(|(name, _)| name.clone()),
-            result: result.map_err(|refused| shown_text::fit(&refused)),
+            result: result
+                .map_err(|refused| shown_text::fit(&keyhost_secrets::message::one_line(&refused))),
         };
         Tested { verdict, digests }
     }
@@ -161,7 +165,7 @@ impl Judge {
             None if beside.is_symlink() => {
                 let name = files::shown(&beside);
                 return Err(format!(
-                    "{name} is a link: pass it by --cases if you trust it"
+                    "{name} is a symbolic link; if you trust it, pass it with --cases"
                 ));
             }
             None if beside.exists() => Some(cases(&beside, self.mock.as_ref())?),
@@ -205,7 +209,11 @@ struct LoadedCases {
 fn named_cases(path: &Path, mock: Option<&Mock>) -> anyhow::Result<(String, LoadedCases)> {
     Ok((
         files::shown(path),
-        cases(path, mock).map_err(ConfigError::new)?,
+        cases(path, mock).map_err(|error| {
+            ConfigError::new(format!(
+                "{error}\nhelp: `keyhost compliance --schema` prints the format of case files"
+            ))
+        })?,
     ))
 }
 

@@ -9,7 +9,7 @@ pub(crate) fn run(command: &Componentize) -> anyhow::Result<()> {
     let module = files::read(&command.module)?;
     let component = componentize(&module, command.kind, command.wasi).with_context(|| {
         let module = files::shown(&command.module);
-        format!("{module} cannot be turned into a component")
+        format!("{module} cannot be converted to a component")
     })?;
     files::publish(&command.output, &component)
 }

@@ -52,7 +52,7 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
             };
             let host = checked(host)?;
             CredentialsObject::parse(&object)
-                .with_context(|| format!("the credentials of {host} are not stored"))?;
+                .with_context(|| format!("failed to store the credentials for {host}"))?;
             let object = Zeroizing::new(std::str::from_utf8(&object)?.to_owned());
             (CredentialsAction::Store(host, object), limit)
         }
@@ -121,7 +121,7 @@ fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
 
 /// The helper that was asked for, or the only one that there is.
 fn address(config: &Config, named: Option<&str>) -> anyhow::Result<Address> {
-    let message =
-        "the configuration has several credentials_helper blocks: say which with --helper TYPE";
+    let message = "the configuration has several credentials_helper blocks\n\
+         help: select one with --helper TYPE";
     helper_address(config, named)?.ok_or_else(|| UsageError(message.to_owned()).into())
 }

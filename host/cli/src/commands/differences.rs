@@ -2,17 +2,23 @@ use serde::Deserialize;
 
 use crate::files;
 
-/// Each is tested: the vectors of real OpenTofu code that it is about stand beside it.
+/// The tests read this file too, for the OpenTofu vectors that each entry affects.
 const DEVIATIONS: &str = include_str!("../../deviations.json");
 
 #[derive(Deserialize)]
 struct Deviation {
     difference: String,
+    /// Whether this is a gap in HCL support rather than a design decision.
+    #[serde(default)]
+    limitation: bool,
 }
 
-/// Lists where keyhost differs from OpenTofu on purpose.
+/// Lists where keyhost differs from OpenTofu.
 pub(crate) fn run() -> anyhow::Result<()> {
     let all: Vec<Deviation> = serde_json::from_str(DEVIATIONS)?;
-    let lines = all.iter().map(|one| format!("- {}\n", one.difference));
+    let lines = all.iter().map(|one| match one.limitation {
+        true => format!("- Limitation: {}\n", one.difference),
+        false => format!("- {}\n", one.difference),
+    });
     files::print(lines.collect::<String>())
 }

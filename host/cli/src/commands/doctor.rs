@@ -26,7 +26,7 @@ use keyhost_storage::{MemoryStorage, Storage};
 
 use super::init::{own_config, passphrase};
 use crate::cli::Global;
-use crate::error::{CommandEnded, exit_code};
+use crate::error::{CommandEnded, exit_code, text};
 use crate::files;
 
 /// A state that is encrypted to see whether that works.
@@ -51,20 +51,25 @@ struct Report {
 impl Report {
     fn add(&mut self, what: &str, found: anyhow::Result<String>) {
         let (mark, said) = match found {
-            Ok(said) => ("ok     ", said),
+            Ok(said) => ("ok", said),
             Err(error) => {
                 self.exit_code.get_or_insert(exit_code(&error));
-                let error = format!("{error:#}");
+                let error = text::lines(&error);
                 let named = error.strip_prefix(&format!("{what}: "));
                 ("PROBLEM", named.unwrap_or(&error).to_owned())
             }
         };
-        self.text += &shown_text::lines(&format!("{mark}  {what}: {said}\n"));
+        self.row(mark, what, &said);
     }
 
     /// What is neither right nor wrong.
     fn note(&mut self, what: &str, said: &str) {
-        self.text += &format!("-        {what}: {said}\n");
+        self.row("-", what, said);
+    }
+
+    fn row(&mut self, mark: &str, subject: &str, message: &str) {
+        let message = message.replace('\n', "\n         ");
+        self.text += &shown_text::lines(&format!("{mark:7}  {subject}: {message}\n"));
     }
 }
 
@@ -162,10 +167,7 @@ fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
             is_used(&component.name),
             visible_attributes(global, config, component),
         ) {
-            (false, loaded) => report.add(
-                &name,
-                loaded.map(|_| "ready, and used by no block".to_owned()),
-            ),
+            (false, loaded) => report.add(&name, loaded.map(|_| "ready, but unused".to_owned())),
             (true, Ok(lines)) => lines.iter().for_each(|line| report.note(&name, line)),
             // The check of its block reports the error.
             (true, Err(_)) => {}
@@ -194,9 +196,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         false => options,
     };
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
-        let message = finding
-            .message(&global.keyhost(), files::in_shell)
-            .replace('\n', "\n         ");
+        let message = finding.message(&global.keyhost(), files::in_shell);
         match finding {
             Finding::MissingGuard(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),
@@ -259,7 +259,7 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
     let providers = global.key_providers(config);
     let contents = Contents::Encrypted(envelope);
     let opened = StateEncryption::new(target, &providers).open(contents, Kind::State);
-    opened.context("it encrypts what you cannot decrypt")?;
+    opened.context("you can encrypt with this method, but not decrypt")?;
     Ok("encrypts and decrypts")
 }
 
@@ -293,7 +293,8 @@ fn check_version(version: String) -> anyhow::Result<String> {
     let (major, minor) = diagnosis::MINIMUM_VERSION;
     anyhow::ensure!(
         !diagnosis::is_too_old(&version),
-        "{version} has no external key providers: install OpenTofu {major}.{minor} or newer"
+        "{version} does not support external key providers\n\
+         help: install OpenTofu {major}.{minor} or later"
     );
     Ok(version)
 }
@@ -313,6 +314,6 @@ fn version(client: &str) -> String {
             let text = String::from_utf8_lossy(&said);
             text.lines().next().unwrap_or("installed").to_owned()
         }
-        Err(_) => "installed, but it does not answer".to_owned(),
+        Err(_) => "installed, but did not report its version".to_owned(),
     }
 }

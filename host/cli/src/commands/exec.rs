@@ -132,14 +132,20 @@ fn check(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let takes_values = !command.env.is_empty() || command.file_descriptor;
     if takes_values == command.addresses.is_empty() {
         let message = match takes_values {
-            true => "--env and --file-descriptor take values of ephemeral resources: name one",
-            false => "say how the command gets the values: --env NAME=OUTPUT or --file-descriptor",
+            true => {
+                "--env and --file-descriptor require an ephemeral resource\n\
+                 help: put its address before --"
+            }
+            false => {
+                "no option passes the ephemeral values to the command\n\
+                 help: add --env NAME=OUTPUT or --file-descriptor"
+            }
         };
         return Err(UsageError(message.to_owned()).into());
     }
     let mut seen = BTreeSet::new();
     if let Some(twice) = command.addresses.iter().find(|one| !seen.insert(*one)) {
-        return Err(UsageError(format!("{twice} is named twice")).into());
+        return Err(UsageError(format!("{twice} is listed twice")).into());
     }
     let mut seen = BTreeSet::new();
     if let Some((name, _)) = command.env.iter().find(|(name, _)| !seen.insert(name)) {
@@ -150,7 +156,7 @@ fn check(global: &Global, command: &Exec) -> anyhow::Result<()> {
     }
     let path = global.config_path();
     if path.exists() && !path.is_file() && !path.is_dir() || files::is_standard_stream(&path) {
-        let message = "exec reads the configuration more than once: put it into a file";
+        let message = "`exec` cannot read the configuration from a pipe\nhelp: save it to a file";
         return Err(UsageError(message.to_owned()).into());
     }
     // The command would find something else in its place.

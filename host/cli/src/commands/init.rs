@@ -27,7 +27,8 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         .iter()
         .any(|word| word.is_empty() || spaced(word))
     {
-        let message = "pass the program and each argument separately: -- op read …";
+        let message = "the passphrase command is a single quoted argument\n\
+             help: pass the program and each argument separately, as in `-- op read …`";
         return Err(UsageError(message.to_owned()).into());
     }
     let config = own_config(global);
@@ -50,21 +51,23 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     if config.exists() {
         ensure!(
             names_no_key,
-            "{name} already exists, and stays as it is: remove it, or change the source in it"
+            "{name} already exists\n\
+             help: edit the key provider in that file, or remove the file"
         );
         let found = global.load_config()?;
         tofu::standalone(&found, files::parent(&config), &[], Form::Environment)?;
         ensure!(
             !tofu::is_unencrypted(&found, &TargetName::State),
-            "{name} already exists, and leaves states in the clear: name another method in its `state` block, or remove the file"
+            "{name} already exists, and does not encrypt states\n\
+             help: change the method in its `state` block, or remove the file"
         );
         report += &format!(
-            "{name} already exists and is unchanged: if it came with the repository, read it first\n"
+            "kept the existing {name}; if it came with the repository, review it before use\n"
         );
         report += &passphrase::hide(&config)?;
         for file in found.secret_files().filter(|file| !file.exists()) {
             let file = files::shown(file);
-            report += &format!("{file} is missing: copy it from whoever encrypts with it\n");
+            report += &format!("{file} is missing; get a copy from a team member\n");
         }
     } else if inherits
         && names_no_key
@@ -82,12 +85,13 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
         );
         if Syntax::of(&config) == Syntax::Json {
-            let message = "init writes HCL: name a file that does not end in .json";
+            let message = "`init` cannot write a JSON configuration\n\
+                 help: choose a file name that does not end in .json";
             return Err(UsageError(message.to_owned()).into());
         }
         ensure!(
             !config.is_symlink(),
-            "{name} is a dangling symbolic link: remove it"
+            "{name} is a dangling symbolic link\nhelp: remove it"
         );
         let recipients = command.recipients.as_ref();
         let recipients = recipients.map(|file| match files::parent(&config) {
@@ -127,7 +131,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &format!("wrote {name}\n{kept}");
         if inherits {
             report += &format!(
-                "it takes the place of {} for this directory\n",
+                "it overrides {} in this directory\n",
                 files::shown(&inherited)
             );
         }
@@ -138,8 +142,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &guard::report_missing(&modules);
     }
     if command.recipients.is_some() {
-        report +=
-            &format!("\nTo see whether you can read what is encrypted:\n  {keyhost} doctor\n");
+        report += &format!("\nTo check your access:\n  {keyhost} doctor\n");
     }
     if let Some(method) = own_method {
         report += &format!(
@@ -156,7 +159,7 @@ Then delete that block, and make tofu fail without `keyhost exec`:
         "
 To encrypt this module's state and plans:
   {keyhost} exec -- tofu apply
-If its state exists already, unencrypted, once:
+If it already has an unencrypted state, run this once instead:
   {keyhost} exec --migrate-from unencrypted -- tofu apply
 "
     );
@@ -178,9 +181,11 @@ pub(super) fn own_config(global: &Global) -> PathBuf {
 fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
     ensure!(
         !Path::new(file).starts_with("/dev"),
-        "{file} cannot be read again later: put the public keys into a file"
+        "{file} is not a regular file\n\
+         help: save the public keys to a file, because keyhost reads them for every command"
     );
-    let age = keyhost_native::named("age").context("this keyhost is built without age")?;
+    let age =
+        keyhost_native::named("age").context("keyhost was built without the `age` feature")?;
     let attributes = [("recipients_file".to_owned(), file.into())];
     age.configure(keyhost_native::Settings {
         attributes: attributes.into_iter().collect(),

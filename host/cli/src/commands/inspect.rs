@@ -49,7 +49,8 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
     }
     if official.is_none() && name.is_some_and(is_name) && !command.path.exists() {
         let message = format!(
-            "there is no file {0}, and no component {0} comes with keyhost: see `keyhost components`",
+            "{0} is neither a file nor a bundled component\n\
+             help: `keyhost components` lists the bundled ones",
             files::shown(&command.path)
         );
         return Err(UsageError(message).into());
@@ -179,7 +180,7 @@ impl Facts {
                 is_secret,
             } = output;
             let secret = match is_secret {
-                true => ", secret, made by the host",
+                true => ", secret, computed by the host",
                 false => "",
             };
             text += &format!("  {name:width$}  {kind}{secret}. {description}\n");

@@ -21,12 +21,12 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
     let directory = directory.unwrap_or_else(|| PathBuf::from(name.as_str()));
     let shown = files::shown(&directory);
     if fs::symlink_metadata(&directory).is_ok() && !is_empty(&directory) {
-        bail!("{shown} exists already: choose another name, or another --directory");
+        bail!("{shown} already exists\nhelp: choose another name, or pass --directory");
     }
     let parent = files::parent(&directory);
     if !parent.is_dir() {
         bail!(
-            "there is no directory {}: make it first",
+            "the directory {} does not exist\nhelp: create it first",
             files::shown(parent)
         );
     }
@@ -42,7 +42,7 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
     // This replaces nothing but an empty directory.
     fs::rename(whole.path(), &directory).map_err(|error| match error.kind() {
         ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists => {
-            anyhow::anyhow!("{shown} exists already")
+            anyhow::anyhow!("{shown} already exists")
         }
         _ => anyhow::Error::new(error).context(unwritten()),
     })?;

@@ -15,7 +15,7 @@ use crate::files::{self, Access};
 pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     let path = global.config_path();
     if files::is_standard_stream(&path) {
-        let message = "pin writes into the configuration: put it into a file";
+        let message = "`pin` edits the configuration, so it must be a regular file";
         return Err(UsageError(message.to_owned()).into());
     }
     let path = own_file(&path)?;

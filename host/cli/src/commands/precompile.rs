@@ -13,7 +13,7 @@ pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
         if component.official.is_some() {
             if !command.components.is_empty() {
                 report.push_str(&format!(
-                    "{} comes with keyhost, already compiled\n",
+                    "{} is bundled and already compiled\n",
                     component.name
                 ));
             }

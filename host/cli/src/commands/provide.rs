@@ -79,7 +79,7 @@ fn purpose(command: &Provide) -> anyhow::Result<Purpose> {
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
     let no_metadata = || {
         format!(
-            "{} is not a JSON object of metadata by key",
+            "{} is not a JSON object that maps metadata keys to metadata",
             files::shown(path)
         )
     };

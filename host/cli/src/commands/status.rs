@@ -103,7 +103,7 @@ fn json(place: &Place<'_>, result: &anyhow::Result<tofu::Status>) -> Value {
     });
     let details = match result {
         Ok(status) => json!(status),
-        Err(error) => json!({ "error": format!("{error:#}") }),
+        Err(error) => json!({ "error": error::text::one_line(error) }),
     };
     if let (Some(entry), Value::Object(details)) = (entry.as_object_mut(), details) {
         entry.extend(details);

@@ -23,10 +23,10 @@ impl Module {
     pub(super) fn read(bytes: &[u8]) -> anyhow::Result<Self> {
         let damaged = |error: BinaryReaderError| {
             let damage = imports::damage(&error);
-            anyhow!("it is not a WebAssembly module: {damage}")
+            anyhow!("invalid WebAssembly module: {damage}")
         };
         if !bytes.starts_with(imports::MAGIC) {
-            bail!("it is not a WebAssembly module: it is another kind of file");
+            bail!("the file is not a WebAssembly module");
         }
         let mut module = Self::default();
         let mut types: Vec<Option<FuncType>> = Vec::new();
@@ -35,7 +35,7 @@ impl Module {
                 Payload::Version {
                     encoding: Encoding::Component,
                     ..
-                } => bail!("it is a component already"),
+                } => bail!("the file is already a component"),
                 Payload::CustomSection(section) => {
                     module.described |= section.name().starts_with("component-type");
                 }
@@ -102,7 +102,8 @@ impl Module {
         let names: Vec<_> = names.take(20).collect();
         let them = if names.len() == 1 { "it" } else { "them" };
         bail!(
-            "it imports {} from \"{}\", and a component can import only WASI and the interfaces of the contract: link what defines {them}",
+            "the module imports {} from \"{}\", but only WASI and keyhost's interfaces are available\n\
+             help: link the library that defines {them}",
             names.join(", "),
             shown_text::fit(from),
         )

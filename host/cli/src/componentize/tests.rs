@@ -58,7 +58,7 @@ fn tells_the_kind_by_the_exports() {
     assert!(!imports(&component).iter().any(|name| name.contains("wasi")));
     assert_eq!(
         refused(&key_provider(""), Some(Kind::EphemeralResource)),
-        "it is a key provider, not an ephemeral resource"
+        "the module is a key provider, not an ephemeral resource\nhelp: change or omit --kind"
     );
 }
 
@@ -115,30 +115,30 @@ fn says_what_is_missing() {
     assert!(text.contains(example), "{text}");
     for kind in [None, Some(Kind::KeyProvider)] {
         let text = refused(&module(r#"(module (func (export "_start")))"#), kind);
-        assert!(text.starts_with("it is a program"), "{text}");
+        assert!(text.starts_with("the module is a program"), "{text}");
     }
     let foreign =
         r#"(import "env" "getpid" (func (result i32))) (import "env" "fork" (func (result i32)))"#;
     let text = refused(&key_provider(foreign), None);
     assert!(
-        text.starts_with(r#"it imports getpid, fork from "env""#),
+        text.starts_with(r#"the module imports getpid, fork from "env""#),
         "{text}"
     );
     let other = r#"(import "keyhost:plugin/secrets@0.2.0" "steal" (func))"#;
     let text = refused(&key_provider(other), None);
-    assert!(text.starts_with("it does not fit its world: "), "{text}");
+    assert!(
+        text.starts_with("the module does not match its WIT world\n  "),
+        "{text}"
+    );
 }
 
 #[test]
 fn refuses_what_is_no_module() {
     let component = refused(b"\0asm\x0d\0\x01\0", None);
-    assert_eq!(component, "it is a component already");
+    assert_eq!(component, "the file is already a component");
     for bytes in [b"".as_slice(), b"\0as", b"hello, world"] {
         let text = refused(bytes, None);
-        assert!(
-            text.starts_with("it is not a WebAssembly module: "),
-            "{text}"
-        );
+        assert_eq!(text, "the file is not a WebAssembly module");
     }
 }
 

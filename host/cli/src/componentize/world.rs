@@ -26,12 +26,13 @@ pub(super) fn describe(
     let missing = missing(module, &resolve, world);
     ensure!(
         missing.is_empty(),
-        "it is not a complete {kind}: it does not export {}",
+        "the {kind} does not export {}\n\
+         help: implement every function of the interface in wit/",
         missing.join(", ")
     );
     let mut described = bytes.to_vec();
     embed_component_metadata(&mut described, &resolve, world, StringEncoding::UTF8)
-        .context("it does not fit its world")?;
+        .context("the module does not match its WIT world")?;
     Ok(described)
 }
 
@@ -43,7 +44,8 @@ fn kind(module: &Module, wanted: Option<Kind>) -> anyhow::Result<Kind> {
     }
     ensure!(
         !module.exports.iter().any(|name| name == "_start"),
-        "it is a program, not a library: it exports _start and nothing of the contract; compile it as a reactor (clang: -mexec-model=reactor), or without an entry (--no-entry)"
+        "the module is a program: it exports _start and no plugin interface\n\
+         help: build it as a reactor (clang: -mexec-model=reactor) or with --no-entry"
     );
     wanted.ok_or_else(no_kind)
 }
@@ -52,7 +54,7 @@ fn kind(module: &Module, wanted: Option<Kind>) -> anyhow::Result<Kind> {
 pub(super) fn check_same(wanted: Kind, found: Kind) -> anyhow::Result<()> {
     if wanted != found {
         bail!(
-            "it is {} {found}, not {} {wanted}",
+            "the module is {} {found}, not {} {wanted}\nhelp: change or omit --kind",
             found.article(),
             wanted.article()
         );
@@ -66,7 +68,8 @@ pub(super) fn no_kind() -> anyhow::Error {
     let example = names.ok().and_then(|names| names.into_iter().next());
     let example = example.unwrap_or_default();
     anyhow::anyhow!(
-        "it exports no function of the contract in wit/, such as {example}: generate bindings of wit/ and export what they declare"
+        "the module exports no plugin function, such as {example}\n\
+         help: generate bindings for wit/, and implement their exports"
     )
 }
 

@@ -18,7 +18,7 @@ pub(crate) fn print(text: impl AsRef<[u8]>) -> anyhow::Result<()> {
 pub(crate) fn print_with(content: Content<'_>) -> anyhow::Result<()> {
     let mut output = io::stdout().lock();
     let written = if is_output_closed() {
-        Err(io::Error::other("it is closed"))
+        Err(io::Error::other("the stream is closed"))
     } else {
         content(&mut output).and_then(|()| output.flush())
     };

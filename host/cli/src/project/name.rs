@@ -13,7 +13,7 @@ pub(crate) struct ProjectName(String);
 /// A text is no project's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a name is at most {LONGEST} lower-case letters, digits and single hyphens between them, and begins with a letter, such as my-provider; keyhost-guest is taken"
+    "expected up to {LONGEST} lowercase letters, digits and single hyphens, starting with a letter, such as my-provider; keyhost-guest is reserved"
 )]
 pub(crate) struct InvalidName;
 

@@ -141,7 +141,10 @@ fn allocations_are_counted_for_every_instance() {
         let name = format!("{}, far too many", kind.name);
         let path = guest_with(&name, &component(&name, &kind.text(kind.accepted * 15)));
         let error = inspect(&path).expect(&name);
-        assert!(error.contains("more memory to compile"), "{name}: {error}");
+        assert!(
+            error.contains("more memory than is allowed"),
+            "{name}: {error}"
+        );
         fs::remove_file(path).expect("remove");
     }
 }

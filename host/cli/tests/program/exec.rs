@@ -210,7 +210,7 @@ fn variables_are_chosen_and_keyhosts_own_are_kept_away() {
     let unknown = scene.run(&[SESSION, "--env", "T=nothing", "--", "true"]);
     assert_eq!(unknown.code, Some(2));
     assert!(
-        unknown.stderr.contains("there is no value nothing"),
+        unknown.stderr.contains("unknown output nothing"),
         "{}",
         unknown.stderr
     );
@@ -325,7 +325,7 @@ fn what_cannot_be_opened_or_run_leaves_nothing_open() {
     assert!(
         missing
             .stderr
-            .contains("/nonexistent/program cannot be run")
+            .contains("failed to run /nonexistent/program")
     );
     assert_eq!(scene.run(&[SESSION]).code, Some(2));
     assert_eq!(scene.leases(), [""; 0]);
@@ -458,11 +458,11 @@ fn no_resource_gives_a_secret_that_its_author_knows() {
     for (name, told) in [
         (
             "huge_values",
-            "but the limit is 65,536 (`limits { metadata =",
+            "but the limit is 65,536\nhelp: if this is expected, raise `limits { metadata =",
         ),
-        ("public_secret", "consists only of public text"),
-        ("short_secret", "random gives at least 16 bytes, not 2"),
-        ("secret_for_its_author", "other characters than letters"),
+        ("public_secret", "has no secret part"),
+        ("short_secret", "random must be at least 16 bytes, not 2"),
+        ("secret_for_its_author", "may contain only letters"),
     ] {
         let guest = guest(&format!("faulty/{name}"));
         let thief = component("thief", &guest, "grants {\n storage = true\n}");
@@ -532,7 +532,7 @@ fn a_keeper_that_is_killed_is_replaced() {
     let said = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(0), "{said}");
     assert!(
-        said.contains("this one keeps them now: ephemeral_resource.session.ci"),
+        said.contains("taking over the leases of ephemeral_resource.session.ci"),
         "{said}"
     );
     assert_ne!(before, None);
@@ -589,14 +589,14 @@ fn what_cannot_end_well_does_not_begin() {
             &[SESSION, "--env=T=id", "--env=T=token", "--", "true"][..],
             "--env sets T twice, to id and token",
         ),
-        (&[SESSION, SESSION, ENV, "--", "true"], "is named twice"),
+        (&[SESSION, SESSION, ENV, "--", "true"], "is listed twice"),
         (
             &["--config=-", SESSION, ENV, "--", "true"],
-            "put it into a file",
+            "save it to a file",
         ),
         (
             &["--config=/dev/stdin", SESSION, ENV, "--", "true"],
-            "put it into a file",
+            "save it to a file",
         ),
     ] {
         let answer = scene.run(arguments);
@@ -605,7 +605,7 @@ fn what_cannot_end_well_does_not_begin() {
     }
     let answer = scene.run(&[SESSION, "--env=T=typo", "--", "true"]);
     assert!(
-        answer.stderr.contains("there is no value typo"),
+        answer.stderr.contains("unknown output typo"),
         "{}",
         answer.stderr
     );
@@ -639,7 +639,7 @@ fn a_lease_that_ends_too_early_is_told_once() {
     assert_ne!(ending, config);
     fs::write(&path, ending).expect("configuration");
     let answer = scene.run(&[SESSION, ENV, "--", "sleep", "6"]);
-    let told = "session.ci has ended, and its values are still in use";
+    let told = "session.ci expired while its values were in use";
     assert_eq!(answer.stderr.matches(told).count(), 1, "{}", answer.stderr);
     assert_eq!(answer.code, Some(0));
 }

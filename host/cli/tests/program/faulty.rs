@@ -125,7 +125,7 @@ fn a_panic_is_told_in_the_log_with_its_place() {
     assert!(line.contains("guests/panics.rs:"), "{line}");
     assert!(line.contains("there is no such key"), "{line}");
     let error = outcome.result.expect_err("a trap").to_string();
-    assert!(error.contains("it trapped"), "{error}");
+    assert!(error.contains("the component trapped"), "{error}");
 }
 
 /// A guest that could tell how long it waits would have a clock.
@@ -243,10 +243,10 @@ fn a_key_is_bounded() {
 fn a_trap_is_told_with_the_guests_own_function() {
     let error = faulty("trap", "").result.expect_err("trap").to_string();
     assert!(
-        error.contains("it trapped") && error.contains("in its function"),
+        error.contains("the component trapped") && error.contains("in the function"),
         "{error}"
     );
-    assert_eq!(error.lines().count(), 1, "{error}");
+    assert_eq!(error.lines().count(), 2, "a summary and a cause: {error}");
 }
 
 /// What a component needs to see secrets.
@@ -270,17 +270,17 @@ fn who_wants_to_see_secrets_without_a_grant_is_refused() {
 /// Keys that somebody else could know, and what is said of each.
 #[test]
 fn a_key_that_others_could_know_does_not_encrypt() {
-    let salt = "its salt must be a whole answer of `random-bytes` from this call";
+    let salt = "the salt must be the unmodified output of `random-bytes` from this call";
     for (name, grants, expected) in [
         (
             "few_iterations",
             "",
-            "is derived with 1 iterations, and needs at least 200000",
+            "is derived with 1 iterations, but the minimum is 200000",
         ),
         ("constant_salt", "", salt),
-        ("passphrase_as_key", "", "it is a passphrase"),
-        ("chosen_key", SECRETS, "the component chose it"),
-        ("key_of_zeros", "", "it uses a secret twice"),
+        ("passphrase_as_key", "", "the key is a raw passphrase"),
+        ("chosen_key", SECRETS, "the component chose the key"),
+        ("key_of_zeros", "", "the key uses a secret twice"),
     ] {
         let error = faulty(name, grants).result.expect_err(name).to_string();
         assert!(error.contains(expected), "{name}: {error}");
@@ -307,7 +307,7 @@ fn a_weak_key_stays_weak_in_a_chain() {
     );
     let error = error_of(&text).to_string();
     assert!(
-        error.contains("is derived with 1 iterations, and needs at least 200000"),
+        error.contains("is derived with 1 iterations, but the minimum is 200000"),
         "{error}"
     );
 }
@@ -322,7 +322,7 @@ fn a_key_without_a_secret_that_was_given_does_not_encrypt() {
     let path = guest("faulty/cancelled_secret");
     let error = provide_with(&path, "", &encryption).result;
     let error = error.expect_err("a key that everybody knows").to_string();
-    assert!(error.contains("it uses a secret twice"), "{error}");
+    assert!(error.contains("the key uses a secret twice"), "{error}");
 }
 
 #[test]
@@ -340,9 +340,7 @@ fn a_key_that_does_not_come_back_is_never_given_away() {
             }
             Err(error) => {
                 assert!(
-                    error
-                        .to_string()
-                        .contains("cannot derive the new key again"),
+                    error.to_string().contains("cannot be re-derived"),
                     "{error}"
                 );
                 lost += 1;
@@ -367,7 +365,9 @@ fn an_error_does_not_reach_the_terminal_as_it_is() {
         .expect_err("error")
         .to_string();
     assert!(
-        !error.contains(|c: char| c.is_control() || c == '\u{202e}'),
+        !error
+            .replacen("\n  ", "", 1)
+            .contains(|c: char| c.is_control() || c == '\u{202e}'),
         "{error}"
     );
     assert!(error.chars().count() < 2_000);
@@ -435,7 +435,7 @@ fn a_component_for_another_wasi_is_told_so() {
            (export \"keyhost:plugin/key-provider@0.2.0\" (instance $i)))",
     );
     let error = refused(&path).to_string();
-    let told = "needs wasi:cli/environment@0.3.0, and this keyhost has WASI 0.2";
+    let told = "requires wasi:cli/environment@0.3.0, but this keyhost supports WASI 0.2";
     assert!(error.contains(told), "{error}");
 }
 
@@ -475,7 +475,12 @@ fn a_component_of_another_world_is_refused() {
     ));
     match refused(&guest("env")) {
         Refused::Interface(_, error @ InterfaceError::OtherWorld { .. }) => {
-            assert!(error.to_string().contains("is no key provider"), "{error}");
+            assert!(
+                error
+                    .to_string()
+                    .contains("cannot be used as the key provider"),
+                "{error}"
+            );
         }
         other => panic!("{other}"),
     }
@@ -499,7 +504,7 @@ fn another_digest_is_refused() {
         "{error}"
     );
     let message = error.to_string();
-    for part in ["static.wasm", "the configuration says 0000", "keyhost pin"] {
+    for part in ["static.wasm", "expected 0000", "keyhost pin"] {
         assert!(message.contains(part), "{message}");
     }
 }

@@ -79,7 +79,7 @@ fn every_command_says_when_standard_output_is_closed_or_full() {
         assert!(!written.stdout.is_empty(), "{command}");
         for output in [">&-", "> /dev/full"] {
             let run = start(command, output);
-            let expected = "error: standard output cannot be written: ";
+            let expected = "error: standard output cannot be written\n  ";
             assert!(
                 run.stderr.contains(expected),
                 "{command} {output}: {}",

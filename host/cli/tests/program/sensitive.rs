@@ -62,7 +62,11 @@ fn a_component_sees_no_sensitive_variable() {
         "var.passing",
     ] {
         let error = told(expression).expect_err(expression);
-        for part in ["keyhost.test:", "hash_function", "write nonsensitive(…)"] {
+        for part in [
+            "keyhost.test:",
+            "hash_function",
+            "wrap it in nonsensitive(…)",
+        ] {
             assert!(error.contains(part), "{expression}: {error}");
         }
     }

@@ -28,7 +28,7 @@ pub(crate) fn parse(value: &hcl::Value) -> Result<Vec<Service>, String> {
     let grants: Vec<Grant> = serde_json::to_value(value)
         .and_then(serde_json::from_value)
         .map_err(|error| {
-            format!("invalid `kms` grant: {error}; remove it and run `keyhost pin`")
+            format!("invalid `kms` grant: {error}\nhelp: remove it, then run `keyhost pin`")
         })?;
     Ok(grants.into_iter().map(service).collect())
 }

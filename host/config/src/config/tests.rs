@@ -198,7 +198,7 @@ fn mistakes_in_the_environment_are_told_there_and_not_shown() {
         let start = format!("TF_ENCRYPTION:{place}: ");
         assert!(error.starts_with(&start), "{text}: {error}");
         assert!(
-            !error.contains("hunter2") && !error.contains('\n'),
+            !error.contains("hunter2") && !error.contains("\n "),
             "{text}: {error}"
         );
     }

@@ -81,13 +81,13 @@ fn what_nothing_refers_to_is_not_evaluated() {
             "local.e",
             "f:17:15: local values refer to each other in a cycle: local.e → local.f → local.e",
         ),
-        ("local.g", "f:18:15: there is no local value \"nothing\""),
+        ("local.g", "f:18:15: local.nothing is not defined"),
+        ("local.nothing", "f:3:20: local.nothing is not defined"),
         (
-            "local.nothing",
-            "f:3:20: there is no local value \"nothing\"",
+            "local[var.x]",
+            "expected a reference of the form local.NAME",
         ),
-        ("local[var.x]", "a local value is named as it is defined"),
-        ("local", "a local value is named as it is defined"),
+        ("local", "expected a reference of the form local.NAME"),
         ("data.a.b", "data cannot be used here"),
         ("module.a.b", "module cannot be used here"),
     ] {

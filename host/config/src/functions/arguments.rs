@@ -9,8 +9,8 @@ use crate::nfc;
 /// Exactly so many arguments.
 pub(super) fn values<const N: usize>(arguments: FuncArgs) -> Result<[Value; N], String> {
     let takes = match N {
-        1 => "it takes one argument".to_owned(),
-        _ => format!("it takes {N} arguments"),
+        1 => "expected one argument".to_owned(),
+        _ => format!("expected {N} arguments"),
     };
     arguments.into_values().try_into().map_err(|_| takes)
 }
@@ -25,24 +25,24 @@ pub(super) fn texts<const N: usize>(arguments: FuncArgs) -> Result<[String; N], 
 }
 
 pub(super) fn to_text(value: Value) -> Result<String, String> {
-    let found = text(&value).ok_or_else(|| format!("it takes a string, not {}", type_of(&value)));
+    let found = text(&value).ok_or_else(|| format!("expected a string, found {}", type_of(&value)));
     found.map(nfc::text)
 }
 
 pub(super) fn to_number(value: &Value) -> Result<Number, String> {
-    number(value).ok_or_else(|| format!("it takes a number, not {}", type_of(value)))
+    number(value).ok_or_else(|| format!("expected a number, found {}", type_of(value)))
 }
 
 pub(super) fn to_list(value: Value) -> Result<Vec<Value>, String> {
     match value {
         Value::Array(elements) => Ok(elements),
-        _ => Err("it takes a list".to_owned()),
+        _ => Err("expected a list".to_owned()),
     }
 }
 
 pub(super) fn to_object(value: Value) -> Result<hcl::Map<String, Value>, String> {
     match value {
         Value::Object(fields) => Ok(fields),
-        _ => Err("it takes an object".to_owned()),
+        _ => Err("expected an object".to_owned()),
     }
 }

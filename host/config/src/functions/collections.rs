@@ -50,11 +50,11 @@ pub(super) fn length(arguments: FuncArgs) -> Result<Value, String> {
 pub(super) fn lookup(arguments: FuncArgs) -> Result<Value, String> {
     let mut arguments = arguments.into_values().into_iter();
     let (Some(object), Some(name)) = (arguments.next(), arguments.next()) else {
-        return Err("it takes an object, a name and a default".to_owned());
+        return Err("expected an object, a key and a default".to_owned());
     };
     let found = to_object(object)?.swap_remove(&to_text(name)?);
     let value = found.or_else(|| arguments.next());
-    value.ok_or_else(|| "there is no such element, and no default".to_owned())
+    value.ok_or_else(|| "the key does not exist, and no default was given".to_owned())
 }
 
 /// Of a name that several have, the last value counts.
@@ -133,7 +133,7 @@ pub(super) fn distinct(arguments: FuncArgs) -> Result<Value, String> {
 pub(super) fn element(arguments: FuncArgs) -> Result<Value, String> {
     let [list, index] = values(arguments)?;
     let (mut list, index) = (to_list(list)?, index.as_i64());
-    let index = index.ok_or("its second argument is a whole number")?;
+    let index = index.ok_or("the second argument must be an integer")?;
     let length = i64::try_from(list.len()).unwrap_or(i64::MAX);
     let place = index
         .checked_rem_euclid(length)
@@ -168,7 +168,7 @@ pub(super) fn one(arguments: FuncArgs) -> Result<Value, String> {
     let mut elements = to_list(list)?.into_iter();
     match (elements.next(), elements.next()) {
         (first, None) => Ok(first.unwrap_or(Value::Null)),
-        _ => Err("there are several elements".to_owned()),
+        _ => Err("the list has more than one element".to_owned()),
     }
 }
 
@@ -190,7 +190,7 @@ fn extreme(arguments: FuncArgs, wins: fn(&Number, &Number) -> bool) -> Result<Va
     }
     found
         .map(Value::from)
-        .ok_or_else(|| "it takes numbers".to_owned())
+        .ok_or_else(|| "expected numbers".to_owned())
 }
 
 pub(super) fn tobool(arguments: FuncArgs) -> Result<Value, String> {
@@ -206,7 +206,7 @@ fn to(arguments: FuncArgs, kind: AttributeType) -> Result<Value, String> {
     if value.is_null() {
         return Ok(value);
     }
-    let wrong = || format!("it cannot be converted to {kind}");
+    let wrong = || format!("cannot convert the value to {kind}");
     let converted = convert(&value, kind).map_err(|_| wrong())?;
     hcl::to_value(converted).map_err(|_| wrong())
 }

@@ -13,10 +13,10 @@ pub(super) fn base64decode(arguments: FuncArgs) -> Result<Value, String> {
     let bytes = STANDARD
         // Files and programs end in one.
         .decode(text.replace(['\r', '\n'], ""))
-        .map_err(|_| "the text is not standard base64 with padding")?;
+        .map_err(|_| "the string is not standard base64 with padding")?;
     String::from_utf8(bytes)
         .map(Value::from)
-        .map_err(|_| "the text decodes to bytes that are not UTF-8".to_owned())
+        .map_err(|_| "the decoded bytes are not UTF-8".to_owned())
 }
 
 pub(super) fn base64encode(arguments: FuncArgs) -> Result<Value, String> {
@@ -62,7 +62,7 @@ pub(super) fn jsondecode(arguments: FuncArgs) -> Result<Value, String> {
     let [text] = texts(arguments)?;
     let place = |error: serde_json::Error| {
         let (line, column) = (error.line(), error.column());
-        format!("the text is not JSON at line {line} column {column}")
+        format!("invalid JSON at line {line} column {column}")
     };
     serde_json::from_str(&text).map_err(place)
 }
@@ -74,7 +74,7 @@ pub(super) fn yamldecode(arguments: FuncArgs) -> Result<Value, String> {
         ignore_binary_tag_for_string: true,
     };
     let value = serde_saphyr::from_str_with_options(&text, options);
-    let wrong = "the text is not YAML, or has a number of more digits than are kept";
+    let wrong = "the string is not valid YAML, or has a number with too many digits";
     value.map_err(|_| wrong.to_owned())
 }
 

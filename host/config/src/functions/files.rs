@@ -48,7 +48,7 @@ fn resolve(path: &str) -> PathBuf {
 pub(super) fn abspath(arguments: FuncArgs) -> Result<Value, String> {
     let [path] = texts(arguments)?;
     let whole = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }));
-    let whole = whole.map_err(|_| "there is no working directory")?;
+    let whole = whole.map_err(|_| "cannot determine the working directory")?;
     let mut clean = PathBuf::new();
     for part in whole.components() {
         match part {
@@ -71,9 +71,9 @@ pub(crate) fn expanded(path: &str) -> Result<PathBuf, String> {
         return Ok(path.into());
     };
     if !rest.is_empty() && !rest.starts_with('/') {
-        return Err("it cannot expand the home directory of another user".to_owned());
+        return Err("cannot expand another user's home directory".to_owned());
     }
-    let home = env::var_os("HOME").ok_or("the variable HOME is not set")?;
+    let home = env::var_os("HOME").ok_or("HOME is not set")?;
     let rest = rest.trim_start_matches('/');
     Ok(match rest.is_empty() {
         true => home.into(),
@@ -90,7 +90,7 @@ pub(super) fn file(arguments: FuncArgs) -> Result<Value, String> {
     let [path] = texts(arguments)?;
     String::from_utf8(read(&path)?)
         .map(Value::from)
-        .map_err(|_| "the file is not UTF-8; use filebase64".to_owned())
+        .map_err(|_| "the file is not UTF-8\nhelp: use filebase64".to_owned())
 }
 
 pub(super) fn filebase64(arguments: FuncArgs) -> Result<Value, String> {

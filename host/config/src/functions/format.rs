@@ -12,7 +12,7 @@ const MAXIMUM_WIDTH: usize = 1024;
 
 pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
     let mut arguments = arguments.into_values().into_iter();
-    let pattern = to_text(arguments.next().ok_or("it takes a format")?)?;
+    let pattern = to_text(arguments.next().ok_or("expected a format string")?)?;
     let mut rest = pattern.as_str();
     let mut text = String::new();
     while let Some((before, after)) = rest.split_once('%') {
@@ -23,13 +23,15 @@ pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
             continue;
         }
         let end = after.find(|character: char| character.is_ascii_alphabetic());
-        let end = end.ok_or("a % without a verb")?;
-        let value = arguments.next().ok_or("it has fewer values than verbs")?;
+        let end = end.ok_or("expected a verb after %")?;
+        let value = arguments
+            .next()
+            .ok_or("too few arguments for the format string")?;
         text.push_str(&one(&after[..end], &after[end..=end], value)?);
         rest = &after[end + 1..];
     }
     if arguments.next().is_some() {
-        return Err("it has more values than verbs".to_owned());
+        return Err("too many arguments for the format string".to_owned());
     }
     text.push_str(rest);
     Ok(text.into())
@@ -47,11 +49,11 @@ fn one(options: &str, verb: &str, value: Value) -> Result<String, String> {
     let number = |value: &Value| to_number(value).map(|number| number.as_f64().unwrap_or_default());
     let whole = |value: &Value| {
         let whole = to_number(value)?.as_i64();
-        whole.ok_or_else(|| format!("%{verb} has a value that is no whole number"))
+        whole.ok_or_else(|| format!("%{verb} requires an integer"))
     };
     let positive = |value: &Value| {
         let whole = to_number(value)?.as_u64();
-        whole.ok_or_else(|| format!("%{verb} has a value that is no positive whole number"))
+        whole.ok_or_else(|| format!("%{verb} requires a non-negative integer"))
     };
     let text = match verb {
         "s" | "v" => match value {
@@ -64,7 +66,7 @@ fn one(options: &str, verb: &str, value: Value) -> Result<String, String> {
         "X" => format!("{:X}", positive(&value)?),
         "f" => format!("{:.*}", precision.unwrap_or(6), number(&value)?),
         "t" if value.is_boolean() => to_text(value)?,
-        _ => return Err("it knows the verbs %s, %v, %q, %d, %x, %X, %f and %t".to_owned()),
+        _ => return Err("unsupported verb; expected %s, %v, %q, %d, %x, %X, %f or %t".to_owned()),
     };
     let text = match precision {
         Some(precision) if verb == "s" => text.chars().take(precision).collect(),
@@ -96,5 +98,5 @@ fn size_of(text: &str) -> Result<usize, String> {
         text.parse().ok()
     };
     let size = size.filter(|size| *size <= MAXIMUM_WIDTH);
-    size.ok_or_else(|| "a width that is no small number".to_owned())
+    size.ok_or_else(|| "invalid or too large width".to_owned())
 }

@@ -129,7 +129,7 @@ fn compute(
     };
     Number::from_f64(result)
         .map(Value::from)
-        .ok_or_else(|| "there is no such number".to_owned())
+        .ok_or_else(|| "the result is not a finite number".to_owned())
 }
 
 fn is_equal(pair: FuncArgs) -> Result<bool, String> {

@@ -225,44 +225,47 @@ fn no_number_is_rounded_where_it_becomes_a_text() {
 #[test]
 fn mistakes_are_told_without_values() {
     for (text, expected) in [
-        (r#"regex("a", "hunter2")"#, "regex: the text does not match"),
+        (
+            r#"regex("a", "hunter2")"#,
+            "regex: the pattern does not match the string",
+        ),
         (
             r#"regex("(hunter2", "a")"#,
-            "regex: the pattern is not a regular expression",
+            "regex: invalid regular expression",
         ),
         (
             r#"jsondecode("{hunter2}")"#,
-            "jsondecode: the text is not JSON at line 1 column 2",
+            "jsondecode: invalid JSON at line 1 column 2",
         ),
         (
             r#"yamldecode("[hunter2")"#,
-            "yamldecode: the text is not YAML",
+            "yamldecode: the string is not valid YAML",
         ),
         (
             r#"format("%d", "hunter2")"#,
-            "format: it takes a number, not a string",
+            "format: expected a number, found a string",
         ),
         (
             r#"format("%9999s", "hunter2")"#,
-            "format: a width that is no small number",
+            "format: invalid or too large width",
         ),
         (
             r#"replace("É", "/(?i)é/", "hunter2")"#,
-            "replace: (?i) works for the letters a to z alone",
+            "replace: (?i) supports only ASCII letters",
         ),
-        (r#"format("%s")"#, "format: it has fewer values than verbs"),
-        (r#"join(",", "hunter2")"#, "join: it takes a list"),
-        ("lower([])", "lower: it takes a string"),
-        ("upper()", "upper: it takes one argument"),
+        (r#"format("%s")"#, "format: too few arguments"),
+        (r#"join(",", "hunter2")"#, "join: expected a list"),
+        ("lower([])", "lower: expected a string"),
+        ("upper()", "upper: expected one argument"),
         (
             r#"md5("a")"#,
-            "there is no such function, only abspath, base64decode",
+            "unknown function\nhelp: the functions are abspath, base64decode",
         ),
         (
             "[for x in [1] : try(x, 2)]",
-            "try does not work inside a for",
+            "try is not supported inside a `for`",
         ),
-        (r#"try(1 + "hunter2")"#, "it takes a number, not a string"),
+        (r#"try(1 + "hunter2")"#, "expected a number, found a string"),
     ] {
         let error = evaluate(text).expect_err(text);
         assert!(error.contains(expected), "{text}: {error}");
@@ -272,7 +275,7 @@ fn mistakes_are_told_without_values() {
 
 #[test]
 fn the_manual_lists_every_function() {
-    let manual = include_str!("../../../../docs/operating.md");
+    let manual = include_str!("../../../../docs/configuration.md");
     for (name, _) in super::FUNCTIONS {
         assert!(manual.contains(&format!("`{name}`")), "{name}");
     }

@@ -14,7 +14,7 @@ pub(super) fn chomp(arguments: FuncArgs) -> Result<Value, String> {
 
 pub(super) fn join(arguments: FuncArgs) -> Result<Value, String> {
     let mut arguments = arguments.into_values().into_iter();
-    let separator = arguments.next().ok_or("it takes a separator and a list")?;
+    let separator = arguments.next().ok_or("expected a separator and a list")?;
     let mut joined = Vec::new();
     for list in arguments {
         for element in to_list(list)? {
@@ -50,7 +50,9 @@ pub(super) fn upper(arguments: FuncArgs) -> Result<Value, String> {
 pub(super) fn regex(arguments: FuncArgs) -> Result<Value, String> {
     let [pattern, text] = texts(arguments)?;
     let pattern = compile(&pattern)?;
-    let found = pattern.captures(&text).ok_or("the text does not match")?;
+    let found = pattern
+        .captures(&text)
+        .ok_or("the pattern does not match the string")?;
     Ok(groups(&pattern, &found))
 }
 
@@ -68,9 +70,9 @@ fn compile(pattern: &str) -> Result<Regex, String> {
         flags[..end.unwrap_or(flags.len())].contains('i')
     };
     if !pattern.is_ascii() && flags.into_iter().any(ignores_case) {
-        return Err("(?i) works for the letters a to z alone".to_owned());
+        return Err("(?i) supports only ASCII letters".to_owned());
     }
-    Regex::new(pattern).map_err(|_| "the pattern is not a regular expression".to_owned())
+    Regex::new(pattern).map_err(|_| "invalid regular expression".to_owned())
 }
 
 fn groups(pattern: &Regex, found: &Captures<'_>) -> Value {
@@ -114,7 +116,7 @@ pub(super) fn substr(arguments: FuncArgs) -> Result<Value, String> {
     let [text, offset, length] = values(arguments)?;
     let text = to_text(text)?;
     let text: Vec<&str> = text.graphemes(true).collect();
-    let whole = |value: Value| value.as_i64().ok_or("it takes whole numbers");
+    let whole = |value: Value| value.as_i64().ok_or("expected integers");
     let (offset, length) = (whole(offset)?, whole(length)?);
     let begin = match usize::try_from(offset) {
         Ok(offset) => offset.min(text.len()),

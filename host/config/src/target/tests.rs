@@ -121,7 +121,10 @@ fn what_is_not_configured_is_told() {
     }
     for (targets, part) in [
         ("state {}", "the method is missing"),
-        ("state {\n method = method.a.b\n}", "there is no method.a.b"),
+        (
+            "state {\n method = method.a.b\n}",
+            "method.a.b is not declared",
+        ),
         (
             "state {\n method = method.external.new\n fallback {}\n}",
             "the method is missing",
@@ -132,7 +135,7 @@ fn what_is_not_configured_is_told() {
         ),
         (
             "remote_state_data_sources {\n default {\n enforced = true\n }\n}",
-            "\"enforced\" is not expected here",
+            "unexpected argument \"enforced\"",
         ),
     ] {
         let error = target(targets, &TargetName::State).expect_err(targets);
@@ -162,8 +165,8 @@ fn enforced_leaves_nothing_unencrypted() {
 fn external_methods_name_programs() {
     let good = r#"encrypt_command = ["a"]"#;
     for (attributes, part) in [
-        ("", "needs the attribute \"encrypt_command\""),
-        (good, "needs the attribute \"decrypt_command\""),
+        ("", "requires the attribute \"encrypt_command\""),
+        (good, "requires the attribute \"decrypt_command\""),
         ("encrypt_command = \"a\"", "a list of strings"),
         ("encrypt_command = []", "a list of strings"),
         ("encrypt_command = [\"\"]", "a list of strings"),
@@ -173,7 +176,7 @@ fn external_methods_name_programs() {
         ("command = [\"a\"]", "has no attribute \"command\""),
         (
             "keys = key_provider.a.b\nencrypt_command = [\"a\"]\ndecrypt_command = [\"a\"]",
-            "there is no key_provider.a.b",
+            "key_provider.a.b is not declared",
         ),
     ] {
         let text = format!(

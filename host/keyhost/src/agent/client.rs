@@ -168,7 +168,7 @@ impl Client {
             }
             Err(error) if has_stopped(&error) => Ok(None),
             Err(error) => Err(failure(format!(
-                "the request to `keyhost exec` failed: {error}"
+                "the request to `keyhost exec` failed\n  {error}"
             ))),
         }
     }

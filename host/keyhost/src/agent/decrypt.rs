@@ -12,7 +12,7 @@ use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{message, shown_text};
 
 use super::event::EventKind;
 use super::protocol::{Call, Caller, Plaintext, Role, failure};
@@ -200,10 +200,8 @@ fn explain(subject: &str, config: &str, target: &TargetName, causes: &[String]) 
         [] => "it has no metadata under the names that this configuration uses".to_owned(),
         causes => causes.join("\n  "),
     };
-    let message = format!("{config} cannot decrypt {subject}\n  {causes}");
-    // A provider's own advice is more specific.
-    match causes.contains("\nhelp: ") {
-        true => message,
-        false => format!("{message}\nhelp: {help}"),
-    }
+    message::with_help(
+        &format!("{config} cannot decrypt {subject}\n  {causes}"),
+        Some(help),
+    )
 }

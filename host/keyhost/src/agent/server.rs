@@ -12,6 +12,7 @@ use std::{env, io, thread};
 
 use keyhost_config::Config;
 use keyhost_config::inputs::{OWN_PREFIX, TF_ENCRYPTION};
+use keyhost_secrets::message;
 use tempfile::TempDir;
 
 use super::client::SOCKET_VARIABLE;
@@ -34,7 +35,7 @@ impl Server {
     /// # Errors
     /// If the socket or its thread cannot be created, or the agent has been served before.
     pub fn start(agent: impl Into<Arc<Agent>>) -> Result<Self> {
-        let failed = |error: io::Error| failure(format!("failed to start the agent: {error}"));
+        let failed = |error: io::Error| failure(format!("failed to start the agent\n  {error}"));
         let (directory, listener) = listen().map_err(failed)?;
         let server = Self {
             agent: agent.into(),
@@ -146,7 +147,10 @@ fn serve(agent: &Agent, stream: &UnixStream) {
         Ok((response, _)) => protocol::write(stream, &response, &[]),
         Err(error) => protocol::write(
             stream,
-            &Response::Failed(error.to_string(), error.blame()),
+            &Response::Failed(
+                message::with_help(&error.to_string(), error.help()),
+                error.blame(),
+            ),
             &[],
         ),
     };

@@ -102,7 +102,7 @@ impl LegacyTokens<'_, '_> {
         };
         let failed = |cause: &str| Error::Token {
             host: host.clone(),
-            problem: format!("migrated: {cause}"),
+            problem: format!("migrated\n  {cause}"),
         };
         let associated_data = [PURPOSE, host.as_str().as_bytes()].concat();
         for key in keys.iter().filter(|key| key.len() == KEY_LENGTH) {

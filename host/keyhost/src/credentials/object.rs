@@ -24,7 +24,7 @@ pub enum ObjectError {
     #[error("the credentials are longer than {MAXIMUM_SIZE} bytes")]
     TooLong,
     /// No JSON object, or one with a doubled property.
-    #[error("the credentials are not one JSON object of the form {{\"token\":\"…\"}}")]
+    #[error("expected one JSON object of the form {{\"token\":\"…\"}}")]
     NotAnObject,
     /// A token that clients cannot send, or would send as an empty one.
     #[error("the token {0}")]
@@ -85,7 +85,7 @@ fn check_token(text: &str) -> Result<(), ObjectError> {
         return Err(ObjectError::Token("is empty"));
     }
     if text.chars().any(char::is_control) {
-        return Err(ObjectError::Token("has control characters"));
+        return Err(ObjectError::Token("contains control characters"));
     }
     Ok(())
 }
@@ -109,7 +109,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for Fields<'a> {
                 let mut names = HashSet::new();
                 while let Some((name, value)) = map.next_entry::<String, &RawValue>()? {
                     if !names.insert(name.clone()) {
-                        return Err(A::Error::custom("a doubled property"));
+                        return Err(A::Error::custom("duplicate property"));
                     }
                     fields.push((name, value));
                 }

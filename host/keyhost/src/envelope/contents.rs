@@ -79,33 +79,37 @@ impl Contents {
 #[non_exhaustive]
 pub enum EnvelopeError {
     /// Not JSON, or fields of the wrong type.
-    #[error("it is not a valid state: {0}")]
+    #[error("the file is not a valid state\n  {0}")]
     Malformed(String),
     /// Nothing.
-    #[error("it is empty")]
+    #[error("the file is empty")]
     Empty,
     /// Text of another form than OpenTofu reads.
-    #[error("it begins with a byte order mark: save it as UTF-8 without one")]
+    #[error("the file starts with a byte order mark\nhelp: save it as UTF-8 without one")]
     ByteOrderMark,
     /// JSON of something else.
-    #[error("it is neither an encrypted nor a plain state")]
+    #[error("the file is neither an encrypted nor an unencrypted state")]
     NotAState,
     /// An envelope with fields of a plain state: which of them counts differs between readers.
     #[error(
-        "it says that it is encrypted, and has the fields of a plain state: somebody changed it"
+        "the file has both encrypted data and plaintext state fields\n\
+         help: this can result from a merge; review both parts and remove one"
     )]
     Mixed,
     /// Another version of the format.
-    #[error("its encryption_version is not \"{VERSION}\"")]
+    #[error("unsupported encryption_version; expected \"{VERSION}\"")]
     Version,
     /// The state inside is another one than the envelope says.
-    #[error("its {0} does not match the encrypted state: somebody changed it")]
+    #[error(
+        "the file's {0} does not match the encrypted state\n\
+         help: the file was modified after encryption; restore it from a backup"
+    )]
     Mismatch(&'static str),
     /// What is to be inside is something else.
-    #[error("it is not a {0}")]
+    #[error("the file is not a {0}\nhelp: check the path and --target")]
     Content(Kind),
     /// Text as Windows PowerShell redirects it.
-    #[error("it is encoded as UTF-16: convert it to UTF-8")]
+    #[error("the file is encoded as UTF-16\nhelp: convert it to UTF-8")]
     Utf16,
 }
 

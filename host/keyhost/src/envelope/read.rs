@@ -252,7 +252,7 @@ fn parse(bytes: &[u8]) -> Result<Option<Parsed>, EnvelopeError> {
             serde_json::error::Category::Data => {
                 "a field has the wrong type, appears twice or is too large"
             }
-            _ => "it is not valid JSON",
+            _ => "invalid JSON",
         };
         let place = format!("{kind} at line {} column {}", error.line(), error.column());
         EnvelopeError::Malformed(place)

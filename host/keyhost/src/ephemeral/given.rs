@@ -32,7 +32,10 @@ pub(super) fn decode(
         .keys()
         .find(|name| descriptor.attribute(name).is_none());
     if let Some(name) = unknown {
-        return Err(wrong(name, "is not one of this type".to_owned()));
+        return Err(wrong(
+            name,
+            "is not supported by this resource type".to_owned(),
+        ));
     }
     let mut decoded = Decoded::default();
     for attribute in &descriptor.attributes {
@@ -49,7 +52,7 @@ pub(super) fn decode(
                 .as_str()
                 .and_then(|text| Address::parse(PluginKind::KeyProvider, text).ok());
             let Some(address) = address else {
-                let form = "is an address of the form key_provider.TYPE.NAME";
+                let form = "must have the form key_provider.TYPE.NAME";
                 return Err(wrong(name, form.to_owned()));
             };
             let source = KeySource::Provider(address);
@@ -62,7 +65,7 @@ pub(super) fn decode(
             continue;
         }
         if !attribute.kind.accepts(value) {
-            return Err(wrong(name, format!("is not {}", attribute.kind)));
+            return Err(wrong(name, format!("must be {}", attribute.kind)));
         }
         decoded.attributes.insert(name.to_owned(), value.clone());
     }
@@ -118,15 +121,15 @@ mod tests {
             (json!({}), "the attribute \"key\" is missing"),
             (
                 json!({ "key": "static.a" }),
-                "the attribute \"key\" is an address of the form key_provider.TYPE.NAME",
+                "the attribute \"key\" must have the form key_provider.TYPE.NAME",
             ),
             (
                 json!({ "key": key, "length": "16" }),
-                "the attribute \"length\" is not a number",
+                "the attribute \"length\" must be a number",
             ),
             (
                 json!({ "key": key, "other": 1 }),
-                "the attribute \"other\" is not one of this type",
+                "the attribute \"other\" is not supported by this resource type",
             ),
         ] {
             assert_eq!(told(&given), expected);

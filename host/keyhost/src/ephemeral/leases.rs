@@ -44,7 +44,7 @@ impl Leases {
         {
             let user = resource.address();
             (self.report)(&Error::Lease(format!(
-                "{user} wants to be renewed every second: give it a longer lifetime"
+                "{user} requests a renewal every second\nhelp: give it a longer lifetime"
             )));
         }
         Ok(self.keep(resource))

@@ -30,7 +30,7 @@ impl Outputs {
             if output.is_secret {
                 let mut given = secrets.iter().filter(|(other, _)| other == name);
                 let (Some((_, parts)), None) = (given.next(), given.next()) else {
-                    return Err(format!("it gave no secret text for {name}, or several"));
+                    return Err(format!("expected exactly one secret string for {name}"));
                 };
                 let text = join(parts, texts).map_err(|error| format!("{name}: {error}"))?;
                 outputs.secrets.push((name.clone(), text));
@@ -43,7 +43,7 @@ impl Outputs {
             }
         }
         if !values.is_empty() || outputs.secrets.len() != secrets.len() {
-            return Err("it gave a value that it does not declare".to_owned());
+            return Err("the component returned an undeclared output".to_owned());
         }
         Ok(outputs)
     }
@@ -57,7 +57,7 @@ const PUBLIC: [char; 5] = ['-', '.', '_', '~', '='];
 /// knows.
 fn join(parts: &[Part], texts: &Texts) -> Result<Secret, String> {
     if !parts.iter().any(|part| matches!(part, Part::Secret(_))) {
-        return Err("it must be secret, but consists only of public text".to_owned());
+        return Err("the output is declared secret, but has no secret part".to_owned());
     }
     let is_public =
         |character: char| character.is_ascii_alphanumeric() || PUBLIC.contains(&character);
@@ -66,8 +66,7 @@ fn join(parts: &[Part], texts: &Texts) -> Result<Secret, String> {
         let part = match part {
             Part::Public(text) if !text.chars().all(is_public) => {
                 return Err(
-                    "its public text has other characters than letters, digits and -._~="
-                        .to_owned(),
+                    "the public parts may contain only letters, digits and -._~=".to_owned(),
                 );
             }
             Part::Public(text) => Secret::from(text.clone()),

@@ -117,8 +117,8 @@ fn named(
             io::Error::new(
                 kind,
                 match kind {
-                    io::ErrorKind::NotFound => "its directory does not exist".to_owned(),
-                    _ => format!("no file can be made in its directory: {cause}"),
+                    io::ErrorKind::NotFound => "the parent directory does not exist".to_owned(),
+                    _ => format!("cannot create a file in the parent directory: {cause}"),
                 },
             )
         })?;
@@ -192,7 +192,10 @@ mod tests {
             Err(io::ErrorKind::PermissionDenied.into()),
         ] {
             let warning = sync_directory(directory).expect("warning").to_string();
-            assert!(warning.starts_with("is written, but"), "{warning}");
+            assert!(
+                warning.starts_with("was written but not synced"),
+                "{warning}"
+            );
         }
     }
 

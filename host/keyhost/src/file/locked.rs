@@ -51,14 +51,15 @@ impl LockedFile {
         let path = fs::canonicalize(path)?;
         // Opening a pipe would wait for its other end.
         if !fs::metadata(&path)?.is_file() {
-            return Err(io::Error::other("it is not a regular file"));
+            return Err(io::Error::other("not a regular file"));
         }
         let file = stale::open(&path)?;
         // OpenTofu takes this kind of lock, for writing.
         if let Err(Errno::AGAIN | Errno::ACCESS) =
             fcntl_lock(&file, FlockOperation::NonBlockingLockShared)
         {
-            let message = "another process has locked it: is tofu running?";
+            let message = "another process has locked the file\n\
+                 help: if tofu is running, wait for it to finish";
             return Err(io::Error::other(message));
         }
         let metadata = file.metadata()?;
@@ -103,7 +104,9 @@ impl LockedFile {
             let (uid, gid) = (self.metadata.uid(), self.metadata.gid());
             if (made.uid(), made.gid()) != (uid, gid) {
                 fchown(new, Some(uid), Some(gid)).map_err(|error| {
-                    io::Error::other(format!("its owner or group cannot be kept: {error}"))
+                    io::Error::other(format!(
+                        "cannot preserve the file's owner or group: {error}"
+                    ))
                 })?;
             }
             let mode = match access {
@@ -162,7 +165,8 @@ impl LockedFile {
             Ok(now) if known(&now) == known(&self.metadata) && !is_touched(&now) => Ok(()),
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Err(io::Error::other(
-                "it was changed in the meantime, and left as it is",
+                "another process modified the file, so it was not replaced\n\
+                 help: run the command again",
             )),
         }
     }
@@ -212,7 +216,8 @@ mod tests {
                 .expect_err("changed");
             assert_eq!(
                 error.to_string(),
-                "it was changed in the meantime, and left as it is"
+                "another process modified the file, so it was not replaced\n\
+                 help: run the command again"
             );
             assert_eq!(fs::read(&path).ok(), now);
         }

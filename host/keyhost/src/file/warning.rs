@@ -7,7 +7,7 @@ use std::io;
 #[non_exhaustive]
 pub enum Warning {
     /// The directory could not be synced.
-    #[error("is written, but a power failure could bring the old file back: {0}")]
+    #[error("was written but not synced, so a power failure could undo the change: {0}")]
     NotDurable(io::Error),
     /// The old mode could not be restored.
     #[error("now has mode 600: {0}")]

@@ -90,7 +90,8 @@ impl<'a> Chain<'a> {
             let (key, second) = (&node.metadata_key, &node.address);
             if let Some(first) = owners.insert(key.clone(), second.clone()) {
                 let message = format!(
-                    "{first} and {second} both store metadata under \"{key}\": give one of them another encrypted_metadata_alias"
+                    "{first} and {second} both store metadata under \"{key}\"\n\
+                     help: give one of them a different encrypted_metadata_alias"
                 );
                 return Err(ConfigError::new(message).into());
             }

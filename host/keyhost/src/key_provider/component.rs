@@ -85,7 +85,7 @@ impl ComponentProvider {
             Ok(()) => Ok(text),
             Err(cause) => Err(Error::Contract {
                 address: self.address.clone(),
-                breach: format!("in what it returned, {cause}"),
+                breach: format!("invalid result: {cause}"),
             }),
         }
     }

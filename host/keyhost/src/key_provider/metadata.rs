@@ -43,7 +43,7 @@ impl Purpose {
 #[non_exhaustive]
 pub enum MetadataError {
     /// There is none where decryption needs it.
-    #[error("decryption needs its metadata under \"{key}\", but {}", have(found))]
+    #[error("missing metadata \"{key}\"; {}", have(found))]
     Missing {
         /// The key that was looked for.
         key: String,
@@ -68,7 +68,8 @@ pub enum MetadataError {
     },
     /// It makes a key by which the passphrase could be guessed.
     #[error(
-        "the stored metadata asks for {0} iterations: with fewer than {MINIMUM_ITERATIONS}, `keyhost exec` gives no program the key"
+        "`keyhost exec` refuses to share a weak key\n  the stored metadata specifies {0} iterations, but the minimum is {MINIMUM_ITERATIONS}\n\
+         help: if you trust the file, re-encrypt it with `keyhost state rotate`"
     )]
     Cheap(u32),
     /// It reuses the salt of an earlier key with another iteration count.
@@ -77,7 +78,10 @@ pub enum MetadataError {
     )]
     ReusedSalt,
     /// It asks for another derivation that would make the passphrase cheap to guess.
-    #[error("`keyhost exec` gives no program the key of this metadata: {0}")]
+    #[error(
+        "`keyhost exec` refuses to share a weak key\n  {0}\n\
+         help: if you trust the file, re-encrypt it with `keyhost state rotate`"
+    )]
     Weak(Weakness),
 }
 
@@ -89,7 +93,8 @@ fn have(found: &[String]) -> String {
         return "no metadata is stored".to_owned();
     }
     format!(
-        "metadata is stored under {} only: add the method of that key provider as a fallback or, after a rename, set encrypted_metadata_alias",
+        "found only {}\n\
+         help: add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias",
         listed(found)
     )
 }
@@ -136,7 +141,7 @@ pub(super) fn check_new(key: &str, text: &str, limits: &Limits) -> Result<(), Me
     }
     Err(MetadataError::Malformed {
         key: key.to_owned(),
-        reason: format!("wrapped in \"{WRAPPER}\", which is for other programs"),
+        reason: format!("wrapped in \"{WRAPPER}\", which is reserved for external programs"),
     })
 }
 
@@ -200,7 +205,7 @@ fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError>
         // The parser's own words can show the text.
         let text = error.to_string();
         let reason = if text.starts_with("recursion limit") {
-            "nested too deep"
+            "nested too deeply"
         } else if text.starts_with("number out of range") {
             "a number out of range"
         } else {

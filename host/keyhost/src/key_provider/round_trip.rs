@@ -65,7 +65,7 @@ impl KeyProviders<'_> {
                 (Ok(response), Some(original)) if differ(&response.key, &original.key) => {
                     Err(Error::Native {
                         address: node.address.clone(),
-                        cause: Failed("it returned a different key".to_owned()),
+                        cause: Failed("the provider returned a different key".to_owned()),
                     })
                 }
                 (response, _) => response,
@@ -77,12 +77,12 @@ impl KeyProviders<'_> {
                 return Ok(one_way.or(denied).unwrap_or(Recovery::Verified));
             }
             Err(cause @ Error::Native { .. }) => return Err(Error::Unrecoverable(Box::new(cause))),
-            Ok(_) => "it gives another one".to_owned(),
+            Ok(_) => "the provider returned a different key".to_owned(),
             Err(cause) => cause.to_string(),
         };
         Err(Error::Contract {
             address: address.clone(),
-            breach: format!("it cannot derive the new key again from its own metadata: {cause}"),
+            breach: format!("the new key cannot be re-derived from its metadata\n  {cause}"),
         })
     }
 }

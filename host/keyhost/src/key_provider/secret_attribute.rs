@@ -43,9 +43,7 @@ fn read(
             return Err("is empty".to_owned());
         }
         if text.len() < MINIMUM_LENGTH {
-            return Err(format!(
-                "is too short: at least {MINIMUM_LENGTH} bytes are needed"
-            ));
+            return Err(format!("must be at least {MINIMUM_LENGTH} bytes"));
         }
         return Ok(keyring.add_passphrase(text.clone(), name));
     }

@@ -20,32 +20,32 @@ const MINIMUM_MEMORY_KIB: [u32; 5] = [47_104, 19_456, 12_288, 9_216, 7_168];
 #[non_exhaustive]
 pub enum Weakness {
     /// It is short.
-    #[error("it has {0} bytes, and needs at least {MINIMUM_LENGTH}")]
+    #[error("the key has {0} bytes, but the minimum is {MINIMUM_LENGTH}")]
     Length(usize),
     /// It is a passphrase.
-    #[error("it is a passphrase, from which a key has to be derived with PBKDF2 or Argon2id")]
+    #[error("the key is a raw passphrase, which must go through PBKDF2 or Argon2id")]
     Passphrase,
     /// It is derived by few iterations.
-    #[error("it is derived with {0} iterations, and needs at least {MINIMUM_ITERATIONS}")]
+    #[error("the key is derived with {0} iterations, but the minimum is {MINIMUM_ITERATIONS}")]
     Iterations(u32),
     /// It is derived with a salt that was there before.
     #[error(
-        "its salt must be a whole answer of `random-bytes` from this call, at least {MINIMUM_LENGTH} bytes"
+        "the salt must be the unmodified output of `random-bytes` from this call, at least {MINIMUM_LENGTH} bytes"
     )]
     Salt,
     /// A component made the bytes.
-    #[error("the component chose it, which requires the `choose_keys` grant")]
+    #[error("the component chose the key, which requires the `choose_keys` grant")]
     Concealed,
     /// Two keys that are combined depend on the same secret.
-    #[error("it uses a secret twice, which could cancel it out")]
+    #[error("the key uses a secret twice, which could cancel it out")]
     Twice,
     /// A secret that was given, by its attribute, is not in it: what is in it may be
     /// no secret.
-    #[error("it does not depend on the attribute \"{0}\"")]
+    #[error("the key does not depend on the attribute \"{0}\"")]
     Without(String),
     /// It is derived by Argon2id with too little memory.
     #[error(
-        "it is derived with {found} KiB of memory, and needs at least {needed} for that number of iterations"
+        "the key is derived with {found} KiB of memory, but that number of iterations requires {needed}"
     )]
     Memory {
         /// In KiB.
@@ -97,25 +97,25 @@ pub(super) fn stretches(kdf: &Kdf) -> bool {
 #[non_exhaustive]
 pub enum KeyError {
     /// The input of a derivation is too short.
-    #[error("it is derived from {0} bytes, and needs at least {MINIMUM_LENGTH}")]
+    #[error("the key is derived from {0} bytes, but the minimum is {MINIMUM_LENGTH}")]
     Password(usize),
     /// A passphrase in the place of a key.
-    #[error("a passphrase stands in the place of a key: a key has to be derived from it")]
+    #[error("a passphrase cannot be used as a key without PBKDF2 or Argon2id")]
     Passphrase,
     /// Nothing to make a key for decryption of.
-    #[error("a key that it is made of has no decryption key")]
+    #[error("an input has no decryption key")]
     NoDecryptionKey,
     /// The exclusive or of keys of different lengths.
     #[error("cannot combine keys of {0} and {1} bytes: the lengths must be equal")]
     Lengths(usize, usize),
     /// The exclusive or of a key with itself.
-    #[error("cannot combine two equal keys: the result is a key of zeros")]
+    #[error("cannot combine two equal keys: the result would be all zeros")]
     Zeros,
     /// A secret text of a key that somebody else could know.
-    #[error("a secret text is made with a key that may not encrypt new data: {0}")]
+    #[error("a secret output uses a key that may not encrypt new data\n  {0}")]
     Weak(Weakness),
     /// An HMAC with a key that is shorter than the digest.
-    #[error("an HMAC of {needed} bytes needs a key at least as long, not one of {found} bytes")]
+    #[error("a {needed}-byte HMAC requires a key at least as long, but the key has {found} bytes")]
     Hmac {
         /// In bytes.
         needed: usize,

@@ -16,14 +16,15 @@ pub(super) fn open(
     let (length, least) = (data.len(), aead::OVERHEAD);
     if length < least {
         return Err(Error::Method(format!(
-            "the encrypted data is too short: {length} bytes, and at least {least} are needed"
+            "the encrypted data is too short: {length} bytes, but the minimum is {least}\n\
+             help: the file is damaged; restore it from a backup"
         )));
     }
     let (key, name) = key()?;
     aead::open_in_place(&key, data, aad).map_err(|error| {
         Error::Method(match error {
             CryptoError::AuthenticationFailed => {
-                format!("{name} cannot decrypt it: wrong passphrase, key or aad, or changed data")
+                format!("wrong passphrase, key or aad, or changed data; tried {name}")
             }
             other => other.to_string(),
         })

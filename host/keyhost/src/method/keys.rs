@@ -53,11 +53,8 @@ pub(super) fn stored(source: &KeySource, find: Find<'_>) -> Result<(Secret, Stri
     match source {
         KeySource::Literal(pair) => {
             let key = pair.decryption_key.clone();
-            let missing = || Error::Method("its keys have no decryption_key".to_owned());
-            Ok((
-                key.ok_or_else(missing)?,
-                "the key that is written out".to_owned(),
-            ))
+            let missing = || Error::Method("the literal keys have no decryption_key".to_owned());
+            Ok((key.ok_or_else(missing)?, "the literal key".to_owned()))
         }
         KeySource::Provider(address) => {
             let found = find(address)?;

@@ -154,7 +154,7 @@ fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
         metadata::check(key, text, &Limits::default()).map_err(|error| error.to_string())?;
     }
     let Ok(Value::Object(mut fields)) = serde_json::from_str(text) else {
-        return Err("it is not a JSON object".to_owned());
+        return Err("not a JSON object".to_owned());
     };
     let mut room = Room {
         left: MAXIMUM_VALUES,

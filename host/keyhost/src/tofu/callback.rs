@@ -92,7 +92,7 @@ impl Callback {
     ) -> Result<()> {
         let mut print = |bytes: &[u8]| {
             let written = output.write_all(bytes).and_then(|()| output.flush());
-            written.map_err(|error| failure(format!("failed to answer tofu: {error}")))
+            written.map_err(|error| failure(format!("failed to respond to tofu: {error}")))
         };
         // `tofu` shows why a program failed only if it has seen the header.
         let (stored, mut payload) = if matches!(self.call.role, Role::Decrypt | Role::Encrypt) {

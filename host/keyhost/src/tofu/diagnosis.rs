@@ -54,7 +54,7 @@ impl Finding {
         match self {
             Self::UnencryptedState(path) => {
                 format!(
-                    "{} is not encrypted with keyhost's key yet: run once with --migrate-from unencrypted",
+                    "{} is not encrypted yet\nhelp: run once with --migrate-from unencrypted",
                     shown(path)
                 )
             }
@@ -63,7 +63,8 @@ impl Finding {
                 tofu(directory)
             ),
             Self::UnencryptedBackup(path) => format!(
-                "{} is still in the clear: delete it, or run `{keyhost} state encrypt --in-place {}`",
+                "{} is still unencrypted\n\
+                 help: delete it, or run `{keyhost} state encrypt --in-place {}`",
                 shown(path),
                 quote(path)
             ),

@@ -29,7 +29,9 @@ pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
         found.insert(0, directory.to_owned());
     }
     match found.is_empty() {
-        true => Err(failure("found no OpenTofu root module or Terragrunt unit")),
+        true => Err(failure(
+            "found no OpenTofu root module or Terragrunt unit\nhelp: pass the directory of an initialized module",
+        )),
         false => Ok(found),
     }
 }
@@ -108,7 +110,8 @@ fn list(directory: &Path) -> Result<Listing> {
     };
     read().map_err(|error| {
         failure(format!(
-            "cannot read {}: {error}",
+            "cannot read {}\n  {error}\n\
+             help: pass the directory of a root module, or a parent of it",
             shown_text::path(directory)
         ))
     })

@@ -159,7 +159,8 @@ impl Encryption {
     fn check_enforced(&self, Target { name, enforced, .. }: &Target) -> Result<()> {
         match *enforced && self.removes_encryption(name) {
             true => Err(failure(format!(
-                "the {name} target is enforced, and would be in the clear: remove `enforced` first"
+                "the {name} target is enforced, so it cannot be unencrypted\n\
+                 help: remove `enforced` first"
             ))),
             false => Ok(()),
         }
@@ -186,7 +187,7 @@ fn known_keys(agent: &Agent, invocation: &Invocation) -> BTreeSet<String> {
 /// If the HCL cannot be formatted.
 pub fn refusal(reason: &str) -> Result<String> {
     blocks::format(&Body::from([Block::builder("keyhost_error")
-        .add_label(reason)
+        .add_label(keyhost_secrets::message::one_line(reason))
         .build()]))
 }
 

@@ -48,7 +48,11 @@ pub(super) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished> {
             },
         })
     };
-    run().map_err(|error| failure(format!("failed to run {program}: {error}")))
+    run().map_err(|error| {
+        failure(format!(
+            "failed to run {program}\n  {error}\nhelp: check that it is installed and in PATH"
+        ))
+    })
 }
 
 impl Finished {

@@ -51,7 +51,8 @@ pub(super) fn targets(config: &Config, survey: &Survey) -> Result<Vec<Target>> {
         .iter()
         .all(|target| matches!(target.name, TargetName::Remote(_)))
     {
-        let message = "the configuration encrypts neither states nor plans: add a `state` block to `encryption`, as `keyhost init` writes it";
+        let message = "the configuration encrypts neither states nor plans\n\
+             help: add a `state` block to the `encryption` block";
         return Err(ConfigError::new(message).into());
     }
     targets.sort_by_key(|target| target.name != TargetName::State);
@@ -79,10 +80,11 @@ fn convert(NamedMethod { address, method }: &NamedMethod) -> Result<Option<AesGc
             aad: aad.clone(),
         })),
         (Method::AesGcm { .. }, None) => Err(failure(format!(
-            "{address} has a literal key: use a key provider"
+            "{address} has a literal key\nhelp: use a key provider"
         ))),
         _ => Err(failure(format!(
-            "{address} cannot be passed on to tofu: write it into the module's own encryption block"
+            "{address} cannot be passed to tofu\n\
+             help: move it to the module's own encryption block"
         ))),
     }
 }

@@ -68,7 +68,7 @@ impl Identities {
         }
         Self::new(
             sources,
-            "; ask a recipient to add your public key and run `keyhost rekey`",
+            "\nhelp: ask a recipient to add your public key and run `keyhost rekey`",
         )
     }
 
@@ -148,10 +148,13 @@ impl Identities {
         }
         if problems.is_empty() {
             problems.push(format!(
-                "found no private key in ~/.ssh; set {VARIABLE}, {FILE_VARIABLE} or identity_file"
+                "found no private key in ~/.ssh\n\
+                 help: set {VARIABLE}, {FILE_VARIABLE} or identity_file"
             ));
         }
-        Err(Error::AccessDenied(problems.join("; ")))
+        Err(Error::AccessDenied(keyhost_secrets::message::arrange(
+            &problems.join("\n  "),
+        )))
     }
 }
 

@@ -51,7 +51,7 @@ impl Recipients {
         Err(Error::Configuration(match (list.skipped.first(), file) {
             (Some(reason), _) => format!("no usable recipients: {reason}"),
             (None, Some(path)) => format!("{} has no public keys", shown_text::path(path)),
-            (None, None) => "no recipients: set recipients or recipients_file".to_owned(),
+            (None, None) => "no recipients\nhelp: set recipients or recipients_file".to_owned(),
         }))
     }
 

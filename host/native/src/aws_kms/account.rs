@@ -66,7 +66,8 @@ impl Account {
         }
         let config = runtime.block_on(loader.load());
         let region = config.region().cloned().ok_or_else(|| {
-            let message = "AWS needs a region: set the attribute region, or AWS_REGION";
+            let message =
+                "no AWS region is configured\nhelp: set the attribute region, or AWS_REGION";
             Error::Configuration(message.to_owned())
         })?;
         let name = region.to_string();

@@ -106,7 +106,7 @@ impl Attributes {
             if value.is_some() {
                 let attribute = format!("ec2_metadata_service_{name}");
                 let variable = attribute.to_uppercase();
-                return wrong(&format!("set AWS_{variable} in place of {attribute}"));
+                return wrong(&format!("set AWS_{variable} instead of {attribute}"));
             }
         }
         Ok(())
@@ -121,10 +121,7 @@ pub(super) fn all() -> Vec<Attribute> {
     };
     let without_effect = "Accepted for compatibility, and ignored.";
     let mut attributes = vec![
-        required(
-            "kms_key_id",
-            "The key that wraps new keys: its id, ARN or alias.",
-        ),
+        required("kms_key_id", "The ID, ARN or alias of the KMS key."),
         required("key_spec", "AES_256 or AES_128."),
     ];
     for (name, kind, description) in [
@@ -136,35 +133,35 @@ pub(super) fn all() -> Vec<Attribute> {
         (
             "region",
             String,
-            "By default AWS_REGION, and that of the profile.",
+            "Defaults to AWS_REGION, then the profile's region.",
         ),
-        ("profile", String, "By default AWS_PROFILE."),
+        ("profile", String, "Defaults to AWS_PROFILE."),
         (
             "access_key",
             Passphrase,
-            "The id of an access key, in place of the profile.",
+            "An access key ID to use instead of the profile.",
         ),
-        ("secret_key", Passphrase, "Its secret."),
-        ("token", Passphrase, "Its session token."),
+        ("secret_key", Passphrase, "The secret access key."),
+        ("token", Passphrase, "The session token."),
         (
             "assume_role",
             Object,
-            "A role to assume, with role_arn and more.",
+            "The role to assume: role_arn and its options.",
         ),
         (
             "assume_role_with_web_identity",
             Object,
-            "The same by the token of a CI job or pod.",
+            "The role to assume with the OIDC token of a CI job or pod.",
         ),
         (
             "shared_config_files",
             ListOfString,
-            "In place of ~/.aws/config.",
+            "Files to read instead of ~/.aws/config.",
         ),
         (
             "shared_credentials_files",
             ListOfString,
-            "In place of ~/.aws/credentials.",
+            "Files to read instead of ~/.aws/credentials.",
         ),
         ("sts_region", String, "The region to assume roles in."),
         (
@@ -180,14 +177,10 @@ pub(super) fn all() -> Vec<Attribute> {
         (
             "use_dualstack_endpoint",
             Bool,
-            "Whether to reach AWS by IPv6, too.",
+            "Use dual-stack (IPv4 and IPv6) endpoints.",
         ),
-        (
-            "use_fips_endpoint",
-            Bool,
-            "Whether to use the endpoints for FIPS 140.",
-        ),
-        ("https_proxy", String, "By default HTTPS_PROXY."),
+        ("use_fips_endpoint", Bool, "Use FIPS 140 endpoints."),
+        ("https_proxy", String, "Defaults to HTTPS_PROXY."),
         ("http_proxy", String, "Used if https_proxy is not set."),
         (
             "no_proxy",
@@ -204,7 +197,11 @@ pub(super) fn all() -> Vec<Attribute> {
             String,
             "Set AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE instead.",
         ),
-        ("max_retries", Number, "Attempts per request; by default 5."),
+        (
+            "max_retries",
+            Number,
+            "Attempts per request. Defaults to 5.",
+        ),
         ("retry_mode", String, without_effect),
         ("skip_credentials_validation", Bool, without_effect),
         ("skip_requesting_account_id", Bool, without_effect),

@@ -109,14 +109,14 @@ impl Roles {
 /// The credentials of a configuration.
 async fn found(config: &SdkConfig) -> Result<Credentials> {
     let provider = config.credentials_provider();
-    let provider = provider.ok_or_else(|| Error::Failed("AWS needs credentials".to_owned()))?;
+    let provider = provider.ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
     provider.provide_credentials().await.map_err(|error| {
         if matches!(error, CredentialsError::CredentialsNotLoaded(_)) {
             let cure = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
-            return Error::Failed(format!("found no AWS credentials: {cure}"));
+            return Error::Failed(format!("found no AWS credentials\nhelp: {cure}"));
         }
         let causes = shown_text::fit(&causes(&error)[1..].join(": "));
-        Error::Failed(format!("cannot load AWS credentials: {causes}"))
+        Error::Failed(format!("cannot load AWS credentials\n  {causes}"))
     })
 }
 
@@ -134,7 +134,7 @@ fn policies(role: &Role) -> Option<Vec<PolicyDescriptorType>> {
 }
 
 fn credentials(given: Option<types::Credentials>) -> Result<Credentials> {
-    let missing = || Error::Failed("AWS STS answered without credentials".to_owned());
+    let missing = || Error::Failed("AWS STS returned no credentials".to_owned());
     let given = given.ok_or_else(missing)?;
     let end = given.expiration.try_into().ok();
     let token = Some(given.session_token);
@@ -153,5 +153,5 @@ where
         _ => causes(error).pop().unwrap_or_default(),
     };
     let reason = shown_text::fit(&reason);
-    Error::Failed(format!("{who} cannot assume {arn}: {reason}"))
+    Error::Failed(format!("{who} cannot assume {arn}\n  {reason}"))
 }

@@ -94,7 +94,7 @@ impl Login {
 
     fn find_token(settings: &Settings, warnings: &mut Vec<String>) -> Self {
         if let Some(token) = settings.secret("token") {
-            return Self::Token(token, "its block".to_owned());
+            return Self::Token(token, "the configuration".to_owned());
         }
         if let Some(token) = variable("TOKEN") {
             return Self::Token(token.into(), full_name("TOKEN"));
@@ -115,7 +115,7 @@ impl Login {
     /// Describes the identity for error messages.
     pub(super) fn identity(&self) -> String {
         match self {
-            Self::Token(_, origin) => format!("the token of {origin}"),
+            Self::Token(_, origin) => format!("the token from {origin}"),
             Self::TokenFile(path) => format!("the token in {}", shown_text::path(path)),
             Self::Role(role) => format!("the role {} of auth/{}", role.name, role.mount),
             Self::Anonymous => "a request without a token".to_owned(),

@@ -125,12 +125,14 @@ impl Server {
         let (identity, reason) = (self.login.identity(), reason(response));
         Err(match (response.status.as_u16(), &self.login) {
             (401 | 403, Login::Anonymous) => Error::AccessDenied(format!(
-                "{self} denied access to {path}, and there is no token: {reason}\nhelp: run `bao login`, set BAO_TOKEN, or set a role to log in with"
+                "{self} denied access to {path}, and there is no token\n  {reason}\n\
+                 help: run `bao login`, set BAO_TOKEN, or set a role to log in with"
             )),
             (403, _) => Error::AccessDenied(format!(
-                "{self} denied {identity} access to {path}: {reason}\nhelp: check that the token is valid and that its policy allows \"update\" on that path"
+                "{self} denied {identity} access to {path}\n  {reason}\n\
+                 help: check that the token is valid and that its policy allows \"update\" on that path"
             )),
-            _ => Error::Failed(format!("{self} refused {path} for {identity}: {reason}")),
+            _ => Error::Failed(format!("{self} refused {path} for {identity}\n  {reason}")),
         })
     }
 
@@ -147,7 +149,7 @@ impl Server {
         if !response.status.is_success() {
             let (identity, reason) = (self.login.identity(), reason(&response));
             return Err(Error::Failed(format!(
-                "{self} rejected the login of {identity}: {reason}"
+                "{self} rejected the login of {identity}\n  {reason}"
             )));
         }
         let token = Secret::from(self.parse::<LoggedIn>(&path, &response)?.auth.client_token);

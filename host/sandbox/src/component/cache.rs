@@ -84,20 +84,20 @@ impl Cache {
             Ok(file) => match load_file(engine, &entry.path, &file) {
                 Ok(component) => return Ok(component),
                 Err(error) => (self.warn)(&match error.root_cause().downcast_ref::<io::Error>() {
-                    Some(reason) => format!("the compile cache {path} is not used: {reason}"),
+                    Some(reason) => format!("ignoring the compile cache {path}: {reason}"),
                     None => format!(
-                        "the cache entry {path} is of another version or processor and is not used"
+                        "ignoring the cache entry {path}, which is for another version or CPU"
                     ),
                 }),
             },
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(reason) => (self.warn)(&format!("the compile cache {path} is not used: {reason}")),
+            Err(reason) => (self.warn)(&format!("ignoring the compile cache {path}: {reason}")),
         }
         let code = compile(wasm)?;
         if let Err(reason) = entry.write(&code) {
             let directory = shown_text::path(entry.directory);
             (self.warn)(&format!(
-                "the compile cache {directory} was not filled: {reason}"
+                "failed to write to the compile cache {directory}: {reason}"
             ));
         }
         load(engine, &code)
@@ -157,7 +157,8 @@ pub(super) fn compile(wasm: &[u8]) -> wasmtime::Result<Vec<u8>> {
 #[cfg(not(feature = "compiler"))]
 fn compile(_: &[u8]) -> wasmtime::Result<Vec<u8>> {
     wasmtime::bail!(
-        "it is not precompiled, and this build of keyhost has no compiler: run `keyhost precompile` with a full build of this version on a machine like this one, and copy its cache directory"
+        "the component is not precompiled, and this build of keyhost has no compiler\n\
+         help: run `keyhost precompile` with a full build of this version on the same CPU type, and copy its cache directory"
     )
 }
 
@@ -245,11 +246,13 @@ fn check_owner(what: &str, metadata: &fs::Metadata) -> io::Result<()> {
     }
     if metadata.is_symlink() {
         return Err(io::Error::other(format!(
-            "{what} is a link: name what it leads to"
+            "{what} is a symbolic link; use the path of its target"
         )));
     }
     if metadata.mode() & WRITABLE_BY_OTHERS != 0 {
-        return Err(io::Error::other(format!("other users can write {what}")));
+        return Err(io::Error::other(format!(
+            "{what} is writable by other users"
+        )));
     }
     Ok(())
 }

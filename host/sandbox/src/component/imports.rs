@@ -54,11 +54,12 @@ pub enum InterfaceError {
     Malformed(String),
     /// A core module.
     #[error(
-        "is a core WebAssembly module, not a component; turn it into one with `keyhost componentize`"
+        "is a core WebAssembly module, not a component\n\
+         help: convert it with `keyhost componentize`"
     )]
     CoreModule,
     /// A component of another world than the one that is wanted.
-    #[error("is no {0}: it does not export {export}", export = .0.export())]
+    #[error("cannot be used as the {0}, because it does not export {export}", export = .0.export())]
     OtherWorld(PluginKind),
     /// A component for another version of the contract.
     #[error(
@@ -71,13 +72,16 @@ pub enum InterfaceError {
     #[error("is not a plugin: it exports none of keyhost's interfaces")]
     NoPlugin,
     /// An import is of another WASI.
-    #[error("needs {0}, and this keyhost has WASI {WASI}: build it again, or update keyhost")]
+    #[error(
+        "requires {0}, but this keyhost supports WASI {WASI}\n\
+         help: rebuild the component, or update keyhost"
+    )]
     OtherWasi(String),
     /// It does not export all functions of its kind.
-    #[error("does not export {names}: build it again with this keyhost's `wit`", names = .0.join(", "))]
+    #[error("does not export {names}\nhelp: rebuild it with this keyhost's `wit`", names = .0.join(", "))]
     Incomplete(Vec<String>),
     /// It imports what the operator did not grant.
-    #[error("imports {import}, which is not granted to it; {hint}")]
+    #[error("imports {import}, which is not granted\nhelp: {hint}")]
     NotGranted {
         /// The import.
         import: String,
@@ -102,7 +106,7 @@ impl Interface {
     /// [`InterfaceError::Malformed`] and [`InterfaceError::CoreModule`].
     pub fn of(bytes: &[u8]) -> Result<Self, InterfaceError> {
         if !bytes.starts_with(MAGIC) {
-            let reason = "it is another kind of file".to_owned();
+            let reason = "missing WebAssembly header".to_owned();
             return Err(InterfaceError::Malformed(reason));
         }
         let mut interface = Self::default();
@@ -243,7 +247,7 @@ impl Interface {
         }
         Err(InterfaceError::NotGranted {
             import: (*import).clone(),
-            hint: hints.join("; "),
+            hint: hints.join("\nhelp: "),
         })
     }
 
@@ -270,17 +274,21 @@ fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {
 /// What would grant an import that a component may not have.
 fn missing_grant(import: &str, grants: &Grants, kind: PluginKind) -> Option<String> {
     let (is_granted, hint) = if import == STORAGE_IMPORT && kind == PluginKind::EphemeralResource {
-        let hint = "`grants { storage = true }` in its component block grants it";
+        let hint = "to let it store values, add `grants { storage = true }` to its component block";
         (grants.storage, hint.to_owned())
     } else if import.starts_with(SECRETS_IMPORT) {
-        let hint = "`grants { secrets = true }` in its component block lets it see secrets";
+        let hint = "to let it read secrets, add `grants { secrets = true }` to its component block";
         (grants.secrets, hint.to_owned())
     } else if import.starts_with(NETWORK_IMPORT) {
-        let hint = "`grants { network = [\"HOST\"] }` in its component block lets it reach a host";
+        let hint =
+            "to let it send requests, add `grants { network = [\"HOST\"] }` to its component block";
         (!grants.network.is_empty(), hint.to_owned())
     } else {
         let mut free = free_imports(kind).iter();
-        let hint = format!("keyhost never grants it to {} {kind}", kind.article());
+        let hint = format!(
+            "this import is never available to {} {kind}",
+            kind.article()
+        );
         (free.any(|free| import.starts_with(free)), hint)
     };
     (!is_granted).then_some(hint)

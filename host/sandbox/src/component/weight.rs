@@ -61,7 +61,7 @@ impl Allowance {
 /// many of its functions may be compiled at once.
 pub(crate) fn check(wasm: &[u8]) -> wasmtime::Result<usize> {
     weigh(wasm).map_err(|error| match error.downcast_ref() {
-        Some(error) => format_err!("it is damaged: {}", damage(error)),
+        Some(error) => format_err!("the file is damaged: {}", damage(error)),
         None => error,
     })
 }
@@ -171,7 +171,8 @@ impl Scale {
             return Ok(());
         };
         bail!(
-            "up to byte {offset}, it needs more {resource} to compile than a file of {} bytes may; make it smaller or simpler",
+            "compiling up to byte {offset} would take more {resource} than is allowed for a file of {} bytes\n\
+             help: make the component smaller or simpler",
             self.length
         )
     }

@@ -62,7 +62,7 @@ impl State {
     fn check_length(&mut self, function: &str, length: u32) -> wasmtime::Result<()> {
         ensure!(
             length >= MINIMUM_LENGTH,
-            "{function} gives at least {MINIMUM_LENGTH} bytes, not {length}"
+            "the length for {function} must be at least {MINIMUM_LENGTH} bytes, not {length}"
         );
         Ok(self.meter.check(Limit::KeyLength, length.into())?)
     }

@@ -22,14 +22,14 @@ pub(super) const MAXIMUM_REQUESTS: u32 = 32;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {
     #[error(
-        "it may not reach {0}: to allow it, add `grants {{ network = [\"{0}\"] }}` to its component block"
+        "access to {0} is not granted; to allow it, add `grants {{ network = [\"{0}\"] }}` to the component block"
     )]
     NotGranted(String),
-    #[error("it requested {0} over http, which others could read and change: use https")]
+    #[error("refused an unencrypted request to {0}; use https")]
     NoProof(String),
-    #[error("it makes more than {MAXIMUM_REQUESTS} requests in one call")]
+    #[error("more than {MAXIMUM_REQUESTS} requests in one call")]
     TooMany,
-    #[error("its request to {host} is not complete in time, or larger than {MAXIMUM_BODY} bytes")]
+    #[error("the request body for {host} timed out, or is larger than {MAXIMUM_BODY} bytes")]
     Incomplete { host: String },
     #[error(transparent)]
     Failed(keyhost_http::Error),

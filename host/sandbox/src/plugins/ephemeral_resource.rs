@@ -84,7 +84,7 @@ impl Component {
             let length = opened.values.len() as u64;
             store.data_mut().meter.check(Limit::Metadata, length)?;
             let Ok(Value::Object(values)) = serde_json::from_str(&opened.values) else {
-                let breach = "its values are not one JSON object".to_owned();
+                let breach = "`values` is not a JSON object".to_owned();
                 return Err(CallError::contract(breach).into());
             };
             Ok(Opened {

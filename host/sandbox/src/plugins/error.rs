@@ -30,7 +30,7 @@ impl fmt::Display for ErrorKind {
             Self::InvalidConfiguration => "invalid configuration: ",
             Self::InvalidMetadata => "invalid metadata: ",
             Self::Failure => "",
-            Self::Contract => "it broke the contract: ",
+            Self::Contract => "contract violation: ",
         })
     }
 }

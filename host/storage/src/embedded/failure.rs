@@ -12,19 +12,24 @@ pub(super) fn explain(path: &Path, error: Error) -> StorageError {
     let reason = match error {
         Error::Corrupted(reason) => reason,
         Error::Io(error) if error.kind() == ErrorKind::InvalidData => {
-            "it is no redb database".to_owned()
+            "not a redb database".to_owned()
         }
         Error::Io(error) if error.kind() == ErrorKind::UnexpectedEof => {
-            "its end is missing".to_owned()
+            "the file is truncated".to_owned()
         }
-        Error::UpgradeRequired(version) => format!("it has the old format {version} of redb"),
-        Error::RepairAborted => "a write to it was interrupted, and the repair failed".to_owned(),
+        Error::UpgradeRequired(version) => format!("unsupported redb format {version}"),
+        Error::RepairAborted => "a write was interrupted, and the repair failed".to_owned(),
         Error::TableDoesNotExist(_)
         | Error::TableTypeMismatch { .. }
         | Error::TableIsMultimap(_)
-        | Error::TypeDefinitionChanged { .. } => "it is the database of another program".to_owned(),
+        | Error::TypeDefinitionChanged { .. } => {
+            "the database belongs to another program".to_owned()
+        }
         Error::LockProtocolMismatch => {
-            return failed(path, "another version of keyhost has it open; end that one");
+            return failed(
+                path,
+                "another version of keyhost has the file open\nhelp: stop that process",
+            );
         }
         other => return failed(path, other),
     };

@@ -41,10 +41,10 @@ pub(super) fn open(path: &Path, access: Access) -> Result<Option<File>, StorageE
         Ok(file) => file,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) if error.kind() == ErrorKind::IsADirectory => {
-            return Err(damaged(path, "it is not a regular file"));
+            return Err(damaged(path, "not a regular file"));
         }
         Err(error) if Errno::from_io_error(&error) == Some(Errno::LOOP) => {
-            return Err(insecure(path, "it is a symbolic link"));
+            return Err(insecure(path, "the path is a symbolic link"));
         }
         Err(error) => return Err(failed(path, error)),
     };
@@ -104,14 +104,14 @@ fn parent(path: &Path) -> &Path {
 fn check_directory(path: &Path, metadata: &Metadata) -> Result<(), StorageError> {
     check_owner(path, metadata)?;
     if metadata.mode() & WRITABLE_BY_OTHERS != 0 {
-        return Err(insecure(path, "other users can write the directory"));
+        return Err(insecure(path, "the directory is writable by other users"));
     }
     Ok(())
 }
 
 fn check_file(path: &Path, metadata: &Metadata) -> Result<(), StorageError> {
     if !metadata.is_file() {
-        return Err(damaged(path, "it is not a regular file"));
+        return Err(damaged(path, "not a regular file"));
     }
     check_owner(path, metadata)?;
     if metadata.mode() & OPEN_TO_OTHERS != 0 {
@@ -119,7 +119,7 @@ fn check_file(path: &Path, metadata: &Metadata) -> Result<(), StorageError> {
     }
     // redb would take an empty file for a new one.
     if metadata.len() == 0 {
-        return Err(damaged(path, "it is empty"));
+        return Err(damaged(path, "the file is empty"));
     }
     Ok(())
 }

@@ -6,15 +6,15 @@ use crate::error::StorageError;
 
 pub(super) fn parse(url: &str) -> Result<ConnectionInfo, StorageError> {
     // The errors of the parsers are left out: they could quote a password.
-    let url = parse_redis_url(url).ok_or_else(|| wrong("it is no address of redis"))?;
+    let url = parse_redis_url(url).ok_or_else(|| wrong("the URL is malformed"))?;
     if !matches!(url.scheme(), "redis" | "rediss") {
-        return Err(wrong("it starts neither with redis:// nor with rediss://"));
+        return Err(wrong("the scheme must be redis:// or rediss://"));
     }
     if url.fragment().is_some() {
-        return Err(wrong("a # and what follows has no meaning in it"));
+        return Err(wrong("the URL must not have a fragment (#)"));
     }
     url.into_connection_info()
-        .map_err(|_| wrong("its host, port or database number is wrong"))
+        .map_err(|_| wrong("invalid host, port or database number"))
 }
 
 pub(super) fn place(address: &ConnectionAddr) -> String {
@@ -26,7 +26,7 @@ pub(super) fn place(address: &ConnectionAddr) -> String {
                 format!("{host}:{port}")
             }
         }
-        _ => "the redis server".to_owned(),
+        _ => "the Redis server".to_owned(),
     }
 }
 

@@ -28,7 +28,9 @@ pub(super) fn explain(place: &str, timeout: Duration, error: &RedisError) -> Sto
     }
     match error.code() {
         Some("NOAUTH" | "WRONGPASS") => unavailable(REFUSED.to_owned()),
-        Some("LOADING") => unavailable("it is still loading its data; try again soon".to_owned()),
+        Some("LOADING") => {
+            unavailable("the server is still loading its data\nhelp: try again shortly".to_owned())
+        }
         code => {
             let reason = code.map_or_else(|| local_reason(error), answer_reason);
             StorageError::Failed(place.to_owned(), reason)
@@ -43,21 +45,23 @@ const CLIENT_CERTIFICATE: &str = "the server requires a client certificate that 
     help: set client_certificate and client_key in the storage block";
 
 const REFUSED: &str =
-    "it refuses the user name or the password; check both in the address of the storage";
+    "authentication failed\nhelp: check the user name and password in the storage block";
 
 fn connection_reason(timeout: Duration, error: &RedisError) -> String {
     if error.is_connection_refusal() {
-        return "nothing listens there; check host and port, and start the server".to_owned();
+        return "connection refused\nhelp: check the host and port, and that the server is running"
+            .to_owned();
     }
     if error.is_timeout() {
         return format!(
-            "no answer within {} s; check host, port, network, and whether it uses TLS",
+            "timed out after {} s\n\
+             help: check the host, port and network, and whether the server uses TLS",
             timeout.as_secs_f32()
         );
     }
     if error.is_connection_dropped() {
-        return "it closed the connection; a server with TLS needs rediss://, one without redis://\n\
-            help: with TLS, the server may also require client_certificate and client_key"
+        return "the server closed the connection\n\
+             help: use rediss:// for TLS and redis:// otherwise; with TLS, the server may also require client_certificate and client_key"
             .to_owned();
     }
     // Of the operating system or of TLS, so that it holds nothing of ours.
@@ -67,39 +71,39 @@ fn connection_reason(timeout: Duration, error: &RedisError) -> String {
     }
     if text.contains("certificate") {
         return format!(
-            "its certificate is refused ({text}); \
-             check the host name, or give the file of its certificate authority"
+            "the server's certificate was rejected ({text})\n\
+             help: check the host name, or configure the server's CA certificate"
         );
     }
-    format!("{text}; check host, port, and whether it uses TLS")
+    format!("{text}\nhelp: check the host and port, and whether the server uses TLS")
 }
 
 fn answer_reason(code: &str) -> String {
     match code {
-        "NOPERM" => {
-            "the user needs PING, GET, GETRANGE, SET, DEL, EXISTS and SCAN for keyhost:*".to_owned()
-        }
-        "OOM" => "the server has no memory left".to_owned(),
-        "MISCONF" => "the server cannot save its data on its disk".to_owned(),
-        "READONLY" => "the server is a replica that takes no writes; use the main one".to_owned(),
+        "NOPERM" => "permission denied\n\
+             help: the user needs PING, GET, GETRANGE, SET, DEL, EXISTS and SCAN for keyhost:*"
+            .to_owned(),
+        "OOM" => "the server is out of memory".to_owned(),
+        "MISCONF" => "the server cannot write to its disk".to_owned(),
+        "READONLY" => "the server is a read-only replica\nhelp: use the primary".to_owned(),
         "MOVED" | "ASK" | "CLUSTERDOWN" | "CROSSSLOT" => {
-            "the server is part of a cluster; use a single server".to_owned()
+            "Redis Cluster is not supported\nhelp: use a standalone server".to_owned()
         }
         "ERR" => {
-            "it answered with an error, or is no redis server; its log may tell more".to_owned()
+            "the server returned an error, or is not Redis\nhelp: check the server's log".to_owned()
         }
         "WRONGTYPE" => "another program uses a key under keyhost:".to_owned(),
         code if code.len() <= 16 && code.bytes().all(|byte| byte.is_ascii_uppercase()) => {
-            format!("the server answered {code}; its log may tell more")
+            format!("the server returned {code}\nhelp: check the server's log")
         }
-        _ => "the server answered with an error; its log may tell more".to_owned(),
+        _ => "the server returned an error\nhelp: check the server's log".to_owned(),
     }
 }
 
 fn local_reason(error: &RedisError) -> String {
     match error.kind() {
         ErrorKind::Parse | ErrorKind::UnexpectedReturnType => {
-            "what answers there is no redis server".to_owned()
+            "the server does not use the Redis protocol".to_owned()
         }
         _ => format!("the connection failed: {}", error.category()),
     }

@@ -104,10 +104,7 @@ fn a_password() {
     assert!(!format!("{right:?}").contains("pa55"));
     for user_info in [":wrong-pa55@", "somebody:wrong-pa55@", ""] {
         let message = unavailable(&storage(&format!("redis://{user_info}{place}")));
-        assert!(
-            message.contains("refuses the user name or the password"),
-            "{message}"
-        );
+        assert!(message.contains("authentication failed"), "{message}");
         assert!(message.contains(&place), "{message}");
         assert!(!message.contains("pa55") && !message.contains("somebody"));
     }
@@ -120,7 +117,7 @@ fn nothing_listens() {
     drop(listener);
     let message = unavailable(&storage(&format!("redis://user:pa55@127.0.0.1:{port}")));
     assert!(message.contains(&format!("127.0.0.1:{port}")), "{message}");
-    assert!(message.contains("nothing listens there"), "{message}");
+    assert!(message.contains("connection refused"), "{message}");
     assert!(!message.contains("pa55"), "{message}");
 }
 
@@ -140,7 +137,7 @@ fn a_server_that_never_answers() {
             .with_timeout(Duration::from_millis(200));
         let start = Instant::now();
         let message = unavailable(&storage);
-        assert!(message.contains("no answer within 0.2 s"), "{message}");
+        assert!(message.contains("timed out after 0.2 s"), "{message}");
         assert!(start.elapsed() < Duration::from_secs(2));
     }
 }
@@ -207,7 +204,7 @@ fn tls() {
         with_ca("localhost", &files.path().join("ca.pem")),
     ] {
         let message = unavailable(&refused);
-        assert!(message.contains("certificate is refused"), "{message}");
+        assert!(message.contains("certificate was rejected"), "{message}");
         assert!(!message.contains("pa55"), "{message}");
     }
     let plain = unavailable(&storage(&format!("redis://127.0.0.1:{}", server.port)));
@@ -220,7 +217,7 @@ fn tls_with_a_server_that_has_none() {
     let storage = storage(&format!("rediss://127.0.0.1:{}", server.port));
     // redis takes the greeting for the beginning of a command.
     let message = unavailable(&storage.with_timeout(Duration::from_millis(500)));
-    assert!(message.contains("whether it uses TLS"), "{message}");
+    assert!(message.contains("whether the server uses TLS"), "{message}");
 }
 
 #[test]

@@ -16,6 +16,6 @@ pub(super) fn read_pem<T: PemObject>(path: &Path, item: &str) -> Result<Vec<u8>,
     if pem.starts_with(bom) {
         pem.drain(..bom.len());
     }
-    T::from_pem_slice(&pem).map_err(|_| format!("it holds no {item}"))?;
+    T::from_pem_slice(&pem).map_err(|_| format!("the file contains no {item}"))?;
     Ok(mem::take(&mut *pem))
 }

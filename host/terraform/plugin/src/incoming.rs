@@ -53,7 +53,7 @@ pub(crate) fn accept(
                         let _ = accepted.send(Ok(connection)).await;
                     }
                     Ok(Err(error)) => (options.log)(&format!("Refused a connection: {error}")),
-                    Err(_) => (options.log)("Refused a connection: it said nothing"),
+                    Err(_) => (options.log)("Refused a connection: the handshake timed out"),
                 }
             });
         }

@@ -87,8 +87,8 @@ impl Leases {
         // Before the open: after it, a failure would leave a lease.
         let mut id = LeaseId::default();
         getrandom::fill(&mut id).map_err(|_| {
-            let detail = "the system gave no random numbers";
-            vec![Diagnostic::error("Cannot open", detail)]
+            let detail = "the system's random number generator failed";
+            vec![Diagnostic::error("Cannot open the resource", detail)]
         })?;
         let (resources, name) = (Arc::clone(&self.resources), type_name.to_owned());
         let opened = blocking(move || resources.open(&name, &config))
@@ -150,7 +150,7 @@ impl Leases {
             answer.token = token(&lease.id, &open.private);
         });
         if is_open.is_none() {
-            let late = "A renewal ended after the close of its lease";
+            let late = "A renewal finished after its lease was closed";
             self.log_all(type_name, &[Diagnostic::warning(late, "")]);
         }
         answer
@@ -172,7 +172,7 @@ impl Leases {
         // a process that has answered its shutdown has 2 s left.
         let limit = self.options.close_time_limit;
         if is_first && timeout(limit, self.opening.write()).await.is_err() {
-            (self.options.log)("The release went on without an open that still runs");
+            (self.options.log)("Shutting down while a resource is still being opened");
         }
         let all = self.lock().clone();
         for lease in all.iter().rev() {
@@ -201,7 +201,7 @@ impl Leases {
         let mut diagnostics = open.warnings;
         if open.ends_at.is_some_and(|end| end < SystemTime::now()) {
             diagnostics.push(Diagnostic::warning(
-                "The lease ended while its values were in use",
+                "The lease expired while its values were in use",
                 "Give the resource a longer lifetime.",
             ));
         }
@@ -212,7 +212,7 @@ impl Leases {
             }
             Err(_) => diagnostics.push(Diagnostic::error(
                 "The lease was not closed",
-                format!("Closing it did not end within {limit:?}. It may still be alive."),
+                format!("Closing timed out after {limit:?}. The lease may still be active."),
             )),
         }
         diagnostics
@@ -261,13 +261,16 @@ fn next_renewal(renew_at: Option<SystemTime>) -> Option<SystemTime> {
 }
 
 fn stopped() -> Diagnostic {
-    Diagnostic::error("The run is being stopped", "Nothing is opened any more.")
+    Diagnostic::error(
+        "The provider is stopping",
+        "No more resources can be opened.",
+    )
 }
 
 fn foreign_token() -> Diagnostic {
     Diagnostic::error(
-        "Not a lease of this provider",
-        "The private data of the resource is not what the provider gave.",
+        "Unknown lease",
+        "This provider did not issue the resource's private data.",
     )
 }
 

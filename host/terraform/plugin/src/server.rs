@@ -30,13 +30,13 @@ pub enum ServeError {
     #[error("not started by terraform")]
     NotStartedByTerraform,
     /// A client without one could be any process of the user.
-    #[error("terraform gave no certificate to know it by")]
+    #[error("terraform supplied no client certificate")]
     NoClientCertificate,
     /// No key, or no certificate of it.
-    #[error("cannot make a certificate to serve under")]
+    #[error("failed to generate the server certificate")]
     Identity,
     /// The runtime, the signals, the socket or standard output.
-    #[error("cannot start to serve")]
+    #[error("failed to start the server")]
     Io(#[from] io::Error),
 }
 

@@ -181,7 +181,7 @@ fn mistakes_are_told_at_their_attribute() {
         (
             "lifetime = 3",
             "lifetime = 1",
-            "lifetime is at least 2 seconds",
+            "lifetime must be at least 2 seconds",
         ),
         (
             "key_provider.static.main",
@@ -191,7 +191,7 @@ fn mistakes_are_told_at_their_attribute() {
         (
             "key_provider.static.main",
             "static.main",
-            "an address of the form",
+            "must have the form",
         ),
         (
             "subject  = \"ci\"",
@@ -216,7 +216,7 @@ fn a_missing_configuration_is_a_diagnostic() {
     client.write_module(".", configuration);
     let run = client.run(&["plan"]).expect_failure();
     let output = run.output();
-    assert!(output.contains("No configuration"), "{output}");
+    assert!(output.contains("Missing configuration"), "{output}");
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn what_is_wrong_with_the_configuration_is_shown() {
     let grants = "grants {\n storage = true\n}";
     let session = |name: &str| component(name, &guest("session"), grants);
     for (more, told) in [
-        ("variable {".to_owned(), "not valid HCL"),
+        ("variable {".to_owned(), "invalid HCL"),
         (
             "component \"ours\" {\n  path = \"ours.wasm\"\n}\n".to_owned(),
             "ours.wasm cannot be read",
@@ -251,7 +251,7 @@ fn a_lease_that_ends_too_early_is_a_warning() {
     let short = SESSION.replace("lifetime = 3", "lifetime = 3\n  maximum_lifetime = 3");
     let client = Fixture::new(&short);
     let run = client.run(&["apply", "-auto-approve"]).expect_success();
-    let told = "The lease ended while its values were in use";
+    let told = "The lease expired while its values were in use";
     assert!(run.output().contains(told), "{run:?}");
 }
 

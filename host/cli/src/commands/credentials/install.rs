@@ -47,7 +47,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     ))?;
     // The client would show another error, or none.
     match global.load_config() {
-        Err(error) => stderr::warning(&format!("the helper does not work yet: {error:#}")),
+        Err(error) => stderr::warning(&format!("the helper is not ready\n  {error:#}")),
         Ok(config)
             if config
                 .addresses(PluginKind::CredentialsHelper)
@@ -55,7 +55,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
                 .is_none() =>
         {
             stderr::warning(
-                "the helper does not work yet: the configuration has no credentials_helper block",
+                "the helper is not ready\n  the configuration has no credentials_helper block",
             );
         }
         Ok(_) => {}
@@ -66,7 +66,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
 fn home() -> anyhow::Result<PathBuf> {
     let home = env::var_os("HOME").filter(|home| !home.is_empty());
     home.map(PathBuf::from)
-        .context("HOME is not set: pass --directory DIRECTORY")
+        .context("HOME is not set\nhelp: pass --directory DIRECTORY")
 }
 
 fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'static str> {
@@ -74,9 +74,9 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
         .with_context(|| format!("{} cannot be created", files::shown(directory)))?;
     let failed = || format!("{} cannot be created", files::shown(link));
     if fs::read_link(link).is_ok_and(|target| target == program) {
-        return Ok("installed already");
+        return Ok("already installed");
     }
-    match installed(link, "keyhost does not replace it")? {
+    match installed(link, "move it away, then install again")? {
         false => {
             symlink(program, link).with_context(failed)?;
             Ok("installed")
@@ -86,14 +86,17 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
             let new = directory.join(format!(".{HELPER_PROGRAM}.{}", std::process::id()));
             symlink(program, &new).with_context(failed)?;
             fs::rename(&new, link).with_context(failed)?;
-            Ok("installed, in place of another link")
+            Ok("installed, replacing another link")
         }
     }
 }
 
 fn uninstall(link: &Path) -> anyhow::Result<()> {
     let shown = files::shown(link);
-    let done = match installed(link, "keyhost did not put it there")? {
+    let done = match installed(
+        link,
+        "keyhost did not install it; remove it yourself if you no longer need it",
+    )? {
         false => "not installed",
         true => {
             fs::remove_file(link).with_context(|| format!("{shown} cannot be removed"))?;
@@ -111,11 +114,11 @@ fn installed(link: &Path, stays: &str) -> anyhow::Result<bool> {
         return Ok(false);
     }
     let Ok(target) = fs::read_link(link) else {
-        bail!("{shown} exists and is not a link: {stays}");
+        bail!("{shown} exists and is not a symbolic link\nhelp: {stays}");
     };
     let name = target.file_name().unwrap_or_default();
     if !name.as_encoded_bytes().starts_with(b"keyhost") {
-        bail!("{shown} leads to another program: {stays}");
+        bail!("{shown} links to another program\nhelp: {stays}");
     }
     Ok(true)
 }

@@ -82,7 +82,8 @@ impl Values {
             let text = self.find(path)?.text();
             ensure!(
                 !text.contains('\0'),
-                "{path} has a NUL byte, which the variable {variable} cannot have: use --file-descriptor"
+                "cannot set {variable}, because {path} contains a NUL byte\n\
+                 help: use --file-descriptor"
             );
             child.env(variable, text.as_str());
         }
@@ -102,9 +103,10 @@ impl Values {
         let names = self.names();
         let message = match (found.next(), found.next()) {
             (Some(value), None) => return Ok(value),
-            (None, _) => format!("there is no value {path}, only {names}"),
+            (None, _) => format!("unknown output {path}\nhelp: the outputs are {names}"),
             (Some(_), Some(_)) => format!(
-                "several resources have a value {path}: say which, as ADDRESS.{path}, of {names}"
+                "several resources have an output named {path}\n\
+                 help: write ADDRESS.{path}; the outputs are {names}"
             ),
         };
         Err(UsageError(message).into())
@@ -119,7 +121,7 @@ impl Values {
 
     #[cfg(not(target_os = "linux"))]
     pub(super) fn as_file(&self, _: &mut Command) -> anyhow::Result<File> {
-        bail!("`--file-descriptor` needs Linux: use `--env`")
+        bail!("--file-descriptor requires Linux\nhelp: use --env")
     }
 
     /// Puts all values into a file in memory that nobody can change, as JSON,
@@ -128,13 +130,13 @@ impl Values {
     pub(super) fn as_file(&self, child: &mut Command) -> anyhow::Result<File> {
         // It survives the start of the command, which is the next to start.
         let file = memfd_create("keyhost-values", MemfdFlags::ALLOW_SEALING)
-            .context("cannot create a file in memory")?;
+            .context("failed to create an in-memory file")?;
         let mut file = File::from(file);
         let text = Zeroizing::new(serde_json::to_vec(&self.of)?);
         file.write_all(&text)?;
         file.rewind()?;
         let sealed = SealFlags::WRITE | SealFlags::GROW | SealFlags::SHRINK | SealFlags::SEAL;
-        fcntl_add_seals(&file, sealed).context("a file in memory cannot be sealed")?;
+        fcntl_add_seals(&file, sealed).context("failed to seal the in-memory file")?;
         child.env(FILE_VARIABLE, format!("/dev/fd/{}", file.as_raw_fd()));
         Ok(file)
     }

@@ -78,8 +78,13 @@ impl Keeper {
             .stdout(Stdio::piped())
             // Keys of the terminal do not reach it.
             .process_group(0);
-        let mut child = command.spawn().context("the keeper cannot be started")?;
-        let output = child.stdout.take().context("the keeper has no output")?;
+        let mut child = command
+            .spawn()
+            .context("failed to start the lease supervisor")?;
+        let output = child
+            .stdout
+            .take()
+            .context("the lease supervisor has no standard output")?;
         if let Some(input) = &mut child.stdin {
             let mut line = Zeroizing::new(serde_json::to_vec(variables)?);
             line.push(b'\n');
@@ -107,7 +112,7 @@ impl Keeper {
             Ok(status) => match (status.code(), status.signal()) {
                 (Some(code), _) => CommandEnded(u8::try_from(code).unwrap_or(1)).into(),
                 (None, signal) => anyhow!(
-                    "the process that opens the resources was ended by signal {}",
+                    "the lease supervisor was terminated by signal {}",
                     signal.unwrap_or(0)
                 ),
             },
@@ -226,6 +231,6 @@ fn tell(told: &Told) -> anyhow::Result<()> {
     match io::stdout().write_all(&line) {
         // Where nobody reads, nobody waits either: what is open is closed.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
-        written => written.context("the values cannot be passed on"),
+        written => written.context("failed to pass on the ephemeral values"),
     }
 }

@@ -1,4 +1,4 @@
-//! The leases, as the process sees them that runs the command.
+//! The parent process's view of the leases.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, Sender};
@@ -80,7 +80,10 @@ impl<'a> Keeping<'a> {
                 }
                 Event::KeeperGone => {
                     let keeper = self.keeper.take();
-                    return Err(keeper.map_or_else(|| anyhow::anyhow!("no keeper"), Keeper::error));
+                    return Err(keeper.map_or_else(
+                        || anyhow::anyhow!("the lease supervisor is not running"),
+                        Keeper::error,
+                    ));
                 }
                 Event::Ended(_) => {}
             }
@@ -121,11 +124,11 @@ impl<'a> Keeping<'a> {
         let names: Vec<_> = known.iter().map(|lease| lease.address.as_str()).collect();
         let names = names.join(", ");
         stderr::warning(&format!(
-            "the process that kept the leases has ended; this one keeps them now: {names}"
+            "the lease supervisor exited; taking over the leases of {names}"
         ));
         if let Err(error) = self.resume(&known, &mut leases) {
             stderr::warning(&format!(
-                "cannot take over the leases of {names}, which stay open until they expire: {error:#}"
+                "cannot take over the leases of {names}, which stay open until they expire\n  {error:#}"
             ));
             self.has_lost = true;
         }

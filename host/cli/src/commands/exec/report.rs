@@ -21,7 +21,7 @@ pub(super) fn before(global: &Global, command: &Exec, setup: &Setup) {
         (TargetName::Plan, setup.invocation.saves_plan),
     ] {
         if is_written && tofu::is_unencrypted(config, &name) {
-            stderr::warning(&format!("the {name} stays in the clear, as configured"));
+            stderr::warning(&format!("the {name} stays unencrypted, as configured"));
         }
     }
     if setup.migration == Migration::None {
@@ -42,7 +42,7 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
     let is_for_keys =
         setup.provides_keys() && command.addresses.is_empty() && command.migrate_to.is_none();
     if exit_code == 0 && is_unused && is_for_keys {
-        stderr::warning("nothing in this run asked for a key: only tofu reads TF_ENCRYPTION");
+        stderr::warning("the command requested no key; only tofu reads TF_ENCRYPTION");
     }
     // `tofu plan -detailed-exitcode` exits with 2 if there are changes.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();

@@ -19,7 +19,7 @@ pub(super) fn take() -> anyhow::Result<Signals> {
     let ignored = ignored();
     let taken = PASSED_ON.into_iter();
     let taken = taken.filter(|signal| ignored >> (signal - 1) & 1 == 0);
-    Signals::new(taken).context("signals cannot be listened for")
+    Signals::new(taken).context("failed to install signal handlers")
 }
 
 /// The signals that this process was started to ignore, as bits; only Linux tells.

@@ -1,4 +1,4 @@
-# How this module's state is encrypted. The passphrase is read when a key is needed.
+# State encryption for this module. The passphrase is read when a key is needed.
 variable "passphrase" {
   SOURCE
 }

@@ -28,7 +28,8 @@ pub(super) fn make(config: &Path, keyhost: &str) -> anyhow::Result<String> {
     // It may have come with the module, and others know it.
     ensure!(
         fs::symlink_metadata(&secret).is_err(),
-        "{0} is already there, and states may be encrypted with it: to go on with it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, others know it: move it away for a new one",
+        "{0} already exists, and states may be encrypted with it\n\
+         help: to keep using it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, it is not secret, so move it away",
         files::shown(&secret)
     );
     // Before there is anything to commit.
@@ -47,14 +48,14 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
     ensure!(
         !is_tracked(&secret),
-        "git would commit {}, as it did before: run `git rm --cached {}` first",
+        "{} is tracked by git\nhelp: run `git rm --cached {}` first",
         files::shown(&secret),
         files::in_shell(&secret)
     );
     let path = config.with_file_name(".gitignore");
     ensure!(
         !path.is_symlink(),
-        "{} is a link: add {FILE} to it yourself",
+        "{} is a symbolic link\nhelp: add {FILE} to it yourself",
         files::shown(&path)
     );
     let mut ignored = match file::read(&path, LONGEST_GITIGNORE) {
@@ -91,12 +92,13 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
     let name = files::shown(secret);
     ensure!(
         !is_tracked(secret),
-        "{name} is in the repository: run `git rm --cached {}`, and if it was pushed, rotate the passphrase",
+        "{name} is tracked by git\n\
+         help: run `git rm --cached {}`; if it was pushed, rotate the passphrase",
         files::in_shell(secret)
     );
     ensure!(
         !is_listed(secret, &["--others", "--exclude-standard"]),
-        "{name} would be committed: add it to .gitignore"
+        "{name} is not ignored by git\nhelp: add it to .gitignore"
     );
     Ok(())
 }

@@ -1,4 +1,4 @@
-# How this module's state is encrypted: whoever has a key in the file can read it.
+# State encryption for this module. Everyone in the recipients file can decrypt.
 encryption {
   key_provider "age" "team" {
     recipients_file = SOURCE

@@ -25,7 +25,7 @@ pub(super) fn run(global: &Global, what: InitPrint) -> anyhow::Result<()> {
     };
     ensure!(
         !files::is_standard_stream(&global.config_path()),
-        "the configuration is standard input: put it into a file"
+        "tofu cannot use a configuration from standard input\nhelp: save it to a file"
     );
     files::print(tofu::standalone(
         &global.load_config()?,

@@ -10,7 +10,7 @@ use keyhost_config::Config;
 use serde_json::{Value, json};
 
 use crate::cli::Format;
-use crate::error::{SeveralFailed, UsageError};
+use crate::error::{SeveralFailed, UsageError, text};
 use crate::files;
 use crate::side_by_side;
 use crate::stderr;
@@ -70,7 +70,7 @@ impl<'a> Batch<'a> {
                 let entries = entries.map(|(path, result)| match result {
                     Ok((_, entry)) => entry.clone(),
                     Err(error) => {
-                        json!({ "file": path.display().to_string(), "error": format!("{error:#}") })
+                        json!({ "file": path.display().to_string(), "error": text::one_line(error) })
                     }
                 });
                 files::print_json(&entries.collect::<Value>())?;

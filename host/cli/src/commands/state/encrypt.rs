@@ -26,7 +26,10 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
             let plaintext = match contents {
                 Contents::Plain(_, plaintext) => plaintext,
                 Contents::Encrypted(envelope) if envelope.is_hollow() => {
-                    bail!("it says that it is encrypted, and holds nothing: somebody changed it")
+                    bail!(
+                        "the file is marked as encrypted, but has no encrypted data\n\
+                         help: restore it from a backup"
+                    )
                 }
                 // What was interrupted can be repeated.
                 Contents::Encrypted(envelope) if destination.in_place => {
@@ -37,14 +40,20 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
                     return Ok((Sealed::Envelope(envelope), outcome));
                 }
                 Contents::Encrypted(_) => {
-                    bail!("it is encrypted already: `keyhost state rotate` gives it a new key")
+                    bail!(
+                        "the file is already encrypted\n\
+                         help: to re-encrypt it with a new key, use `keyhost state rotate`"
+                    )
                 }
             };
             let (encryption, kind) = target?;
             let sealed = encryption.seal(plaintext, kind)?;
             // OpenTofu lets it pass; here somebody asked for encryption.
             if matches!(sealed, Sealed::Unencrypted(_)) {
-                bail!("the first method is unencrypted: put an encrypting method first");
+                bail!(
+                    "the primary method is `unencrypted`\n\
+                     help: use an encrypting method, and move `unencrypted` into a fallback block"
+                );
             }
             let outcome = Outcome {
                 changed: true,

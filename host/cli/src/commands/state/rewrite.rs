@@ -35,7 +35,7 @@ pub(super) fn run(
     change: impl Fn(&Targets<'_>, Contents) -> anyhow::Result<(Sealed, Outcome)> + Sync,
 ) -> anyhow::Result<()> {
     if !destination.in_place && files.files.len() > 1 {
-        return Err(UsageError("several files need --in-place".to_owned()).into());
+        return Err(UsageError("multiple files require --in-place".to_owned()).into());
     }
     let paths = without_duplicates(&files.files);
     let mut batch = Batch::new(&paths, files.jobs)?;
@@ -51,7 +51,8 @@ pub(super) fn run(
             {
                 ensure!(
                     !files::parent(path).ends_with(".terraform"),
-                    "it is tofu's record of the backend, not a state"
+                    "the file holds tofu's backend settings, not a state\n\
+                     help: leave out the files in .terraform"
                 );
                 let written = destination
                     .in_place
@@ -67,7 +68,7 @@ pub(super) fn run(
                 }
             }
             if let (false, Some(fallback)) = (destination.in_place, &outcome.fallback) {
-                stderr::note(&format!("opened by the fallback {fallback}"));
+                stderr::note(&format!("decrypted by the fallback {fallback}"));
             }
             Ok((sealed, outcome))
         })
@@ -125,14 +126,16 @@ fn replace(
     if in_place && matches!(sealed, Sealed::Unencrypted(_)) {
         files::warn(path, &original.replace_with_plaintext(&content)?);
         if original.is_readable_by_others() {
-            stderr::warning(&format!("{name} is in the clear, and others may read it"));
+            stderr::warning(&format!(
+                "{name} is unencrypted and readable by other users"
+            ));
         }
     } else {
         files::warn(path, &original.replace(&content, access(&sealed))?);
     }
     if in_place && original.has_hard_links() {
         stderr::warning(&format!(
-            "{name} has other names (hard links), which keep the old content"
+            "{name} has other hard links, which keep the old contents"
         ));
     }
     Ok(outcome)
@@ -148,7 +151,7 @@ fn summary(results: &[anyhow::Result<Outcome>], done: &str) -> String {
     let by_fallback = count(|outcome| outcome.fallback.is_some());
     let failed = results.iter().filter(|result| result.is_err()).count();
     for (number, what) in [
-        (by_fallback, "opened by a fallback"),
+        (by_fallback, "decrypted by a fallback"),
         (results.len() - changed - failed, "unchanged"),
         (failed, "failed"),
     ] {

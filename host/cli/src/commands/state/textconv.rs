@@ -21,7 +21,7 @@ pub(crate) fn run(global: &Global, command: &StateTextconv) -> anyhow::Result<()
         Ok(opened) => print(opened.plaintext.expose()),
         Err(error) if error.blame() == Blame::Other => {
             stderr::warning(&format!(
-                "cannot decrypt {}: {error}",
+                "cannot decrypt {}\n  {error}",
                 files::name(&command.file)
             ));
             let digest = hex::encode(Digest::of(&bytes).as_bytes());

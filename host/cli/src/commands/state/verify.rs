@@ -21,7 +21,8 @@ pub(crate) fn run(global: &Global, command: &StateVerify) -> anyhow::Result<()> 
             let opened = encryption.open(contents, kind)?;
             ensure!(
                 !opened.is_altered,
-                "{} opens it, but not in every client: the method had another name, or somebody changed the metadata. `keyhost state rotate` writes it anew",
+                "{} decrypts the file, but tofu may not, because the method was renamed or the metadata was modified\n\
+                 help: re-encrypt it with `keyhost state rotate`",
                 opened.method
             );
             let (target, method) = (&encryption.target().name, &opened.method);

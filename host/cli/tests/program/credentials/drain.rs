@@ -23,7 +23,7 @@ fn assert_drained(scene: &Scene, arguments: &[&str], code: i32, words: &[&str]) 
 
 #[test]
 fn of_a_bad_host() {
-    assert_drained(&Scene::stored(), &["store", "a/b"], 2, &["not a host"]);
+    assert_drained(&Scene::stored(), &["store", "a/b"], 2, &["invalid host"]);
 }
 
 #[test]

@@ -44,11 +44,11 @@ fn it_is_read_only_and_reads_its_input_to_the_end() {
     input.resize(1 << 20, b' ');
     let mut store = command(&scene, "t", &["store", "example.com"]);
     let answer = drained(&mut store, &input);
-    refused(&answer, 1, &["change the variable for example.com"]);
+    refused(&answer, 1, &["change the token for example.com"]);
     assert!(!shows(answer.stderr.as_bytes(), TOKEN), "{}", answer.stderr);
     for host in ["example.com", "example.org"] {
         let answer = call(&scene, "t", &["forget", host]);
-        refused(&answer, 1, &["change the variable", host]);
+        refused(&answer, 1, &["change the token", host]);
     }
     done(&call(&scene, TOKEN, &["get", "example.com"]), &kept());
 }

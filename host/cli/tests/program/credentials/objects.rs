@@ -43,7 +43,7 @@ fn what_is_no_object_is_refused() {
         format!("{{\"token\":{quoted},}}"),
     ] {
         let answer = scene.store("example.com", &text);
-        refused(&answer, 1, &["example.com", "not one JSON object"]);
+        refused(&answer, 1, &["example.com", "expected one JSON object"]);
         assert!(!shows(answer.stderr.as_bytes(), TOKEN), "{}", answer.stderr);
     }
     assert!(!scene.database().exists());

@@ -126,7 +126,7 @@ fn a_token_comes_from_the_server() {
 
     let config = std::fs::read_to_string(scene.config()).expect("configuration");
     scene.configure(&config.replace(ACCESS, "another-token-of-nobody"));
-    refused(&scene.get("example.com"), 1, &["does not let this token"]);
+    refused(&scene.get("example.com"), 1, &["denied this token"]);
 }
 
 #[test]
@@ -139,7 +139,7 @@ fn a_certificate_proves_the_server() {
     refused(&right.get("example.com"), 1, &["certificate"]);
 }
 
-/// As when DNS leads to another server: its certificate is one for another name, or it
+/// As when DNS redirects to another server: its certificate is one for another name, or it
 /// has none.
 #[test]
 fn a_server_of_another_name_is_told_nothing() {
@@ -175,7 +175,11 @@ fn a_redirect_leads_nowhere() {
         other.place
     ));
     let scene = scene(&format!("http://{}", granted.place), &granted.place);
-    refused(&scene.get("example.com"), 1, &["leads to another server"]);
+    refused(
+        &scene.get("example.com"),
+        1,
+        &["redirects to another server"],
+    );
     assert_eq!(granted.end().len(), 1);
     assert!(other.end().is_empty());
 }
@@ -185,6 +189,6 @@ fn what_is_not_granted_is_not_reached() {
     let other = Listener::start(String::new());
     let scene = scene(&format!("http://{}", other.place), "bao.example.com");
     let grant = format!("`grants {{ network = [\"{}\"] }}`", other.place);
-    refused(&scene.get("example.com"), 1, &["may not reach", &grant]);
+    refused(&scene.get("example.com"), 1, &["is not granted", &grant]);
     assert!(other.end().is_empty());
 }

@@ -36,7 +36,10 @@ fn what_is_no_host_is_refused_before_anything_runs() {
         for verb in ["get", "store", "forget"] {
             let answer = run(&mut scene.command(&[verb, host]), b"{\"token\":\"t\"}");
             refused(&answer, 2, &["error:"]);
-            let line = answer.stderr.trim_end();
+            let line = answer
+                .stderr
+                .trim_end()
+                .replacen("\nhelp: use the form", "", 1);
             assert!(!line.chars().any(char::is_control), "{verb} {line:?}");
             assert!(!line.contains('\u{202e}'), "{verb} {line:?}");
         }

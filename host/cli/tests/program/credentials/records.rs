@@ -13,7 +13,11 @@ fn a_record_opens_for_its_own_host_alone() {
     let record = record.expect("record");
     for host in ["example.org", "example.com:8443", "com"] {
         storage.set(RECORDS, host, &record).expect("set");
-        refused(&scene.get(host), 1, &[host, "does not decrypt"]);
+        refused(
+            &scene.get(host),
+            1,
+            &[host, "cannot decrypt the store's entry"],
+        );
     }
     done(&scene.get("example.com"), &kept());
 }
@@ -121,7 +125,7 @@ fn a_damaged_key_opens_nothing_and_is_left() {
         storage.set(KEY.0, KEY.1, bad.as_bytes()).expect("set");
         let store = || scene.store("b.example", &object(TOKEN));
         for answer in [scene.get("example.com"), store()] {
-            refused(&answer, 1, &["the storage's key"]);
+            refused(&answer, 1, &["the store's key"]);
         }
         let after = storage.get(KEY.0, KEY.1).expect("it reads");
         assert_eq!(after.as_deref(), Some(bad.as_bytes()));

@@ -149,7 +149,7 @@ fn a_wrong_address_is_told_without_its_password() {
         PASSWORD.to_owned(),
     ] {
         let answer = machine(&url, "s").get("example.com");
-        refused(&answer, 3, &["address"]);
+        refused(&answer, 3, &["invalid Redis URL"]);
         assert!(!shows(answer.stderr.as_bytes(), PASSWORD), "{url}");
     }
 }
@@ -165,7 +165,7 @@ fn another_key_overwrites_nothing() {
     refused(
         &scene.get("example.com"),
         1,
-        &["cannot decrypt the storage's key"],
+        &["cannot decrypt the store's key"],
     );
     scene.configure(&config);
     done(&scene.get("example.com"), &kept());

@@ -67,7 +67,7 @@ fn a_helper_gets_no_token_of_another() {
         .set("credentials/other", "example.com", &record);
     moved.expect("set");
     let answer = run(&["get", "example.com", "--helper", "other"], "");
-    refused(&answer, 1, &["does not decrypt"]);
+    refused(&answer, 1, &["cannot decrypt the store's entry"]);
 }
 
 /// Who writes the storage and the states does not get the one's key as the other's content.
@@ -83,7 +83,7 @@ fn the_storages_key_is_no_state() {
     let mut decrypt = crate::support::program();
     decrypt.current_dir(scene.directory.path());
     let answer = crate::support::run(decrypt.args(["state", "decrypt", "a.tfstate"]), b"");
-    refused(&answer, 1, &["it is not a state"]);
+    refused(&answer, 1, &["the file is not a state"]);
 }
 
 #[test]

@@ -150,5 +150,5 @@ fn endless_printing_meets_the_limit() {
 #[test]
 fn an_exit_ends_the_guest_alone() {
     let text = told_by("wasi_exit");
-    assert!(text.contains("it called exit, with the status 0"), "{text}");
+    assert!(text.contains("exit was called with status 0"), "{text}");
 }

@@ -105,7 +105,7 @@ fn a_writer_need_not_read_and_a_reader_need_not_write() {
     refused(
         &denied,
         &[
-            "denied the token of BAO_TOKEN access to transit/decrypt/tofu",
+            "denied the token from BAO_TOKEN access to transit/decrypt/tofu",
             "\"update\"",
         ],
     );

@@ -31,7 +31,12 @@ fn an_interpreter_that_needs_more_memory_is_told_so() {
 #[test]
 fn an_interpreter_that_needs_more_fuel_is_told_so() {
     for language in ["Python", "JavaScript"] {
-        assert_meets(language, "fuel", "10000", "more than 10,000 instructions");
+        assert_meets(
+            language,
+            "fuel",
+            "10000",
+            "exceeded the limit of 10,000 instructions",
+        );
     }
 }
 

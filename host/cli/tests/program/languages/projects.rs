@@ -130,11 +130,11 @@ fn nothing_is_written_over_or_left_half() {
     fs::write(parent.join("taken"), "mine").expect("file");
     fs::create_dir_all(parent.join("full/of")).expect("directory");
     for (name, expected) in [
-        ("taken", "exists already"),
-        ("full", "exists already"),
-        ("../out", "lower-case letters"),
-        ("Upper", "lower-case letters"),
-        ("", "lower-case letters"),
+        ("taken", "already exists"),
+        ("full", "already exists"),
+        ("../out", "lowercase letters"),
+        ("Upper", "lowercase letters"),
+        ("", "lowercase letters"),
     ] {
         let output = Command::new(KEYHOST)
             .args(["new", name, "--language", "c"])
@@ -159,7 +159,7 @@ fn nothing_is_written_over_or_left_half() {
         .expect("keyhost");
     assert!(!output.status.success());
     let text = String::from_utf8_lossy(&output.stderr);
-    assert!(text.contains("no directory no/such"), "{text}");
+    assert!(text.contains("no/such does not exist"), "{text}");
     assert_eq!(fs::read(parent.join("taken")).expect("file"), b"mine");
     let left: Vec<_> = fs::read_dir(&parent).expect("directory").collect();
     assert_eq!(left.len(), 2, "{left:?}");

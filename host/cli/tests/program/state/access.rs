@@ -72,7 +72,7 @@ fn a_directory_that_cannot_be_written_keeps_its_file() {
     assert_eq!(output.status.code(), Some(1), "{said}");
     assert!(
         said.contains(
-            "a cannot be rotated: no file can be made in its directory: Permission denied"
+            "a cannot be rotated\n  cannot create a file in the parent directory: Permission denied"
         ),
         "{said}"
     );
@@ -92,7 +92,7 @@ fn what_another_process_has_locked_stays() {
     fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).expect("lock");
     let said = failed(scene.run(&["rotate", "locked", "free"]), 1);
     assert!(
-        said.contains("locked cannot be rotated: another process has locked it: is tofu running?"),
+        said.contains("locked cannot be rotated\n  another process has locked the file\nhelp: if tofu is running, wait for it to finish"),
         "{said}"
     );
     assert_eq!(scene.text("locked"), envelope);
@@ -121,7 +121,7 @@ fn an_output_that_exists_is_locked_and_keeps_its_owner() {
     let said = failed(scene.run(&["encrypt", "plain", "-o", "output"]), 1);
     assert_eq!(
         said,
-        "error: output cannot be written: another process has locked it: is tofu running?\n"
+        "error: output cannot be written\n  another process has locked the file\nhelp: if tofu is running, wait for it to finish\n"
     );
     assert_eq!(scene.text("output"), "old");
     drop(file);
@@ -151,7 +151,7 @@ fn an_output_that_is_the_input_is_locked_throughout() {
     fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).expect("lock");
     let said = failed(scene.run(&["encrypt", "a", "-o", "link"]), 1);
     assert!(
-        said.contains("a cannot be encrypted: another process has locked it"),
+        said.contains("a cannot be encrypted\n  another process has locked the file"),
         "{said}"
     );
     assert_eq!(scene.text("a"), plain);

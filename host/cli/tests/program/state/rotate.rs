@@ -11,7 +11,10 @@ fn a_rotated_state_opens_with_the_new_passphrase_alone() {
     let (envelope, plaintext) = opentofu_state();
     scene.write("terraform.tfstate", &envelope);
     let run = scene.run(&["rotate", "terraform.tfstate"]);
-    assert_eq!(run.stderr, "1 of 1 files rotated, 1 opened by a fallback\n");
+    assert_eq!(
+        run.stderr,
+        "1 of 1 files rotated, 1 decrypted by a fallback\n"
+    );
     assert_eq!(done(run), "");
     let read = Read::of(&scene.read("terraform.tfstate"));
     assert_eq!(read.metadata_keys(), [NEW_KEY]);

@@ -72,7 +72,7 @@ fn check(vector: &Value, outcome: &str) -> Result<(), String> {
         Ok((config, targets)) => set_up(config, targets),
         Err(error) => {
             let text = error.to_string();
-            if !text.starts_with("TF_ENCRYPTION:") || text.contains('\n') {
+            if !text.starts_with("TF_ENCRYPTION:") || text.contains("\n ") {
                 return Err(format!("it is not told where: {text}"));
             }
             if let (Some(theirs), Some(ours)) = (line(vector), error.line())

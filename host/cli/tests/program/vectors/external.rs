@@ -33,7 +33,8 @@ fn programs_have_the_same_outcome_as_in_opentofu() {
         let agrees = match &result {
             Ok(key) => round_trips && first["EncryptionKeyHex"] == *key,
             Err(error) => {
-                let is_rejected = error.contains("does not speak") || error.contains("failed with");
+                let is_rejected =
+                    error.contains("does not follow") || error.contains("failed with");
                 !round_trips && is_rejected == first["Error"].is_string() && !error.contains(KEY)
             }
         };

@@ -227,7 +227,7 @@ fn a_renamed_provider_is_told_which_metadata_there_is() {
     .expect_err("no metadata");
     assert!(message.contains("key_provider.pbkdf2.old"), "{message}");
     assert!(
-        message.contains("under key_provider.pbkdf2.new only"),
+        message.contains("found only key_provider.pbkdf2.new"),
         "{message}"
     );
 }

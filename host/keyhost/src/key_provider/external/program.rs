@@ -30,17 +30,24 @@ pub(crate) struct Protocol<T> {
 /// Why a program gave no response.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProgramError {
-    #[error("the program {0} cannot be run: {1}")]
+    #[error("failed to run the program {0}\n  {1}\nhelp: check the command")]
     Start(String, std::io::Error),
-    #[error("cannot communicate with the program {0}: {1}")]
+    #[error("cannot communicate with the program {0}\n  {1}\nhelp: check the command")]
     Pipe(String, std::io::Error),
-    #[error("the program {0} failed with {1}; run this in a terminal to see why")]
+    #[error(
+        "the program {0} failed with {1}\n\
+         help: run this command in a terminal to see the program's messages"
+    )]
     Failed(String, ExitStatus),
-    #[error("the program {0} was stopped after {1} seconds")]
+    #[error(
+        "the program {0} timed out after {1} seconds\nhelp: check whether it is waiting for input"
+    )]
     Timeout(String, u64),
-    #[error("the program {0} was stopped: its answer exceeds {1} bytes")]
+    #[error("the response of the program {0} exceeds {1} bytes\nhelp: check the command")]
     TooLong(String, usize),
-    #[error("the program {0} does not speak OpenTofu's external {1} protocol: {2}")]
+    #[error(
+        "the program {0} does not follow OpenTofu's external {1} protocol\n  {2}\nhelp: check the command; it must print nothing else on standard output"
+    )]
     Invalid(String, &'static str, &'static str),
 }
 
@@ -91,7 +98,7 @@ impl<T> Protocol<T> {
 
     /// Parses a program's complete output.
     pub(crate) fn parse(&self, output: &[u8]) -> Result<T, &'static str> {
-        (self.parse_body)(self.body(output)?.ok_or("it wrote no header line")?)
+        (self.parse_body)(self.body(output)?.ok_or("missing header line")?)
     }
 
     /// Checks the header and returns what follows it, or `None` if the header is incomplete.
@@ -100,10 +107,10 @@ impl<T> Protocol<T> {
         let end = match memchr::memchr(b'\n', start) {
             Some(end) => end,
             None if start.len() < MAXIMUM_HEADER_LENGTH => return Ok(None),
-            None => return Err("its first line is too long"),
+            None => return Err("the header line is too long"),
         };
         let header: Header = serde_json::from_slice(&start[..end])
-            .map_err(|_| "its first line is not a header with a magic and a version")?;
+            .map_err(|_| "expected a header with `magic` and `version` on the first line")?;
         if header.magic != self.magic {
             return Err("invalid magic string in header");
         }

@@ -22,9 +22,9 @@ impl Keyring {
         *left = less;
         match &self.entries[entry].made {
             Made::Given(_, name) | Made::Passphrase(_, name) => name.clone(),
-            Made::Concealed(_) => "bytes that the component made up".to_owned(),
+            Made::Concealed(_) => "bytes that the component chose".to_owned(),
             Made::Xor(a, b) => format!(
-                "the exclusive or of {} and {}",
+                "the XOR of {} and {}",
                 self.explain_entry(*a, left),
                 self.explain_entry(*b, left)
             ),

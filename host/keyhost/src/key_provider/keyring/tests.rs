@@ -271,7 +271,7 @@ fn computes_what_the_steps_say() {
     );
     assert_eq!(
         keyring.explain(last),
-        "the exclusive or of PBKDF2-SHA256, 1,000 iterations, of `key` and `key`"
+        "the XOR of PBKDF2-SHA256, 1,000 iterations, of `key` and `key`"
     );
 }
 

@@ -37,6 +37,6 @@ fn parse_body(body: &[u8]) -> Result<Secret, &'static str> {
             STANDARD.decode(text.as_bytes())
         }
     };
-    let payload = payload.map_err(|_| "its payload is not standard base64 with padding")?;
+    let payload = payload.map_err(|_| "`payload` is not standard base64 with padding")?;
     Ok(Secret::new(payload))
 }

@@ -72,9 +72,9 @@ fn large_payloads_go_both_ways_at_once() {
 fn what_does_not_speak_the_protocol_is_refused() {
     let good = r#"{"payload":"YQ=="}"#;
     for (script, part) in [
-        ("true".to_owned(), "no header line"),
-        (format!("printf '%s' '{good}'"), "no header line"),
-        (format!("echo '{good}'"), "first line is not a header"),
+        ("true".to_owned(), "missing header line"),
+        (format!("printf '%s' '{good}'"), "missing header line"),
+        (format!("echo '{good}'"), "expected a header"),
         (
             r#"echo '{"magic":"OpenTofu-External-Key-Provider","version":1}'"#.to_owned(),
             "invalid magic",
@@ -85,11 +85,11 @@ fn what_does_not_speak_the_protocol_is_refused() {
         ),
         (
             r#"echo '{"magic":"OpenTofu-External-Encryption-Method","version":"1"}'"#.to_owned(),
-            "first line is not a header",
+            "expected a header",
         ),
         (
             "head -c 5000 /dev/zero".to_owned(),
-            "first line is too long",
+            "header line is too long",
         ),
         (HEADER.to_owned(), "expected a JSON object"),
         (
@@ -115,7 +115,7 @@ fn a_failure_shows_nothing_of_what_the_program_said() {
     let message = error("tee /dev/stderr >/dev/null; echo no such key >&2; exit 7");
     assert_eq!(
         message,
-        "the program sh failed with exit status: 7; run this in a terminal to see why"
+        "the program sh failed with exit status: 7\nhelp: run this command in a terminal to see the program's messages"
     );
     let message = error("kill -9 $$");
     assert!(message.contains("signal: 9"), "{message}");
@@ -126,7 +126,7 @@ fn a_program_that_is_missing_is_named() {
     let command = vec!["/nowhere/program".to_owned(), "--token=x".to_owned()];
     let message = run(&command, None, b"x").expect_err("missing");
     assert!(
-        message.starts_with("the program /nowhere/program cannot be run"),
+        message.starts_with("failed to run the program /nowhere/program"),
         "{message}"
     );
     assert!(!message.contains("token"), "{message}");
@@ -137,7 +137,10 @@ fn a_program_that_is_missing_is_named() {
 fn endless_output_is_stopped() {
     let begun = Instant::now();
     let message = error(&format!("{HEADER}; exec yes"));
-    assert!(message.contains("its answer exceeds"), "{message}");
+    assert!(
+        message.contains("the response of the program sh exceeds"),
+        "{message}"
+    );
     assert!(begun.elapsed() < TIMEOUT / 2);
 }
 
@@ -176,7 +179,7 @@ fn a_program_that_hangs_is_stopped_and_waited_for() {
         let script = format!("echo $$ >{}; echo waiting >&2; {hang}", file.display());
         let limit = Duration::from_millis(300);
         let result = run_within(limit, &shell(&script), None, b"x");
-        let stopped = "the program sh was stopped after 0 seconds";
+        let stopped = "the program sh timed out after 0 seconds";
         assert_eq!(result.expect_err(hang), stopped, "{hang}");
         let pid = fs::read_to_string(&file).expect("pid");
         let process = format!("/proc/{}", pid.trim());

@@ -165,7 +165,7 @@ impl TokenSource for Credentials {
         self.cache.get(|| self.fetch()).map_err(|error| {
             let help = self.method.help();
             Error::Failed(format!(
-                "failed to get an Azure token: {error}\nhelp: {help}"
+                "failed to get an Azure token\n  {error}\nhelp: {help}"
             ))
         })
     }

@@ -45,7 +45,9 @@ impl Credentials {
 
     pub(super) fn from_json(json: &Secret, origin: &str) -> Result<Self> {
         let invalid = |reason| {
-            Error::Configuration(format!("invalid Google credentials in {origin}: {reason}"))
+            Error::Configuration(format!(
+                "invalid Google credentials in {origin}\n  {reason}"
+            ))
         };
         // Syntax errors give a position and quote nothing.
         let file: Value =
@@ -102,7 +104,7 @@ impl TokenSource for Credentials {
         let (credentials, token) = fetched.map_err(|error| {
             let help = self.help;
             Error::Failed(format!(
-                "failed to get a Google token: {error}\nhelp: {help}"
+                "failed to get a Google token\n  {error}\nhelp: {help}"
             ))
         })?;
         *current = Some(credentials);

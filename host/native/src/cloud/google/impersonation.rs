@@ -87,11 +87,16 @@ impl TokenSource for Impersonation {
     fn token(&self) -> Result<Secret> {
         self.cache.get(|| {
             let expiry = SystemTime::now() + LIFETIME;
-            let response = self.client.send(&self.request.clone().bearer(&self.source.token()?)?)?;
+            let response = self
+                .client
+                .send(&self.request.clone().bearer(&self.source.token()?)?)?;
             match response.json::<Generated>() {
-                Some(token) if response.status.is_success() => Ok((token.access_token.into(), expiry)),
+                Some(token) if response.status.is_success() => {
+                    Ok((token.access_token.into(), expiry))
+                }
                 _ => Err(Error::Failed(format!(
-                    "failed to impersonate {} with {}: {}\nhelp: the caller needs roles/iam.serviceAccountTokenCreator on that account",
+                    "failed to impersonate {} with {}\n  {}\n\
+                     help: the caller needs roles/iam.serviceAccountTokenCreator on that account",
                     self.account,
                     self.source.identity(),
                     response.summary()

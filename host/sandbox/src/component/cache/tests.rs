@@ -75,7 +75,7 @@ fn a_directory_that_others_can_write_is_not_used() {
     let cache = fixture.directory.path().join("cache");
     fs::set_permissions(&cache, fs::Permissions::from_mode(0o777)).expect("chmod");
     fixture.compile();
-    assert!(fixture.warnings()[0].contains("other users can write"));
+    assert!(fixture.warnings()[0].contains("writable by other users"));
 }
 
 #[test]

@@ -56,10 +56,7 @@ impl Definitions {
         match payload {
             Payload::ComponentTypeSection(section) => {
                 for ty in section.clone() {
-                    ensure!(
-                        !is_nested(&ty?),
-                        "it has types of instances with instances in them, which keyhost does not support"
-                    );
+                    ensure!(!is_nested(&ty?), "nested instance types are not supported");
                     add(1);
                 }
             }
@@ -147,9 +144,7 @@ impl Definitions {
 }
 
 fn imported() -> wasmtime::Error {
-    format_err!(
-        "it instantiates a component or module that it imports, which keyhost does not support"
-    )
+    format_err!("instantiating an imported component or module is not supported")
 }
 
 /// The validator copies an instance wherever another one has it, so that a few

@@ -63,12 +63,9 @@ fn what_is_too_heavy_is_not_validated() {
 #[test]
 fn what_no_toolchain_writes_is_named() {
     let imported = "(import \"m\" (core module $m)) (core instance (instantiate $m))";
-    assert_refused(
-        imported,
-        "instantiates a component or module that it imports",
-    );
+    assert_refused(imported, "instantiating an imported component or module");
     let nested = "(type (instance (export \"i\" (instance))))";
-    assert_refused(nested, "instances with instances in them");
+    assert_refused(nested, "nested instance types");
 }
 
 #[test]

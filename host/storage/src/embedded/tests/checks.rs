@@ -60,7 +60,7 @@ fn a_directory_that_others_can_write() {
         };
         for mode in [0o720, 0o702, 0o1777] {
             set_mode(place.directory.path(), mode);
-            assert_insecure(&storage, "other users can write the directory");
+            assert_insecure(&storage, "the directory is writable by other users");
         }
         set_mode(place.directory.path(), 0o755);
         storage.set("b", "k", b"v").expect("others may look in");
@@ -88,9 +88,9 @@ fn a_symbolic_link() {
     target.filled();
     let place = Place::new();
     symlink(target.path(), place.path()).expect("the link is made");
-    assert_insecure(&place.storage(), "it is a symbolic link");
+    assert_insecure(&place.storage(), "the path is a symbolic link");
     fs::remove_file(target.path()).expect("the file is removed");
-    assert_insecure(&place.storage(), "it is a symbolic link");
+    assert_insecure(&place.storage(), "the path is a symbolic link");
     assert!(!target.path().exists());
 }
 
@@ -98,16 +98,16 @@ fn a_symbolic_link() {
 fn no_regular_file() {
     let place = Place::new();
     fs::create_dir(place.path()).expect("the directory is made");
-    assert_damaged(&place.storage(), "it is not a regular file");
+    assert_damaged(&place.storage(), "not a regular file");
 }
 
 #[test]
 fn no_database_is_left_as_it_is() {
     for (bytes, text) in [
-        (&b""[..], "it is empty"),
-        (b"text", "it is no redb database"),
-        (&[0; 100_000], "it is no redb database"),
-        (b"redb\x1a\x0a\xa9\x0d\x0a and no more", "is damaged: "),
+        (&b""[..], "the file is empty"),
+        (b"text", "not a redb database"),
+        (&[0; 100_000], "not a redb database"),
+        (b"redb\x1a\x0a\xa9\x0d\x0a and no more", "is damaged\n  "),
     ] {
         let place = Place::new();
         fs::write(place.path(), bytes).expect("the file is written");
@@ -127,7 +127,7 @@ fn a_file_whose_end_is_missing() {
         let file = file.expect("the file opens");
         file.set_len(length * (4 - part) / 4).expect("it is cut");
         let before = fs::read(place.path()).expect("the file is there");
-        assert_damaged(&storage, "is damaged: ");
+        assert_damaged(&storage, "is damaged\n  ");
         assert!(fs::read(place.path()).expect("the file is there") == before);
     }
 }
@@ -142,7 +142,7 @@ fn the_database_of_another_program() {
     write.commit().expect("the write ends");
     drop(database);
     set_mode(&place.path(), 0o600);
-    assert_damaged(&place.storage(), "it is the database of another program");
+    assert_damaged(&place.storage(), "the database belongs to another program");
 }
 
 /// Writing checks the whole file. Reading does not: a change inside of a value

@@ -58,7 +58,7 @@ impl Provider {
     /// The type of that full name.
     async fn resource_type(&self, full_name: &str) -> Result<&ResourceType, Vec<Diagnostic>> {
         self.types().await?.find(full_name).ok_or_else(|| {
-            let summary = format!("There is no ephemeral resource `{full_name}`");
+            let summary = format!("Unknown ephemeral resource `{full_name}`");
             vec![Diagnostic::error(summary, "")]
         })
     }

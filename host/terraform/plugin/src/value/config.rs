@@ -16,7 +16,7 @@ pub(crate) enum DecodeError {
     Malformed,
     #[error("the configuration is not an object")]
     NotAnObject,
-    #[error("attribute `{0}` is not of its type")]
+    #[error("attribute `{0}` has the wrong type")]
     WrongType(String),
 }
 

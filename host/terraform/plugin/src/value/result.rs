@@ -19,7 +19,10 @@ fn unknown() -> rmpv::Value {
 
 /// What is wrong with the values that a program gave.
 fn wrong(detail: &str) -> Vec<Diagnostic> {
-    vec![Diagnostic::error("The provider gave wrong values", detail)]
+    vec![Diagnostic::error(
+        "The provider returned invalid values",
+        detail,
+    )]
 }
 
 /// Every attribute: what is configured as it came, what is computed from `values`,
@@ -47,7 +50,7 @@ pub(crate) fn opened(
         let name = &attribute.name;
         match values.get(name) {
             Some(value) => from_json(value, attribute.kind)
-                .ok_or_else(|| wrong(&format!("`{name}` is not of the type that its schema says"))),
+                .ok_or_else(|| wrong(&format!("`{name}` does not have the type in its schema"))),
             None => Ok(config.as_sent(name)),
         }
     })
@@ -78,7 +81,7 @@ fn object(
     let entries: Vec<_> = attributes.iter().map(entry).collect::<Result<_, _>>()?;
     let mut msgpack = Vec::new();
     rmpv::encode::write_value(&mut msgpack, &rmpv::Value::Map(entries))
-        .map_err(|_| wrong("the values do not fit into a message"))?;
+        .map_err(|_| wrong("the values exceed the message size limit"))?;
     Ok(DynamicValue {
         msgpack,
         json: Vec::new(),

@@ -33,7 +33,7 @@ fn a_panic_fails_the_plan_like_an_error() {
 
 #[test]
 fn wrong_values_fail_the_plan_and_close() {
-    plan_fails_saying("values", "The provider gave wrong values");
+    plan_fails_saying("values", "The provider returned invalid values");
 }
 
 #[test]

@@ -67,7 +67,7 @@ async fn closes_at_once_what_gave_wrong_values() {
     assert!(response.result.is_none());
     assert_eq!(
         response.diagnostics[0].detail,
-        "`token` is not of the type that its schema says"
+        "`token` does not have the type in its schema"
     );
     assert_eq!(fake.calls(), ["types", "open n", "close n"]);
 }
@@ -166,7 +166,7 @@ async fn stopping_closes_and_opens_no_more() {
     let stopped = provider.stop_provider(Request::new(stop::Request {})).await;
     assert_eq!(stopped.expect("a response").into_inner().error, "");
     let refused = open(&provider, NAMED, false).await;
-    assert_eq!(refused.diagnostics[0].summary, "The run is being stopped");
+    assert_eq!(refused.diagnostics[0].summary, "The provider is stopping");
     let request = close::Request {
         type_name: "fake_session".to_owned(),
         private: opened.private,

@@ -1,0 +1,62 @@
+//! The layout of an error message: a summary, an indented line per cause, then `help:` lines.
+//!
+//! Untrusted text must go through [`shown_text::fit`](crate::shown_text::fit) before it becomes
+//! part of a message, so that it cannot add lines.
+
+const HELP: &str = "help: ";
+
+/// Moves the help lines of nested messages to the end, and removes repeated ones.
+pub fn arrange(message: &str) -> String {
+    let (help, mut lines): (Vec<_>, Vec<_>) =
+        message.lines().partition(|line| line.starts_with(HELP));
+    for line in help {
+        if !lines.contains(&line) {
+            lines.push(line);
+        }
+    }
+    lines.join("\n")
+}
+
+/// Like [`arrange`], and adds general help unless a cause has its own.
+pub fn with_help(message: &str, help: Option<&str>) -> String {
+    match help {
+        Some(help) if !message.lines().any(|line| line.starts_with(HELP)) => {
+            format!("{message}\n{HELP}{help}")
+        }
+        _ => arrange(message),
+    }
+}
+
+/// Joins a message's lines, for a JSON field or a row of a report.
+pub fn one_line(message: &str) -> String {
+    arrange(message)
+        .replace("\nhelp: ", "; ")
+        .replace("\n  ", ": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{arrange, one_line, with_help};
+
+    const NESTED: &str = "failed\n  a\nhelp: x\n  b\nhelp: y\n  c\nhelp: x";
+
+    #[test]
+    fn each_help_line_appears_once_after_the_causes() {
+        assert_eq!(arrange(NESTED), "failed\n  a\n  b\n  c\nhelp: x\nhelp: y");
+        assert_eq!(one_line(NESTED), "failed: a: b: c; x; y");
+    }
+
+    #[test]
+    fn specific_help_replaces_general_help() {
+        assert_eq!(with_help("a\nhelp: x", Some("z")), "a\nhelp: x");
+        assert_eq!(with_help("a", Some("z")), "a\nhelp: z");
+    }
+
+    #[test]
+    fn a_cause_cannot_pose_as_help() {
+        assert_eq!(
+            with_help("a\n  help: x", Some("z")),
+            "a\n  help: x\nhelp: z"
+        );
+    }
+}
