@@ -1,5 +1,4 @@
-//! From a block's attributes to what a component receives, ruled by
-//! the attributes that the component declares.
+//! Decodes a block's attributes according to the component's descriptor.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
 use keyhost_secrets::secret::{KeyPair, Secret};

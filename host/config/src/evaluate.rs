@@ -241,7 +241,7 @@ impl<'a> Evaluator<'a> {
             (Err(_), true) => return Ok(()),
             (Err(cause), false) => return Err(self.unset(name, span, &cause)),
             (Ok(_), true) => format!(
-                "the value given for the variable {name} differs from this source\n\
+                "the value given for the variable {name} differs from its `file` or `command`\n\
                  help: unset {OWN_PREFIX}{name}, or update the source"
             ),
             (Ok(_), false) => format!(

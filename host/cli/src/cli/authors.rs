@@ -25,7 +25,7 @@ pub(crate) struct New {
 
 #[derive(Args)]
 pub(crate) struct Componentize {
-    /// The core module, built with bindings of the contract
+    /// The core module, built with the plugin API's bindings
     #[arg(value_name = "CORE_WASM")]
     pub(crate) module: PathBuf,
     /// The kind of plugin [default: detected from its exports]

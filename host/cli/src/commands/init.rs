@@ -52,7 +52,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         ensure!(
             names_no_key,
             "{name} already exists\n\
-             help: edit the key provider in that file, or remove the file"
+             help: to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
         );
         let found = global.load_config()?;
         tofu::standalone(&found, files::parent(&config), &[], Form::Environment)?;

@@ -49,7 +49,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     ));
     if rekeyed > 0 {
         stderr::note(
-            "note: old bucket versions, backups and commits keep their old key, or none; delete them or change the secrets in them",
+            "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",
         );
     }
     error::fail_if_any(&errors)

@@ -30,7 +30,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
                 }
             }
             Err(error) => {
-                let error = error.context(place.name());
+                let error = error.context(format!("cannot examine {}", place.name()));
                 stderr::error(&error);
                 errors.push(error);
             }
@@ -47,7 +47,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     };
     ensure!(
         !command.check || outdated.is_empty(),
-        "the configuration differs from {}\nhelp: if it is up to date, run `{} rekey{option}` on the same directories",
+        "the configuration differs from {}\nhelp: if the configuration is current and you can decrypt the states, run `{} rekey{option}` on the same directories",
         modules::count(outdated.len()),
         global.keyhost()
     );

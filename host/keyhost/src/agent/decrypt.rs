@@ -193,7 +193,7 @@ fn explain(subject: &str, config: &str, target: &TargetName, causes: &[String]) 
             "run once with `--migrate-from opentofu` if OpenTofu encrypted it with the same settings, or with `--migrate-from method.TYPE.NAME` for a method of the module"
         }
         _ => {
-            "check the passphrase or key; if it was changed, add the old method as a fallback, or run once with `--migrate-from method.TYPE.NAME` for a method of the module"
+            "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"
         }
     };
     let causes = match causes {

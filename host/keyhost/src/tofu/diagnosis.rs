@@ -54,7 +54,7 @@ impl Finding {
         match self {
             Self::UnencryptedState(path) => {
                 format!(
-                    "{} is not encrypted yet\nhelp: run once with --migrate-from unencrypted",
+                    "{} is not encrypted yet\nhelp: encrypt it with `{keyhost} rekey --migrate-from unencrypted`",
                     shown(path)
                 )
             }

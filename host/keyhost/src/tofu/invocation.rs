@@ -30,7 +30,7 @@ pub struct Invocation {
     pub mode: Mode,
     /// The value of `-chdir`, or an empty path for the working directory.
     pub directory: PathBuf,
-    /// Whether it has the option `-out`.
+    /// Whether it has the option `-out`, directly or through `TF_CLI_ARGS`.
     pub saves_plan: bool,
     /// Whether the subcommand usually writes the state.
     pub(super) changes_state: bool,
@@ -64,14 +64,19 @@ impl Invocation {
         let directory = arguments
             .iter()
             .find_map(|word| word.strip_prefix("-chdir="));
+        let is_plan = subcommand(&arguments).first() == Some(&"plan");
+        let inherited = ["TF_CLI_ARGS", "TF_CLI_ARGS_plan"]
+            .map(|name| env::var(name).ok().filter(|_| is_plan).unwrap_or_default());
         Self {
             mode,
             directory: directory.unwrap_or_default().into(),
             saves_plan: arguments
                 .iter()
-                .filter_map(|word| option(word))
+                .copied()
+                .chain(inherited.iter().flat_map(|words| words.split_whitespace()))
+                .filter_map(option)
                 .any(|(name, _)| name == "out"),
-            is_plan: subcommand(&arguments).first() == Some(&"plan"),
+            is_plan,
             changes_state: matches!(
                 subcommand(&arguments)[..],
                 ["apply" | "destroy" | "import" | "taint" | "untaint", ..]
@@ -85,8 +90,8 @@ impl Invocation {
         matches!(self.mode, Mode::ReadWrite | Mode::ReadOnly)
     }
 
-    /// Whether the command is expected to write this target. `TF_CLI_ARGS` and backends that create
-    /// an empty state can make this wrong, so it must never decide whether data is encrypted.
+    /// Whether the command is expected to write this target. Some backends create an empty state
+    /// even for a read, so this must never decide whether data is encrypted.
     pub(super) fn may_write(&self, target: &TargetName) -> bool {
         match (self.mode, target) {
             (Mode::ReadOnly, _) => false,

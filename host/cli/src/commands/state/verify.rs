@@ -21,7 +21,7 @@ pub(crate) fn run(global: &Global, command: &StateVerify) -> anyhow::Result<()> 
             let opened = encryption.open(contents, kind)?;
             ensure!(
                 !opened.is_altered,
-                "{} decrypts the file, but tofu may not, because the method was renamed or the metadata was modified\n\
+                "{} decrypts the file, but tofu might fail to, because the method was renamed or the metadata was modified\n\
                  help: re-encrypt it with `keyhost state rotate`",
                 opened.method
             );
