@@ -179,7 +179,8 @@ fn a_program_that_hangs_is_stopped_and_waited_for() {
         let script = format!("echo $$ >{}; echo waiting >&2; {hang}", file.display());
         let limit = Duration::from_millis(300);
         let result = run_within(limit, &shell(&script), None, b"x");
-        let stopped = "the program sh timed out after 0 seconds";
+        let stopped =
+            "the program sh timed out after 0 seconds\nhelp: check whether it is waiting for input";
         assert_eq!(result.expect_err(hang), stopped, "{hang}");
         let pid = fs::read_to_string(&file).expect("pid");
         let process = format!("/proc/{}", pid.trim());
