@@ -41,7 +41,7 @@ fn general_help(error: &anyhow::Error) -> Option<&'static str> {
     } else if error.is::<Refused>() {
         Blame::Component.help()
     } else if error.is::<ObjectError>() {
-        Some("pass a JSON object such as {\"token\":\"…\"} on standard input")
+        Some("pass a JSON object with a `token` string on standard input")
     } else if error.is::<ExternalError>() {
         Some("`keyhost external` is for tofu to run; to try a key provider, use `keyhost provide`")
     } else if error.is::<UsageError>() {
