@@ -28,11 +28,24 @@ class Tool(NamedTuple):
     checksums: str = ""
     # The directory of the executable within the archive.
     subdirectory: str = ""
+    # A glob for an executable that is not named after the tool.
+    executable: str = ""
+    # False if macOS has to run the x86-64 release, through Rosetta.
+    apple_silicon: bool = True
 
 
 TOOLS = {
     "cargo-deny": Tool("0.19.0", "cargo-deny"),
     "cargo-semver-checks": Tool("0.51.0", "cargo-semver-checks"),
+    # The newest version on conda-forge.
+    "consul": Tool(
+        "1.7.3",
+        "consul",
+        "releases.hashicorp.com/consul/{version}",
+        "consul_{version}_{os}_{arch}.zip",
+        "consul_{version}_SHA256SUMS",
+        apple_silicon=False,
+    ),
     "cosign": Tool(
         "3.0.4",
         "cosign",
@@ -69,6 +82,14 @@ TOOLS = {
         "terraform_{version}_{os}_{arch}.zip",
         "terraform_{version}_SHA256SUMS",
     ),
+    "terraform-provider-random": Tool(
+        "3.9.0",
+        "terraform-provider-random",
+        "releases.hashicorp.com/terraform-provider-random/{version}",
+        "terraform-provider-random_{version}_{os}_{arch}.zip",
+        "terraform-provider-random_{version}_SHA256SUMS",
+        executable="**/terraform-provider-random_v*",
+    ),
     "terragrunt": Tool(
         "1.0.6",
         "terragrunt",
@@ -99,14 +120,20 @@ def from_path(name, links):
     return shutil.which(name, path=os.pathsep.join(path))
 
 
+def find_executable(name, tool, prefix):
+    candidates = [prefix / "bin" / name, prefix / tool.subdirectory / name]
+    if tool.executable:
+        candidates += prefix.glob(tool.executable)
+    return next((path for path in candidates if path.is_file()), None)
+
+
 def from_conda(name, tool, prefix):
-    program = prefix / "bin" / name
     if shutil.which("micromamba"):
         command = ["micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels"]
         command += ["--channel", "conda-forge", f"{tool.conda_package}={tool.version}"]
         if subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode != 0:
             shutil.rmtree(prefix, ignore_errors=True)
-    return program if program.exists() else None
+    return find_executable(name, tool, prefix)
 
 
 def download(location):
@@ -119,8 +146,9 @@ def download(location):
 
 
 def from_release(name, tool, prefix):
-    program = Path(tool.subdirectory, name)
     arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    if platform.system() == "Darwin" and not tool.apple_silicon:
+        arch = "amd64"
     release, asset, checksums = (
         text.format(version=tool.version, os=platform.system().lower(), arch=arch)
         for text in (tool.release, tool.asset, tool.checksums)
@@ -138,10 +166,11 @@ def from_release(name, tool, prefix):
         if asset.endswith((".zip", ".tar.gz")):
             shutil.unpack_archive(file, unpacked)
         else:
-            file.rename(unpacked / program)
-        (unpacked / program).chmod(0o755)
+            file.rename(unpacked / name)
+        program = find_executable(name, tool, unpacked) or sys.exit(f"error: {asset} does not contain {name}")
+        program.chmod(0o755)
         unpacked.rename(prefix)
-    return prefix / program
+    return prefix / program.relative_to(unpacked)
 
 
 def from_crates_io(name, tool, prefix):
@@ -156,11 +185,8 @@ def from_crates_io(name, tool, prefix):
 def install(name, directory):
     tool = TOOLS[name]
     prefix = directory / f"{name}-{tool.version}"
-    for program in (prefix / "bin" / name, prefix / tool.subdirectory / name):
-        if program.exists():
-            return program
     fallback = from_release if tool.release else from_crates_io
-    return from_conda(name, tool, prefix) or fallback(name, tool, prefix)
+    return find_executable(name, tool, prefix) or from_conda(name, tool, prefix) or fallback(name, tool, prefix)
 
 
 def main():

@@ -9,6 +9,8 @@ tools=$1
 here=$(dirname "$0")
 packages=
 need() { command -v "$1" >/dev/null || packages="$packages $2"; }
+# Debian keeps PostgreSQL's server programs off PATH.
+has_postgres() { command -v initdb >/dev/null || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1; }
 need age age
 need argon2 argon2
 need curl curl
@@ -24,6 +26,10 @@ if [ "$(uname)" = Linux ]; then
     need gnome-keyring-daemon gnome-keyring
     need secret-tool libsecret-tools
     need strace strace
+    # Not from conda-forge: the server refuses to run as root, and other users cannot reach root's tools.
+    has_postgres || packages="$packages postgresql"
+elif ! has_postgres; then
+    echo "warning: the transcripts that use PostgreSQL will fail until initdb is on PATH" >&2
 fi
 python3 -c 'import ensurepip, venv' 2>/dev/null || packages="$packages python3-venv"
 if [ -n "$packages" ]; then
@@ -32,6 +38,13 @@ if [ -n "$packages" ]; then
         exit 1
     fi
     apt-get update -qq
+    if ! has_postgres; then
+        # Stops the package from creating and starting a system-wide cluster.
+        no_cluster=/etc/postgresql-common/createcluster.d/keyhost-tests.conf
+        mkdir -p "${no_cluster%/*}"
+        trap 'rm -f "$no_cluster"' EXIT
+        echo 'create_main_cluster = false' >"$no_cluster"
+    fi
     # shellcheck disable=SC2086
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
 fi
@@ -41,7 +54,7 @@ if ! cmp -s "$here/requirements.txt" "$tools/requirements.txt"; then
     "$tools/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$here/requirements.txt"
     cp "$here/requirements.txt" "$tools"
 fi
-python3 "$here/install_tools.py" "$tools" cosign go oras sops terragrunt tofu vault
+python3 "$here/install_tools.py" "$tools" consul cosign go oras sops terraform-provider-random terragrunt tofu vault
 ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"
 # The package is only unpacked: installing it would start a registry on every network interface.
 if ! PATH=$tools/bin:$PATH command -v docker-registry >/dev/null; then

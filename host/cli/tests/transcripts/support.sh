@@ -8,10 +8,11 @@
 REPOSITORY=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../../.." && pwd)
 SERVERS=$(mktemp -d)
 server_pids=()
-trap '[ ${#server_pids[@]} = 0 ] || kill "${server_pids[@]}" 2>/dev/null; rm -rf "$SERVERS"' EXIT
+postgres_directory=
+trap 'stop_postgres; [ ${#server_pids[@]} = 0 ] || kill "${server_pids[@]}" 2>/dev/null; rm -rf "$SERVERS"' EXIT
 
 # Ignore the developer's settings and credentials, and never contact a vendor.
-unset "${!TF_@}" "${!TG_@}" "${!AWS_@}" "${!BAO_@}" "${!VAULT_@}" "${!SOPS_@}"
+unset "${!TF_@}" "${!TG_@}" "${!AWS_@}" "${!BAO_@}" "${!VAULT_@}" "${!SOPS_@}" "${!PG@}" "${!CONSUL_@}"
 export TF_CLI_CONFIG_FILE=/dev/null AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENTIALS_FILE=/dev/null
 export CHECKPOINT_DISABLE=1 AWS_EC2_METADATA_DISABLED=true SOPS_DISABLE_VERSION_CHECK=1
 export TF_INPUT=0 TF_CLI_ARGS=-no-color TF_CLI_ARGS_apply=-auto-approve
@@ -30,6 +31,48 @@ resource "terraform_data" "example" {
 }
 output "secret" {
   value = terraform_data.example.output
+}
+END
+}
+
+# use_random_provider: makes the real hashicorp/random the only provider that `tofu init` can install.
+use_random_provider() {
+    local program platform version package
+    program=$(realpath "$(command -v terraform-provider-random)") || return
+    platform=$(uname -sm | tr 'A-Z ' a-z_ | sed 's/x86_64/amd64/; s/aarch64/arm64/')
+    # Only the file name reveals the version, and a program from PATH may not have one.
+    version=$(grep -oE '[0-9]+\.[0-9]+\.[0-9]+' <<<"${program##*/}") || version=3.0.0
+    for package in "$SERVERS"/providers/registry.{opentofu.org,terraform.io}/hashicorp/random/"$version/$platform"; do
+        mkdir -p "$package"
+        ln -sf "$program" "$package"
+    done
+    export TF_CLI_CONFIG_FILE=$SERVERS/providers.tfrc
+    cat >"$TF_CLI_CONFIG_FILE" <<END
+provider_installation {
+  filesystem_mirror { path = "$SERVERS/providers" }
+}
+END
+}
+
+# random_module: prints a module whose sensitive output `secret` is a random password of letters
+# and digits; `-var length=...` replaces it.
+random_module() {
+    cat <<'END'
+terraform {
+  required_providers {
+    random = { source = "hashicorp/random" }
+  }
+}
+variable "length" {
+  default = 24
+}
+resource "random_password" "example" {
+  length  = var.length
+  special = false
+}
+output "secret" {
+  value     = random_password.example.result
+  sensitive = true
 }
 END
 }
@@ -53,7 +96,7 @@ start_server() {
     shift
     # Another process can take the port before the server binds it.
     for _ in 1 2 3; do
-        PORT=$(python3 -Sc 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+        PORT=$(free_port)
         "${@//@PORT@/$PORT}" </dev/null >"$log" 2>&1 &
         pid=$!
         disown
@@ -66,6 +109,8 @@ start_server() {
     cat "$log" >&2
     return 1
 }
+
+free_port() { python3 -Sc 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])'; }
 
 is_listening_or_gone() { (: <>"/dev/tcp/127.0.0.1/$PORT") || ! kill -0 "$1"; }
 
@@ -161,4 +206,96 @@ bao_request() {
 start_redis() {
     start_server redis redis-server --bind 127.0.0.1 --port @PORT@ --save '' --dir "$SERVERS"
     export REDIS_URL=redis://127.0.0.1:$PORT
+}
+
+# start_postgres: exports PG_CONN_STR, which the `pg` backend reads.
+start_postgres() {
+    local initdb password
+    initdb=$(command -v initdb || printf '%s\n' /usr/lib/postgresql/*/bin/initdb | tail -n 1)
+    postgres_bin=$(dirname "$(realpath "$initdb")")
+    # Not in $SERVERS, whose parent directories may be closed to other users.
+    postgres_directory=$(mktemp -d /tmp/keyhost-postgres.XXXXXX)
+    # A superuser can run programs, so other local users must not be able to log in.
+    password=$(openssl rand -hex 16 | tee "$postgres_directory/password")
+    [ $EUID != 0 ] || chown -R nobody "$postgres_directory"
+    (exec_postgres initdb --username=tofu --pwfile=password --auth=scram-sha-256 --no-locale \
+        --encoding=UTF8 --no-sync >/dev/null) || return
+    start_server postgres exec_postgres postgres -h 127.0.0.1 -p @PORT@ -k '' -c fsync=off || return
+    export PG_CONN_STR="postgres://tofu:$password@127.0.0.1:$PORT/postgres?sslmode=disable"
+    # The server listens before it accepts logins.
+    eventually pg_query <<<''
+}
+
+# exec_postgres PROGRAM ARGUMENT...: replaces the shell with a server program. These refuse root.
+exec_postgres() {
+    local command=("$postgres_bin/$1" -D data "${@:2}")
+    [ $EUID != 0 ] || command=(setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups "${command[@]}")
+    cd "$postgres_directory" && exec "${command[@]}"
+}
+
+# Waits for the server, which would otherwise write files while they are being removed.
+stop_postgres() {
+    [ -n "$postgres_directory" ] || return 0
+    (exec_postgres pg_ctl stop --mode=immediate) >/dev/null 2>&1 || true
+    rm -rf "$postgres_directory"
+    postgres_directory=
+}
+
+# pg_query [PSQL_OPTION...]: runs the SQL on standard input, and prints only the values.
+pg_query() {
+    "$postgres_bin/psql" --no-psqlrc --quiet --no-align --tuples-only --set=ON_ERROR_STOP=1 \
+        --dbname="$PG_CONN_STR" "$@"
+}
+
+# pg_state SCHEMA [WORKSPACE]: prints a stored state, and fails if there is none.
+pg_state() {
+    pg_query --set=schema="$1" --set=workspace="${2:-default}" \
+        <<<"SELECT data FROM :\"schema\".states WHERE name = :'workspace'" | grep .
+}
+
+# pg_backend SCHEMA: prints a backend block.
+pg_backend() {
+    cat <<END
+terraform {
+  backend "pg" {
+    schema_name = "$1"
+  }
+}
+END
+}
+
+# start_consul: exports CONSUL_HTTP_ADDR, which the `consul` backend reads.
+start_consul() {
+    start_server consul exec_consul @PORT@ || return
+    export CONSUL_HTTP_ADDR=127.0.0.1:$PORT
+    # A lock needs a session, which needs a leader and the node's health check.
+    eventually consul_request session/create --request PUT
+}
+
+# exec_consul PORT: the agent needs two more ports, which are chosen again for each attempt.
+exec_consul() {
+    exec consul agent -dev -node=test -bind=127.0.0.1 -client=127.0.0.1 -http-port="$1" \
+        -server-port="$(free_port)" -serf-lan-port="$(free_port)" -serf-wan-port=-1 -dns-port=-1 -grpc-port=-1 \
+        -hcl='disable_update_check = true' -hcl='connect { enabled = false }'
+}
+
+# consul_request PATH [CURL_OPTION...]
+consul_request() { curl --fail --silent --show-error "${@:2}" "http://$CONSUL_HTTP_ADDR/v1/$1"; }
+
+# consul_state PATH [WORKSPACE]: prints a stored state, and fails if there is none.
+consul_state() {
+    local key=$1
+    [ "${2:-default}" = default ] || key+=-env:$2
+    consul_request "kv/$key?raw"
+}
+
+# consul_backend PATH: prints a backend block.
+consul_backend() {
+    cat <<END
+terraform {
+  backend "consul" {
+    path = "$1"
+  }
+}
+END
 }
