@@ -12,6 +12,19 @@ server.main()'
     new_kms_key >/dev/null
 }
 
+# Serves the KMS emulator as https://kv1.vault.test, so that configurations and grants have no port.
+# The emulator is its own proxy, and derives each key from the key's name.
+start_fixed_emulator() {
+    pushd "$SERVERS" >/dev/null || return
+    # shellcheck source=/dev/null
+    . "$TESTDIR/data/kms/support.sh"
+    popd >/dev/null || return
+    new_certificates
+    export TOKEN=fixture-token-for-the-kms-emulator
+    echo "$TOKEN" >"$KMS/token"
+    export PATH=$TESTDIR/data/kms:$PATH HTTPS_PROXY=$KMS_URL SSL_CERT_FILE=$KMS/ca.pem
+}
+
 # Prints one line per Redis key: its name and its value in base64.
 dump_redis() {
     redis-cli -u "$REDIS_URL" --scan | sort | while read -r name; do

@@ -1,0 +1,6 @@
+encryption {
+  key_provider "argon2id" "main" { passphrase = "correct horse battery staple" }
+  method "aes_gcm" "main" { keys = key_provider.argon2id.main }
+  state { method = method.aes_gcm.main }
+  plan { method = method.aes_gcm.main }
+}
