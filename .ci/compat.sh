@@ -6,9 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-release=6aed5bf
-# The release's manifests use resolver 1, which would share no compiled dependencies.
-manifests=d2e5c2f
+release=f32acbc
 baseline=$CARGO_BUILD_BUILD_DIR/api-$release-$(rustc --version | cut -d ' ' -f 2)
 work=$PWD/target/compat
 rm -rf "$work"
@@ -33,8 +31,7 @@ document() {
 if [ ! -d "$baseline" ]; then
     git cat-file -e $release || { echo "help: run \`git fetch --unshallow\`" >&2; exit 1; }
     mkdir "$work/source"
-    git archive $manifests | tar -C "$work/source" -xmf -
-    git archive $release '*.rs' | tar -C "$work/source" -xmf -
+    git archive $release | tar -C "$work/source" -xmf -
     # The wrapper keeps the release's artifacts apart from the working tree's.
     RUSTC_WORKSPACE_WRAPPER=$(command -v env) document "$work/source" "$work/release"
     mv "$work/release/doc" "$baseline"
