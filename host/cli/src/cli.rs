@@ -31,7 +31,7 @@ pub(crate) use state::{
     StateTextconv, StateVerify,
 };
 pub(crate) use values::Format;
-use values::parse_method;
+use values::{parse_method, parse_old_method};
 
 /// Has the program complete a command line, for a shell.
 pub(crate) const COMPLETION_VARIABLE: &str = "_KEYHOST_COMPLETE";
@@ -158,6 +158,9 @@ pub(crate) struct Init {
     /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
     #[arg(long, conflicts_with = "print")]
     pub(crate) no_guard: bool,
+    /// Also write keyhost_override.tofu in every root module and Terragrunt unit below
+    #[arg(long, conflicts_with_all = ["print", "no_guard"])]
+    pub(crate) all_guards: bool,
     /// The program that prints the passphrase, and its arguments [default: a new
     /// passphrase in a file]
     #[arg(last = true, value_name = "COMMAND")]
@@ -253,12 +256,13 @@ pub(crate) struct Exec {
     #[arg(long, conflicts_with = "env")]
     pub(crate) file_descriptor: bool,
     /// Also read states that use METHOD, and re-encrypt them on the next write: unencrypted, a
-    /// method of the module (method.TYPE.NAME), or opentofu (OpenTofu's own key provider with
-    /// the configured settings, which gives tofu the passphrase)
-    #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_to")]
+    /// method of the module (method.TYPE.NAME), opentofu (OpenTofu's own key provider with the
+    /// configured settings, which gives tofu the passphrase), or parent (the key of a parent
+    /// configuration, for an enforced state)
+    #[arg(long, value_name = "METHOD", value_parser = parse_old_method, conflicts_with = "migrate_to")]
     pub(crate) migrate_from: Option<OtherMethod>,
     /// Write states with METHOD instead, to stop using keyhost; takes the same values as
-    /// --migrate-from
+    /// --migrate-from, except parent
     #[arg(long, value_name = "METHOD", value_parser = parse_method)]
     pub(crate) migrate_to: Option<OtherMethod>,
     /// Keep KEYHOST_VAR_NAME and sensitive TF_VAR_NAME in the command's environment

@@ -13,10 +13,11 @@ use keyhost::defaults;
 use keyhost::key_provider::KeyProviders;
 use keyhost::storage;
 use keyhost::tofu::Encryption;
+use keyhost::unit;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::source::{ConfigError, Source};
 use keyhost_config::syntax::Syntax;
-use keyhost_config::{Config, lookup, workspace};
+use keyhost_config::{Config, workspace};
 use keyhost_policy::descriptor::is_name;
 use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::cache::Cache;
@@ -42,11 +43,11 @@ impl Global {
     }
 
     /// The configuration for a directory.
-    fn find_config(&self, directory: &Path) -> Result<PathBuf, ConfigError> {
+    fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
         if let Some(path) = self.named_config() {
             return Ok(path);
         }
-        lookup::find(directory)?.ok_or_else(|| {
+        unit::find_config(directory)?.ok_or_else(|| {
             let json = directory.join(defaults::CONFIG).with_extension("json");
             let example = if json.exists() {
                 &json
@@ -59,6 +60,7 @@ impl Global {
                 defaults::CONFIG,
                 example.display()
             ))
+            .into()
         })
     }
 
@@ -105,13 +107,21 @@ impl Global {
         &self,
         read: Option<Map<String, Value>>,
     ) -> anyhow::Result<Config> {
-        self.load_config_in(
-            &self.workspace(),
-            &Inputs {
-                read,
-                ..self.inputs()?
-            },
-        )
+        let inputs = Inputs {
+            read,
+            ..self.inputs()?
+        };
+        self.load_config_by(&inputs, |path, is_found| {
+            unit::load_config(path, is_found, &inputs, &self.workspace())
+        })
+    }
+
+    /// The configuration for the state that the parent process, `tofu`, works on.
+    pub(crate) fn load_config_for_tofu(&self) -> anyhow::Result<Config> {
+        let inputs = self.inputs()?;
+        self.load_config_by(&inputs, |path, is_found| {
+            unit::load_config_for_tofu(path, is_found, &inputs)
+        })
     }
 
     /// The variables and `TF_ENCRYPTION`, from the environment and the command line.
@@ -127,36 +137,33 @@ impl Global {
         })
     }
 
-    /// The configuration for a workspace. Its warnings are printed.
-    pub(crate) fn load_config_in(
+    /// Loads the configuration with `load`, unless it comes from standard input, and prints its
+    /// warnings.
+    fn load_config_by(
         &self,
-        workspace: &str,
         inputs: &Inputs,
+        load: impl FnOnce(&Path, bool) -> keyhost::Result<Config>,
     ) -> anyhow::Result<Config> {
-        let config = self.read_config(workspace, inputs)?;
+        let path = self.find_config(Path::new("")).map_err(plain)?;
+        let config = match files::is_standard_stream(&path) {
+            true => Self::parse_config(&path, inputs)?,
+            false => load(&path, self.named_config().is_none()).map_err(plain)?,
+        };
         for warning in config.warnings() {
             stderr::warning(warning);
         }
         Ok(config)
     }
 
-    fn read_config(&self, workspace: &str, inputs: &Inputs) -> anyhow::Result<Config> {
-        let path = self.find_config(Path::new(""))?;
-        if !files::is_standard_stream(&path) {
-            let mut context = keyhost_config::Context::default().workspace(workspace);
-            if self.named_config().is_none() {
-                context = context.beside(&path);
-            }
-            return Ok(Config::load_in(&context, &path, inputs)?);
-        }
-        let text = files::read(&path)?;
+    fn parse_config(path: &Path, inputs: &Inputs) -> anyhow::Result<Config> {
+        let text = files::read(path)?;
         let text = std::str::from_utf8(&text).context("the configuration is not UTF-8")?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let syntax = match text.trim_start().starts_with('{') {
             true => Syntax::Json,
             false => Syntax::Hcl,
         };
-        let source = Source::new(files::name(&path), text.to_owned());
+        let source = Source::new(files::name(path), text.to_owned());
         Ok(Config::parse(source, syntax, Path::new(""), inputs)?)
     }
 
@@ -185,14 +192,25 @@ impl Global {
 
     /// A client of the `keyhost exec` that started this process, unless an option changes the keys.
     pub(crate) fn agent_client(&self) -> Option<Client> {
-        let client = Client::from_environment(&self.config_path())
-            .filter(|_| self.var.is_empty() && self.recovery_identity.is_none())?;
-        Some(client.workspace(&self.workspace()))
+        let client = Client::from_environment(&self.config_path());
+        Some(
+            client
+                .filter(|_| self.has_no_own_inputs())?
+                .workspace(&self.workspace()),
+        )
+    }
+
+    /// Whether the options leave the keys as the enclosing `keyhost exec` has them.
+    pub(crate) fn has_no_own_inputs(&self) -> bool {
+        self.var.is_empty()
+            && self.recovery_identity.is_none()
+            && unit::has_enclosing_files(&self.var_file)
     }
 
     /// The settings for an agent that serves the module in `directory`, among others.
     pub(crate) fn agent_options(&self, directory: &Path) -> anyhow::Result<Options> {
         self.agent_options_with(directory, self.inputs()?)
+            .map_err(plain)
     }
 
     /// The same, with other inputs.
@@ -200,18 +218,14 @@ impl Global {
         &self,
         directory: &Path,
         inputs: Inputs,
-    ) -> anyhow::Result<Options> {
-        let path = self.agent_config(directory)?;
+    ) -> keyhost::Result<Options> {
+        let path = self
+            .find_config(Path::new(""))
+            .or_else(|_| self.find_config(directory))?;
         if let Some(identity) = &self.recovery_identity {
             identity.load()?;
         }
         Ok(self.with_providers(Options::new(path, inputs).lookup(self.named_config().is_none())))
-    }
-
-    /// The configuration that such an agent starts with.
-    pub(crate) fn agent_config(&self, directory: &Path) -> Result<PathBuf, ConfigError> {
-        self.find_config(Path::new(""))
-            .or_else(|_| self.find_config(directory))
     }
 
     /// Gives an agent this program's cache, log and terminal.
@@ -262,6 +276,14 @@ impl Global {
     /// The compile cache: the directory that was asked for, or the user's.
     pub(crate) fn cache(&self) -> Cache {
         cache(self.cache_dir.clone())
+    }
+}
+
+/// Unwraps an error in the configuration, which has more specific help on its own.
+pub(crate) fn plain(error: keyhost::Error) -> anyhow::Error {
+    match error {
+        keyhost::Error::Config(error) => error.into(),
+        error => error.into(),
     }
 }
 

@@ -1,15 +1,12 @@
 //! Visits every state of the modules on the command line.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
-use keyhost::agent::{Agent, Server};
-use keyhost::tofu::{Migration, Module, find_modules};
+use keyhost::inventory::{Entry, Inventory, Verdict};
+use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::fit;
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -17,24 +14,31 @@ use signal_hook::flag;
 
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
-use crate::files;
+use crate::global::plain;
+use crate::{files, stderr};
 
 /// A state, or a module whose states could not be listed.
 pub(crate) struct Place<'a> {
     pub(crate) directory: &'a Path,
     pub(crate) workspace: Option<&'a str>,
-    /// The module's number, and the number of modules.
+    /// The backend location, if the module has several.
+    location: Option<&'a str>,
+    /// The location's number, and the number of locations.
     pub(crate) progress: (usize, usize),
 }
 
 impl Place<'_> {
     pub(crate) fn name(&self) -> String {
         let directory = files::shown(self.directory);
-        match self.workspace {
+        let name = match self.workspace {
             Some(name) if directory == "." => format!("workspace {}", fit(name)),
             None if directory == "." => "the working directory".to_owned(),
             None | Some(workspace::DEFAULT) => directory,
             Some(name) => format!("{directory} (workspace {})", fit(name)),
+        };
+        match self.location {
+            Some(location) => format!("{name} in {location}"),
+            None => name,
         }
     }
 }
@@ -43,36 +47,85 @@ impl Place<'_> {
 pub(crate) fn visit<T>(
     global: &Global,
     arguments: &Modules,
+    encryption: Encryption,
+    migration: Migration,
     mut work: impl FnMut(&Module<'_>, &str) -> keyhost::Result<T>,
     mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     if files::is_standard_stream(&global.config_path()) {
         return Err(UsageError("tofu needs the configuration in a file".to_owned()).into());
     }
+    let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
+    if keeps_environment {
+        // An inherited `TF_ENCRYPTION` describes the old method.
+        inputs.encryption = None;
+    }
+    let mut inventory = Inventory::new(encryption, migration, inputs, |directory, inputs| {
+        let options = global.agent_options_with(directory, inputs)?;
+        Ok(options
+            .shares_environment(keeps_environment)
+            .uses_enclosing_agent(global.has_no_own_inputs()))
+    });
+    let mut entries = inventory.scan(&arguments.directories);
+    entries.retain(
+        |Entry {
+             directory, verdict, ..
+         }| match verdict {
+            Verdict::Skipped(reason) => {
+                stderr::note(&format!("{}: skipped ({reason})", files::shown(directory)));
+                false
+            }
+            _ => true,
+        },
+    );
     let check_interrupt = defer_interrupts()?;
-    let migration = arguments
-        .migrate_from
-        .clone()
-        .map_or(Migration::None, Migration::From);
-    let directories = expand(&arguments.directories);
-    let total = directories.len();
-    let mut servers = BTreeMap::new();
-    for (number, (directory, found)) in (1..).zip(directories) {
+    let directories: Vec<_> = entries
+        .iter()
+        .map(|entry| entry.directory.clone())
+        .collect();
+    for (
+        number,
+        Entry {
+            directory, verdict, ..
+        },
+    ) in (1..).zip(entries)
+    {
+        let mut described = None;
+        let opened = match verdict {
+            Verdict::Covered(location) => {
+                location.warning().into_iter().for_each(stderr::warning);
+                described = Some(location.describe());
+                inventory.open(&location)
+            }
+            Verdict::Unknown(error) => Err(error),
+            _ => anyhow::bail!("unexpected verdict for {}", files::shown(&directory)),
+        };
+        let opened = opened.and_then(|module| {
+            Ok((
+                module.workspaces()?,
+                module.lock_timeout(arguments.lock_timeout),
+            ))
+        });
+        let has_several = directories
+            .iter()
+            .filter(|other| **other == directory)
+            .count()
+            > 1;
         let place = Place {
             directory: &directory,
             workspace: None,
-            progress: (number, total),
+            location: described.as_deref().filter(|_| has_several),
+            progress: (number, directories.len()),
         };
-        let opened = found.and_then(|()| open(global, &mut servers, &migration, &directory));
         check_interrupt()?;
         match opened {
-            Err(error) => report(&place, Err(error))?,
-            Ok((module, workspaces)) => {
-                for workspace in &workspaces {
-                    let result = work(&module, workspace).map_err(Into::into);
+            Err(error) => report(&place, Err(plain(error)))?,
+            Ok((workspaces, module)) => {
+                for name in &workspaces {
+                    let result = work(&module, name).map_err(Into::into);
                     report(
                         &Place {
-                            workspace: Some(workspace),
+                            workspace: Some(name),
                             ..place
                         },
                         result,
@@ -83,6 +136,14 @@ pub(crate) fn visit<T>(
         }
     }
     Ok(())
+}
+
+impl Modules {
+    pub(crate) fn migration(&self) -> Migration {
+        self.migrate_from
+            .clone()
+            .map_or(Migration::None, Migration::From)
+    }
 }
 
 /// The first signal lets `tofu` finish with the current state; a second one ends the process.
@@ -99,58 +160,6 @@ fn defer_interrupts() -> anyhow::Result<impl Fn() -> anyhow::Result<()>> {
         );
         Ok(())
     })
-}
-
-fn expand(arguments: &[PathBuf]) -> Vec<(PathBuf, anyhow::Result<()>)> {
-    let mut directories = Vec::new();
-    for argument in arguments {
-        match find_modules(argument) {
-            Err(error) => directories.push((argument.clone(), Err(error.into()))),
-            Ok(found) => directories.extend(found.iter().map(|path| {
-                let short = path.strip_prefix(".").ok().filter(|_| path != argument);
-                (short.unwrap_or(path).to_owned(), Ok(()))
-            })),
-        }
-    }
-    let mut seen = BTreeSet::new();
-    directories
-        .retain(|(path, _)| seen.insert(fs::canonicalize(path).unwrap_or_else(|_| path.clone())));
-    directories
-}
-
-/// Modules with the same configuration share an agent, so each secret is requested once.
-fn open<'a>(
-    global: &Global,
-    servers: &'a mut BTreeMap<PathBuf, Server>,
-    migration: &Migration,
-    directory: &Path,
-) -> anyhow::Result<(Module<'a>, Vec<String>)> {
-    let server = match servers.entry(global.agent_config(directory)?) {
-        Entry::Occupied(entry) => entry.into_mut(),
-        Entry::Vacant(entry) => {
-            let mut inputs = global.inputs()?;
-            let keeps_environment = migration.uses_module_method();
-            if keeps_environment {
-                // An inherited `TF_ENCRYPTION` describes the old method.
-                inputs.encryption = None;
-            }
-            let options = global.agent_options_with(directory, inputs)?;
-            entry.insert(Server::start(Agent::new(
-                options.shares_environment(keeps_environment),
-            )?)?)
-        }
-    };
-    for warning in server.agent().module(directory)?.config().warnings() {
-        server.agent().warn_once(warning);
-    }
-    let module = Module::open(
-        server,
-        global.tofu_encryption()?,
-        migration.clone(),
-        directory,
-    )?;
-    let workspaces = module.workspaces()?;
-    Ok((module, workspaces))
 }
 
 /// `1 state` or `2 states`.

@@ -20,8 +20,11 @@ use super::module::ModuleFiles;
 use super::names::Known;
 use super::source::{ConfigError, Source};
 use super::sources::Sources;
+use super::states::States;
 use super::storage::{ClientCertificate, StorageConfig, storage};
 use super::syntax::Syntax;
+use super::target::TargetName;
+use super::uses::Uses;
 use super::variables::variables;
 
 /// An operator's configuration.
@@ -35,6 +38,8 @@ pub struct Config {
     storage: (StorageConfig, Option<ClientCertificate>),
     directory: PathBuf,
     is_overridden: bool,
+    depends_on_workspace: bool,
+    without_override: Option<Box<Self>>,
 }
 
 impl Config {
@@ -52,6 +57,18 @@ impl Config {
     /// # Errors
     /// [`ConfigError`], with the place in the file.
     pub fn load_in(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
+        let mut config = Self::read(context, path, inputs)?;
+        if config.is_overridden && config.has_target(&TargetName::Storage) {
+            let inputs = Inputs {
+                encryption: None,
+                ..inputs.clone()
+            };
+            config.without_override = Self::read(context, path, &inputs).ok().map(Box::new);
+        }
+        Ok(config)
+    }
+
+    fn read(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
         let mut sources = Sources::new(shown_text::path(path));
         sources.context = context.clone();
         if path.is_dir() {
@@ -98,6 +115,7 @@ impl Config {
         };
         let scope = Scope::new(directory, known);
         let evaluator = Evaluator::new(&sources, &scope);
+        States::decode(&sources, &body, directory)?;
         let components = components(evaluator, &body, directory)?;
         let storage = body
             .blocks("storage")
@@ -113,6 +131,9 @@ impl Config {
             sources,
             directory: directory.to_owned(),
             is_overridden,
+            depends_on_workspace: (body.expressions().into_iter())
+                .any(|expression| Uses::of(expression).workspace),
+            without_override: None,
         })
     }
 
@@ -131,9 +152,16 @@ impl Config {
         self.is_overridden
     }
 
+    /// The same configuration without `TF_ENCRYPTION`, if that replaced a setting and there is a
+    /// store. The variable is meant for a module's states, not for the store.
+    #[doc(hidden)]
+    pub fn without_override(&self) -> Option<&Self> {
+        self.without_override.as_deref()
+    }
+
     /// Whether it may refer to `terraform.workspace`.
     pub fn depends_on_workspace(&self) -> bool {
-        self.sources.mentions("workspace")
+        self.depends_on_workspace
     }
 
     /// Whether a file with a secret or with recipients has changed since it was read.

@@ -1,10 +1,10 @@
 //! The circumstances in which a configuration is loaded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use keyhost_secrets::shown_text;
@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::read::read;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Source};
-use super::watch::WatchList;
+use super::variables;
 
 /// Options for [`Config::load_in`](crate::Config::load_in).
 ///
@@ -24,13 +24,17 @@ pub struct Context {
     pub(super) workspace: Option<String>,
     pub(super) working_directory: Option<PathBuf>,
     cutoff: Option<SystemTime>,
+    /// Variables whose default does not apply, and why.
+    pub(super) withheld: BTreeMap<String, String>,
+    pub(super) state_files: Vec<PathBuf>,
+    /// The regular files that were read.
+    watched: Arc<Mutex<BTreeSet<PathBuf>>>,
     shared: Arc<Shared>,
 }
 
 #[derive(Default)]
 struct Shared {
     texts: Mutex<BTreeMap<PathBuf, Zeroizing<String>>>,
-    watched: WatchList,
     command_outputs: Mutex<BTreeMap<SecretSource, Zeroizing<String>>>,
 }
 
@@ -58,39 +62,79 @@ impl Context {
         self
     }
 
-    /// Whether a configuration file or variables file has changed since it was read.
+    /// Makes using a variable an error unless the inputs set it or it has a `command` or `file`.
+    /// `reason` says why its default may be wrong, and ends with a `help:` line.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn withhold(mut self, name: &str, reason: &str) -> Self {
+        self.withheld.insert(name.to_owned(), reason.to_owned());
+        self
+    }
+
+    /// Sets the variables files that belong to a state. They override all inputs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn state_files(mut self, paths: Vec<PathBuf>) -> Self {
+        self.state_files = paths;
+        self
+    }
+
+    /// A context for another configuration. It shares what was read, because a pipe can be read
+    /// only once, but [`Context::has_changed`] covers only its own files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        Self {
+            shared: Arc::clone(&self.shared),
+            ..Self::default()
+        }
+    }
+
+    /// The variables that a variables file sets.
+    #[doc(hidden)]
+    pub fn variables_in(&self, path: &Path) -> Result<Vec<String>, ConfigError> {
+        variables::names_in(self, path)
+    }
+
+    /// Whether the contents of a configuration file or variables file have changed since it was
+    /// read.
     pub fn has_changed(&self) -> bool {
-        self.shared.watched.has_changed()
+        let watched = lock(&self.watched).clone();
+        let texts = lock(&self.shared.texts);
+        watched.iter().any(|path| {
+            let current = path.is_file().then(|| read(path).ok()).flatten();
+            current.as_ref().map(Source::text) != texts.get(path).map(|text| text.as_str())
+        })
     }
 
     pub(super) fn read(&self, path: &Path) -> Result<Source, ConfigError> {
         let name = shown_text::path(path);
-        let mut texts = self
-            .shared
-            .texts
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        if let Some(text) = texts.get(path) {
-            return Ok(Source::new(name, text.as_str().to_owned()));
+        let mut texts = lock(&self.shared.texts);
+        let source = match texts.get(path) {
+            Some(text) => Source::new(name, text.as_str().to_owned()),
+            None => {
+                let source = read(path)?;
+                if self
+                    .cutoff
+                    .is_some_and(|cutoff| changed_at(path).is_none_or(|time| time > cutoff))
+                {
+                    return Err(ConfigError::new(format!(
+                        "{name} was modified after keyhost started"
+                    )));
+                }
+                texts.insert(path.to_owned(), source.text().to_owned().into());
+                source
+            }
+        };
+        if path.is_file() {
+            lock(&self.watched).insert(path.to_owned());
         }
-        self.shared.watched.add(path);
-        let source = read(path)?;
-        if self
-            .cutoff
-            .is_some_and(|cutoff| changed_at(path).is_none_or(|time| time > cutoff))
-        {
-            return Err(ConfigError::new(format!(
-                "{name} was modified after keyhost started"
-            )));
-        }
-        texts.insert(path.to_owned(), source.text().to_owned().into());
         Ok(source)
     }
 
     /// Runs a variable's command at most once.
     pub(super) fn command_output(&self, command: &SecretSource) -> Result<String, String> {
-        let outputs = self.shared.command_outputs.lock();
-        let mut outputs = outputs.unwrap_or_else(PoisonError::into_inner);
+        let mut outputs = lock(&self.shared.command_outputs);
         if let Some(output) = outputs.get(command) {
             return Ok(output.as_str().to_owned());
         }
@@ -98,6 +142,10 @@ impl Context {
         outputs.insert(command.clone(), output.clone().into());
         Ok(output)
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Unlike the modification time, the change time cannot be set back.

@@ -46,6 +46,15 @@ impl Body {
             .find(|attribute| attribute.name == name)
     }
 
+    /// The values of all attributes, including those of nested blocks.
+    pub(super) fn expressions(&self) -> Vec<&expr::Expression> {
+        let attributes = self.attributes.iter();
+        let own = attributes.map(|attribute| &attribute.value.expression);
+        let nested = self.blocks.iter();
+        own.chain(nested.flat_map(|block| block.body.expressions()))
+            .collect()
+    }
+
     pub(super) fn blocks<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Block> {
         self.blocks.iter().filter(move |block| block.name == name)
     }

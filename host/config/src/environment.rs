@@ -98,23 +98,28 @@ fn written(block: &Block) -> hcl::Block {
 pub(super) fn asks_keyhost(body: &Body) -> bool {
     let encryption = body.blocks("encryption");
     let mut providers = encryption.flat_map(|block| block.body.blocks("key_provider"));
-    providers.any(|provider| {
-        let command = provider.body.attribute("command");
-        let words = command.and_then(|command| command.value.expression.as_array());
-        let is_callback = words
-            .into_iter()
-            .flatten()
-            .any(|word| word.as_str() == Some("--keyhost-call"));
-        let mut words = words.into_iter().flatten().filter_map(|word| word.as_str());
-        // Also behind another program, or with a version in its name.
-        let is_keyhost = |word: &str| {
-            let name = Path::new(word).file_name().and_then(|name| name.to_str());
-            name.is_some_and(|name| name.starts_with("keyhost"))
-        };
-        let kind = provider.labels.first();
-        kind.is_some_and(|kind| kind == "external")
-            && (is_callback || words.any(is_keyhost) && words.any(|word| word == "external"))
-    })
+    providers.any(calls_keyhost)
+}
+
+/// Whether a `key_provider` block runs keyhost.
+pub(super) fn calls_keyhost(provider: &Block) -> bool {
+    let is_callback = command_words(provider).any(|word| word == "--keyhost-call");
+    let mut words = command_words(provider);
+    // Also behind another program, or with a version in its name.
+    let is_keyhost = |word: &str| {
+        let name = Path::new(word).file_name().and_then(|name| name.to_str());
+        name.is_some_and(|name| name.starts_with("keyhost"))
+    };
+    let kind = provider.labels.first();
+    kind.is_some_and(|kind| kind == "external")
+        && (is_callback || words.any(is_keyhost) && words.any(|word| word == "external"))
+}
+
+/// The literal words of a block's `command`.
+pub(super) fn command_words(provider: &Block) -> impl Iterator<Item = &str> {
+    let command = provider.body.attribute("command");
+    let words = command.and_then(|command| command.value.expression.as_array());
+    words.into_iter().flatten().filter_map(|word| word.as_str())
 }
 
 #[cfg(test)]

@@ -75,6 +75,11 @@ impl Scope {
         self.known.variables.contains_key(name)
     }
 
+    pub(super) fn source(&self, variable: &str) -> Option<&SecretSource> {
+        let (source, _) = self.known.variables.get(variable)?.source.as_ref()?;
+        Some(source)
+    }
+
     pub(super) fn secret_files(&self) -> impl Iterator<Item = &Path> {
         let variables = self.known.variables.values();
         variables.filter_map(|variable| match &variable.source {

@@ -93,7 +93,7 @@ impl Inputs {
         })
     }
 
-    /// A text for `TF_ENCRYPTION`, over the one that is there.
+    /// Merges these settings over the inherited `TF_ENCRYPTION`.
     ///
     /// # Errors
     /// [`ConfigError`] for the one that is there.

@@ -1,13 +1,15 @@
 //! The secrets of which components make keys. What is encrypted with one that changes is lost.
 
+use std::ffi::OsString;
 use std::path::Path;
 
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::secret::Secret;
 
 use crate::config::Config;
 use crate::document::Block;
 use crate::reference::Address;
-use crate::secret_source::KeySecret;
+use crate::secret_source::{KeySecret, SecretSource};
 use crate::source::ConfigError;
 
 impl Config {
@@ -70,6 +72,20 @@ impl Config {
     /// The files that give variables their secrets.
     pub fn secret_files(&self) -> impl Iterator<Item = &Path> {
         self.scope.secret_files()
+    }
+
+    /// Identifies a variable's `command` or `file`. Two configurations with the same result have
+    /// the same secret.
+    #[doc(hidden)]
+    pub fn variable_source(&self, variable: &str) -> Option<Vec<OsString>> {
+        self.scope.source(variable).map(SecretSource::identity)
+    }
+
+    /// Whether a secret equals that of its source, or `None` if the source cannot be read.
+    #[doc(hidden)]
+    pub fn matches_source(&self, secret: &KeySecret) -> Option<bool> {
+        let text = Secret::from(self.scope.source(&secret.variable)?.read().ok()?);
+        Some(text == secret.value)
     }
 
     /// Reads a secret from its source once more. One that was given needs none.

@@ -57,6 +57,7 @@ pub(super) static FILE: Layout = Layout {
         block("ephemeral_resource", &["type", "name"], false, &ATTRIBUTES),
         block("encryption", &[], true, &ENCRYPTION),
         block("recovery", &[], true, &RECOVERY),
+        block("states", &[], true, &STATES),
         block("terraform", &[], false, &TERRAFORM),
     ],
 };
@@ -68,6 +69,32 @@ pub(super) static MODULE_FILE: Layout = Layout {
         block("variable", &["name"], false, &MODULE_VARIABLE),
         block("locals", &[], false, &ATTRIBUTES),
         block("terraform", &[], false, &TERRAFORM),
+    ],
+};
+
+/// A module file, of which only the backend is read.
+pub(super) static BACKEND_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("terraform", &[], false, &TERRAFORM_BACKEND)],
+};
+
+static TERRAFORM_BACKEND: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[
+        block("backend", &["type"], true, &BACKEND),
+        block("cloud", &[], true, &SKIPPED),
+    ],
+};
+
+/// A `backend` block, or a file for `-backend-config`.
+pub(super) static BACKEND: Layout = Layout {
+    attributes: Attributes::Any,
+    blocks: &[
+        block("assume_role", &[], true, &ATTRIBUTES),
+        block("assume_role_with_web_identity", &[], true, &ATTRIBUTES),
+        block("endpoints", &[], true, &ATTRIBUTES),
+        block("exec", &[], true, &ATTRIBUTES),
+        block("workspaces", &[], true, &ATTRIBUTES),
     ],
 };
 
@@ -115,6 +142,16 @@ static RECOVERY: Layout = Layout {
     blocks: &[],
 };
 
+static STATES: Layout = Layout {
+    attributes: Attributes::Known(&["exclude"]),
+    blocks: &[block("module", &["directory"], false, &DECLARED_MODULE)],
+};
+
+static DECLARED_MODULE: Layout = Layout {
+    attributes: Attributes::Known(&["backend_config", "var_files", "workspaces"]),
+    blocks: &[],
+};
+
 static STORAGE: Layout = Layout {
     attributes: Attributes::Any,
     blocks: &[block("fallback", &[], true, &TARGET)],
@@ -130,6 +167,7 @@ static VARIABLE: Layout = Layout {
         "description",
         "nullable",
         "ephemeral",
+        "const",
         "deprecated",
     ]),
     blocks: &[block("validation", &[], false, &SKIPPED)],

@@ -1,6 +1,8 @@
 //! The operator's files: texts, values, and what components declare, brought
 //! together with errors that point at file, line and column.
 
+#[doc(hidden)]
+pub mod backend;
 pub mod components;
 pub mod decode;
 pub mod inputs;
@@ -13,6 +15,8 @@ pub mod program;
 pub mod recovery;
 pub mod reference;
 pub mod source;
+#[doc(hidden)]
+pub mod states;
 pub mod storage;
 pub mod syntax;
 pub mod target;

@@ -42,10 +42,7 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
     let Some(directory) = resolve(directory) else {
         return Vec::new();
     };
-    let parts = directory.iter();
-    let start: PathBuf = parts
-        .take_while(|part| CACHES.iter().all(|cache| part != cache))
-        .collect();
+    let start = outside_caches(&directory);
     let boundary = boundary
         .and_then(resolve)
         .filter(|boundary| start.starts_with(boundary));
@@ -65,6 +62,15 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
             true => Ok(relative(&path)),
             false => check_owner(relative(&path), &trusted),
         })
+        .collect()
+}
+
+/// The part of a path before any directory of downloaded modules.
+#[doc(hidden)]
+pub fn outside_caches(path: &Path) -> PathBuf {
+    let parts = path.iter();
+    parts
+        .take_while(|part| CACHES.iter().all(|cache| part != cache))
         .collect()
 }
 

@@ -67,6 +67,13 @@ impl ModuleFiles {
         Ok(files)
     }
 
+    /// Like [`ModuleFiles::find`], for a directory that need not be a configuration.
+    pub(super) fn list(directory: &Path) -> Result<Self, ConfigError> {
+        let files = Self::of(&names(directory)?, directory);
+        files.refuse_pipes()?;
+        Ok(files)
+    }
+
     fn refuse_pipes(&self) -> Result<(), ConfigError> {
         let paths = [&self.primary, &self.overrides, &self.variables];
         let mut paths = paths.into_iter().flatten().chain(&self.own);

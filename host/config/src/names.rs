@@ -109,6 +109,10 @@ impl Known {
             "var" | "local" if self.is_early => EARLY.to_owned(),
             "var" => match self.variables.get(name) {
                 Some(variable) if variable.has_value() => return None,
+                Some(Variable {
+                    withheld: Some(reason),
+                    ..
+                }) => format!("the value of the variable {name} is not known\n  {reason}"),
                 Some(_) => format!(
                     "the variable {name} has no value\n\
                      help: set KEYHOST_VAR_{name} or TF_VAR_{name}, pass -var or -var-file, or add a default"

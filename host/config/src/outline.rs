@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::iter;
 use std::path::Path;
 
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+
 use super::document::{Block, Body};
 use super::environment;
 use super::inputs::Inputs;
@@ -28,6 +30,20 @@ pub struct Outline {
     pub plan: Vec<String>,
     /// Whether `remote_state_data_sources` has a `default` block.
     pub has_remote_default: bool,
+    /// The key provider of the method that encrypts the state.
+    #[doc(hidden)]
+    pub state_provider: Option<OwnProvider>,
+}
+
+/// A key provider that a module declares.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OwnProvider {
+    /// The name under which `tofu` stores its metadata.
+    pub metadata_key: String,
+    /// If it runs `keyhost external`, the address that it passes.
+    pub keyhost_address: Option<String>,
 }
 
 impl Outline {
@@ -71,8 +87,28 @@ impl Outline {
                 _ => outline.has_remote_default |= block.body.blocks("default").next().is_some(),
             }
         }
+        let encryption = merged.blocks("encryption").next();
+        outline.state_provider = (encryption.zip(outline.state.first()))
+            .and_then(|(encryption, method)| provider(&encryption.body, method));
         outline
     }
+}
+
+fn provider(encryption: &Body, method: &str) -> Option<OwnProvider> {
+    let find = |address: &str| {
+        let mut blocks = encryption.blocks.iter();
+        blocks.find(|block| format!("{}.{}", block.name, block.labels.join(".")) == address)
+    };
+    let address = reference::path(&find(method)?.body.attribute("keys")?.value)?.join(".");
+    let block = find(&address)?;
+    let alias = block.body.attribute(METADATA_ALIAS_ATTRIBUTE);
+    let alias = alias.and_then(|alias| alias.value.expression.as_str());
+    let argument = environment::command_words(block).find(|word| word.starts_with("key_provider."));
+    Some(OwnProvider {
+        metadata_key: (alias.filter(|alias| !alias.is_empty())).map_or(address, str::to_owned),
+        keyhost_address: (argument.filter(|_| environment::calls_keyhost(block)))
+            .map(str::to_owned),
+    })
 }
 
 fn methods(target: &Block) -> Vec<String> {

@@ -1,9 +1,10 @@
 //! Where people keep a passphrase: what a password manager prints, or a file.
 
+use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -57,6 +58,22 @@ impl SecretSource {
         };
         let text = read.and_then(|bytes| self.text(&bytes));
         text.map_err(|problem| format!("{name} {problem}"))
+    }
+
+    /// The file, or the command with the files that it names. The same command gives another
+    /// secret in another directory only through those.
+    pub(super) fn identity(&self) -> Vec<OsString> {
+        let resolved = |path: &Path| fs::canonicalize(path).or_else(|_| path::absolute(path));
+        match self {
+            Self::File(path, _) => Vec::from_iter(resolved(path).map(Into::into)),
+            Self::Command(words, directory) => {
+                let parts = words.iter().flat_map(|word| word.split([' ', '=']));
+                let paths = parts.map(|part| directory.join(part));
+                let files = paths.filter(|path| path.is_file());
+                let files = files.filter_map(|path| Some(resolved(&path).ok()?.into()));
+                words.iter().map(Into::into).chain(files).collect()
+            }
+        }
     }
 
     fn text(&self, bytes: &[u8]) -> Result<String, String> {

@@ -35,14 +35,6 @@ impl Sources {
         Ok(self.add(source))
     }
 
-    /// Whether a word occurs outside comment lines.
-    pub(super) fn mentions(&self, word: &str) -> bool {
-        // In a heredoc, such a line is a template.
-        let is_comment = |line: &str| line.trim_start().starts_with('#') && !line.contains('{');
-        let mut lines = self.texts.iter().flat_map(|source| source.text().lines());
-        lines.any(|line| line.contains(word) && !is_comment(line))
-    }
-
     /// Takes in a text, and gives it its place.
     pub(super) fn add(&mut self, mut source: Source) -> &Source {
         // One byte lies between two texts, so that every place is in one alone.

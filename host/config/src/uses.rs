@@ -14,6 +14,8 @@ pub(super) struct Uses {
     /// All variables at once, or one that is not known before evaluation.
     pub(super) any_variable: bool,
     pub(super) locals: BTreeSet<String>,
+    /// Whether it refers to `terraform.workspace`.
+    pub(super) workspace: bool,
     /// Whether it marks a value as sensitive.
     pub(super) marks: bool,
     /// Whether what is declared to be no secret is left out.
@@ -41,9 +43,9 @@ impl Uses {
 
 impl Visit for Uses {
     fn visit_expr(&mut self, node: &Expression) {
-        self.any_variable |= node
-            .as_variable()
-            .is_some_and(|name| name.as_str() == "var");
+        let name = node.as_variable().map(Ident::as_str);
+        self.any_variable |= name == Some("var");
+        self.workspace |= name == Some("terraform");
         visit::visit_expr(self, node);
     }
 

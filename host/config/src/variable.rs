@@ -17,6 +17,8 @@ pub(super) struct Variable {
     /// is for errors.
     pub(super) source: Option<(SecretSource, Span)>,
     pub(super) is_sensitive: bool,
+    /// Why its default does not apply, followed by a `help:` line.
+    pub(super) withheld: Option<String>,
 }
 
 impl Variable {

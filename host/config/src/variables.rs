@@ -53,6 +53,12 @@ pub(super) fn variables(
         }
         return Ok(variables);
     }
+    for (name, reason) in &sources.context.withheld {
+        let variable = variables.get_mut(name);
+        if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
+            (variable.value, variable.withheld) = (None, Some(reason.clone()));
+        }
+    }
     let scope = Scope::of_values();
     for (name, text) in &inputs.module_environment {
         let variable = variables.get_mut(name);
@@ -95,7 +101,17 @@ pub(super) fn variables(
         })?;
         give(variable, name, text, &scope)?;
     }
+    for path in &sources.context.state_files {
+        let context = &sources.context;
+        read_file(context, path, &scope, &mut variables, without_source)?;
+    }
     Ok(variables)
+}
+
+/// The variables that a file sets.
+pub(super) fn names_in(context: &Context, path: &Path) -> Result<Vec<String>, ConfigError> {
+    let body = Syntax::of(path).parse(&context.read(path)?, &VARIABLES_FILE)?;
+    Ok(body.attributes.into_iter().map(|one| one.name).collect())
 }
 
 fn declared(
@@ -129,6 +145,7 @@ fn declared(
         value: value.transpose()?.filter(|_| source.is_none()),
         is_sensitive: is_marked || source.is_some(),
         source,
+        withheld: None,
     })
 }
 

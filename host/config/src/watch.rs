@@ -1,13 +1,17 @@
 //! Detects changes to files that were read earlier.
 
 use std::collections::BTreeMap;
-use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
-use std::time::SystemTime;
 
-/// A file's modification time and length.
-type Version = Option<(Option<SystemTime>, u64)>;
+use keyhost_secrets::file;
+use keyhost_secrets::sha256::Digest;
+
+/// More than any file of secrets or recipients may have.
+const MAXIMUM_SIZE: usize = 16 << 20;
+
+/// The digest of a file's contents.
+type Version = Option<Digest>;
 
 #[derive(Default)]
 pub(super) struct WatchList(Mutex<BTreeMap<PathBuf, Version>>);
@@ -29,6 +33,6 @@ impl WatchList {
 
 fn version(path: &Path) -> Version {
     // A pipe changes as it is read.
-    let metadata = fs::metadata(path).ok().filter(Metadata::is_file)?;
-    Some((metadata.modified().ok(), metadata.len()))
+    let contents = path.is_file().then(|| file::read(path, MAXIMUM_SIZE));
+    Some(Digest::of(&contents?.ok()?))
 }

@@ -1,6 +1,7 @@
 //! Workspaces of `tofu`: several states of one module.
 
 use std::env;
+use std::ffi::OsStr;
 use std::path::Path;
 
 use keyhost_secrets::file;
@@ -14,11 +15,17 @@ const LONGEST: usize = 1 << 10;
 /// The workspace of a module that `tofu workspace select` chose, found as `tofu` finds it.
 pub fn chosen(module: &Path) -> String {
     let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
-    if let Some(name) = variable("TF_WORKSPACE") {
+    let data = variable("TF_DATA_DIR").unwrap_or_else(|| ".terraform".into());
+    selected(variable("TF_WORKSPACE").as_deref(), &module.join(data))
+}
+
+/// Like [`chosen`], given the value of `TF_WORKSPACE` and the module's data directory.
+#[doc(hidden)]
+pub fn selected(variable: Option<&OsStr>, data_directory: &Path) -> String {
+    if let Some(name) = variable {
         return name.to_string_lossy().into_owned();
     }
-    let data = variable("TF_DATA_DIR").unwrap_or_else(|| ".terraform".into());
-    let file = module.join(data).join("environment");
+    let file = data_directory.join("environment");
     let chosen = file::read(&file, LONGEST);
     let chosen = chosen.map(|name| String::from_utf8_lossy(name.trim_ascii()).into_owned());
     let chosen = chosen.ok().filter(|name| !name.is_empty());

@@ -4,21 +4,26 @@
 //! An [`Agent`] holds the configurations and their keys, a [`Server`] offers it on a Unix socket,
 //! and a [`Client`] sends requests there. [`crate::tofu`] connects OpenTofu to it.
 
+pub(crate) mod checks;
 pub(crate) mod client;
+pub(crate) mod dispatch;
 pub(crate) mod protocol;
 pub(crate) mod server;
 pub(crate) mod session;
 pub(crate) mod sessions;
 
 mod decrypt;
-mod dispatch;
 mod event;
 mod options;
 mod provide;
+mod secrets;
 
-pub use client::{Client, SOCKET_VARIABLE};
+pub use client::Client;
 pub use event::{Event, EventKind};
 pub use options::Options;
-pub use server::{Server, remove_secrets};
+pub use secrets::remove_secrets;
+pub use server::Server;
 pub use session::Session;
 pub use sessions::Agent;
+
+pub use crate::unit::enclosing::SOCKET_VARIABLE;

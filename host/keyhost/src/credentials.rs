@@ -19,8 +19,7 @@ use keyhost_sandbox::plugins::error::CallError;
 use keyhost_storage::Storage;
 use zeroize::Zeroizing;
 
-use crate::agent::protocol::failure;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, failure};
 use crate::key_provider::KeyProviders;
 use crate::services::Services;
 use action::CredentialsAction;

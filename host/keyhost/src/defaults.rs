@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use keyhost_config::lookup;
 
+use crate::unit::find_config;
+
 /// The configuration in the working directory.
 pub const CONFIG: &str = lookup::FILE_NAME;
 
@@ -17,7 +19,7 @@ pub fn named_config() -> Option<PathBuf> {
 
 /// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
 pub fn config() -> PathBuf {
-    let found = named_config().or_else(|| lookup::find("".as_ref()).ok()?);
+    let found = named_config().or_else(|| find_config("".as_ref()).ok()?);
     found.unwrap_or_else(|| CONFIG.into())
 }
 

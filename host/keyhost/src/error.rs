@@ -16,6 +16,8 @@ use crate::envelope::EnvelopeError;
 use crate::ephemeral::given::AttributeError;
 use crate::key_provider::metadata::{MetadataError, listed};
 use crate::key_provider::weakness::{KeyError, Weakness};
+use crate::tofu::{RekeyError, TofuError};
+use crate::unit::UnitError;
 
 /// The result of everything that keyhost does.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -221,6 +223,23 @@ pub enum Error {
     /// The recovery identity cannot decrypt the data key.
     #[error("recovery failed\n  {0}")]
     Recovery(String),
+    /// keyhost cannot tell where a state is, or which key it must have.
+    #[error(transparent)]
+    Unit(#[from] UnitError),
+    /// `tofu` or Terragrunt failed.
+    #[error(transparent)]
+    Tofu(#[from] TofuError),
+    /// A state cannot be re-encrypted.
+    #[error(transparent)]
+    Rekey(#[from] RekeyError),
+}
+
+/// An error between the agent and its clients, where only the message travels.
+pub(crate) fn failure(message: impl ToString) -> Error {
+    Error::Run {
+        message: message.to_string(),
+        blame: Blame::Other,
+    }
 }
 
 impl Error {
@@ -240,6 +259,7 @@ impl Error {
             }
             Self::Refused { .. } => Blame::Component,
             Self::Run { blame, .. } => *blame,
+            Self::Unit(error) => error.blame(),
             Self::StorageKey(cause) | Self::Unrecoverable(cause) | Self::NoKey { cause, .. } => {
                 cause.blame()
             }

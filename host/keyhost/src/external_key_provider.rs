@@ -4,6 +4,8 @@
 
 pub mod metadata;
 
+pub(crate) mod names;
+
 use std::io::{self, Read};
 
 use base64::Engine;

@@ -14,6 +14,7 @@ pub(crate) mod external;
 pub(crate) mod keyring;
 pub(crate) mod provider;
 pub(crate) mod registry;
+pub(crate) mod remote;
 pub(crate) mod resolve;
 pub(crate) mod round_trip;
 pub(crate) mod secret_attribute;

@@ -29,6 +29,7 @@ pub mod ephemeral;
 pub mod error;
 pub mod external_key_provider;
 pub mod file;
+pub mod inventory;
 pub mod key_provider;
 pub mod log_file;
 pub mod lone_component;
@@ -37,13 +38,16 @@ pub mod recovery;
 pub mod state;
 pub mod storage;
 pub mod tofu;
+pub mod unit;
 
 mod callbacks;
 mod compat;
 mod configured;
 mod loaded;
 mod method;
+mod rekey;
 mod services;
+mod status;
 
 pub use callbacks::Callbacks;
 pub use compat::run;

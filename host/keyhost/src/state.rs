@@ -16,10 +16,10 @@ use keyhost_secrets::threads::side_by_side;
 use crate::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind, is_plan};
 use crate::error::{Error, Result};
 use crate::external_key_provider::metadata::{Wrapping, unwrap};
+use crate::external_key_provider::names;
 use crate::key_provider::KeyProviders;
 use crate::method::{self, FreshKey};
 use crate::readers::{RECOVERY_KEY, Readers};
-use crate::tofu::names;
 
 /// How the key of a storage begins. A storage's method may be that of states, and who
 /// writes a state could put this in its place.

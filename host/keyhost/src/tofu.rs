@@ -11,31 +11,36 @@ pub mod diagnosis;
 pub mod guard;
 pub mod names;
 
-pub(crate) mod local_state;
+pub(crate) mod messages;
+pub(crate) mod observed;
+pub(crate) mod process;
+pub(crate) mod runner;
+pub(crate) mod terragrunt;
 
 mod blocks;
 mod callback;
-mod discovery;
 mod encryption;
+mod error;
+mod export;
 mod invocation;
 mod migration;
 mod module;
 mod prefetch;
-mod process;
-mod rekey;
+mod relay;
+mod scratch;
 mod standalone;
-mod status;
 mod survey;
 mod targets;
-mod terragrunt;
 mod writer;
 
 pub use callback::Callback;
-pub use discovery::{find_modules, find_root_modules};
 pub use encryption::{Encryption, is_unencrypted, refusal};
+pub use error::TofuError;
 pub use invocation::{Invocation, Mode};
 pub use migration::{Access, Migration, OtherMethod};
 pub use module::Module;
-pub use rekey::Rekeyed;
 pub use standalone::{Form, standalone};
-pub use status::Status;
+
+pub use crate::rekey::{RekeyError, Rekeyed};
+pub use crate::status::Status;
+pub use crate::unit::discovery::{find_modules, find_root_modules};

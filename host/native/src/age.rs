@@ -107,6 +107,10 @@ impl KeyProvider for Age {
         skipped.map(|reason| format!("skipping {reason}")).collect()
     }
 
+    fn skipped_recipients(&self) -> Vec<String> {
+        self.recipients.skipped().to_vec()
+    }
+
     fn explain(&self) -> String {
         let number = self.recipients.describe().len();
         let plural = if number == 1 { "" } else { "s" };

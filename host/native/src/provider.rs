@@ -93,6 +93,12 @@ pub trait KeyProvider: Send + Sync {
     fn warnings(&self) -> Vec<String> {
         Vec::new()
     }
+
+    /// Why some configured recipients get no copy of new keys.
+    #[doc(hidden)]
+    fn skipped_recipients(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// A key that may encrypt new data.

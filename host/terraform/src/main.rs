@@ -9,13 +9,13 @@ mod schema;
 
 use std::env;
 use std::io::{self, Write};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use keyhost::{defaults, log_file};
+use keyhost::{defaults, log_file, unit};
 use keyhost_config::inputs::Inputs;
-use keyhost_config::source::ConfigError;
-use keyhost_config::{Config, Context, lookup, workspace};
+use keyhost_config::{Config, workspace};
 use keyhost_secrets::process::is_output_closed;
 use keyhost_terraform_plugin::{Options, is_plugin_start, serve};
 
@@ -68,14 +68,25 @@ fn for_people(command: Option<&str>) -> Result<(), String> {
         .map_err(|error| format!("cannot write to standard output: {error}"))
 }
 
-fn config() -> Result<Config, ConfigError> {
+fn config() -> keyhost::Result<Config> {
     let inputs = Inputs::from_environment(env::vars_os())?;
+    let path = config_path()?;
+    let is_found = defaults::named_config().is_none();
+    let module = match path.parent() {
+        _ if is_found => "".as_ref(),
+        _ if path.is_dir() => &*path,
+        parent => parent.unwrap_or(&path),
+    };
+    unit::load_config(&path, is_found, &inputs, &workspace::chosen(module))
+}
+
+/// The configuration that `keyhost exec` uses for this module.
+fn config_path() -> keyhost::Result<PathBuf> {
     if let Some(path) = defaults::named_config() {
-        return Config::load(&path, &inputs);
+        return Ok(path);
     }
-    let path = lookup::find("".as_ref())?.unwrap_or_else(|| defaults::CONFIG.into());
-    let context = Context::default().workspace(&workspace::chosen("".as_ref()));
-    Config::load_in(&context.beside(&path), &path, &inputs)
+    let found = unit::find_config("".as_ref())?.or_else(unit::enclosing_config);
+    Ok(found.unwrap_or_else(|| defaults::CONFIG.into()))
 }
 
 /// Terraform keeps standard error in its own log, if it keeps one.

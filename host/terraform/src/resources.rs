@@ -13,7 +13,6 @@ use keyhost::key_provider::KeyProviders;
 use keyhost::storage;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
-use keyhost_config::source::ConfigError;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_sandbox::component::cache::Cache;
@@ -77,16 +76,16 @@ type Answer<T> = Result<T, Vec<Diagnostic>>;
 impl Provider {
     /// A provider over a configuration. What is wrong with one is told as a
     /// diagnostic, when a resource is asked for.
-    pub(crate) fn new(config: Result<Config, ConfigError>) -> Self {
-        let wrong = |error: ConfigError| match error.is_unreadable() {
-            true => Diagnostic::error(
+    pub(crate) fn new(config: keyhost::Result<Config>) -> Self {
+        let wrong = |error| match error {
+            Error::Config(error) if error.is_unreadable() => Diagnostic::error(
                 "Missing configuration",
                 format!(
                     "{error}\n\
                      help: set KEYHOST_CONFIG, or put keyhost.hcl in the module's directory"
                 ),
             ),
-            false => Diagnostic::error("Invalid configuration", error.to_string()),
+            error => Diagnostic::error("Invalid configuration", error.to_string()),
         };
         let log = Arc::new(PluginLog::default());
         let components = config.map_err(wrong);
@@ -127,7 +126,9 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
     let storage = storage::configured(config);
     let storage =
         storage.map_err(|error| Diagnostic::error("Cannot open the store", error.to_string()))?;
-    let agent = Client::from_environment(&defaults::config());
+    let agent = crate::config_path()
+        .ok()
+        .and_then(|path| Client::from_environment(&path));
     let providers = KeyProviders::new(config, cache, log).with_agent(agent);
     Ok(Components::new(providers, storage))
 }

@@ -6,26 +6,33 @@ use std::time::Duration;
 use clap::Args;
 use keyhost::tofu::OtherMethod;
 
-use super::values::{Format, parse_method};
+use super::values::{Format, parse_method, parse_old_method};
 
 #[derive(Args)]
 pub(crate) struct Modules {
-    /// Initialized root modules or Terragrunt units; other directories are searched for them
+    /// Directories to search for root modules, Terragrunt units and stacks
     #[arg(value_name = "DIR", default_value = ".")]
     pub(crate) directories: Vec<PathBuf>,
-    /// Also accept states under this method: unencrypted, opentofu, or a method.TYPE.NAME of the
-    /// module
-    #[arg(long, value_name = "METHOD", value_parser = parse_method)]
+    /// Also accept states under this method: unencrypted, opentofu, parent, or a
+    /// method.TYPE.NAME of the module
+    #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
     pub(crate) migrate_from: Option<OtherMethod>,
+    /// How long to wait for each state's lock, such as 30s or 5m
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_timeout)]
+    pub(crate) lock_timeout: Duration,
 }
 
 #[derive(Args)]
 pub(crate) struct Rekey {
     #[command(flatten)]
     pub(crate) modules: Modules,
-    /// How long to wait for each state's lock, such as 30s or 5m
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_timeout)]
-    pub(crate) lock_timeout: Duration,
+    /// Write states with this method instead, to stop using keyhost: unencrypted, opentofu, or a
+    /// method.TYPE.NAME of the module
+    #[arg(long, value_name = "METHOD", value_parser = parse_method, conflicts_with = "migrate_from")]
+    pub(crate) migrate_to: Option<OtherMethod>,
+    /// Decrypt each state and show what would change, but write nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
     /// Also rekey in backends without locking, which could overwrite a concurrent apply
     #[arg(long)]
     pub(crate) allow_unlocked: bool,

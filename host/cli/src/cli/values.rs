@@ -34,6 +34,15 @@ pub(super) fn parse_method(text: &str) -> Result<OtherMethod, &'static str> {
     }
 }
 
+pub(super) fn parse_old_method(text: &str) -> Result<OtherMethod, &'static str> {
+    match text {
+        "parent" => Ok(OtherMethod::Parent),
+        _ => parse_method(text).or(Err(
+            "expected unencrypted, opentofu, parent or method.TYPE.NAME",
+        )),
+    }
+}
+
 fn parse(unit: Unit, text: &str) -> Result<u64, String> {
     let amount = unit.parse(text).filter(|amount| *amount > 0);
     amount.ok_or_else(|| format!("expected {}", unit.form()))

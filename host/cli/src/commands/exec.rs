@@ -21,7 +21,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use anyhow::Context;
-use keyhost::agent::{Server, remove_secrets};
+use keyhost::agent::Server;
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::process::is_output_closed;
@@ -91,8 +91,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     };
     let surroundings = |child: &mut Command| {
         if !setup.keeps_environment {
-            remove_secrets(config, child);
-            remove_secrets(setup.module.config(), child);
+            setup.agent.remove_secrets(child);
         }
         if let Some(text) = &setup.variable {
             child.env(TF_ENCRYPTION, text.as_str());

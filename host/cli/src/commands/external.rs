@@ -8,7 +8,6 @@ use keyhost::external_key_provider::{HEADER, answer, read_request};
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::key_provider::output::Output;
 use keyhost_config::reference::Address;
-use keyhost_config::workspace;
 
 use crate::cli::{External, Global};
 use crate::{files, stderr, time_limit};
@@ -40,14 +39,12 @@ pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
 }
 
 fn provide(global: &Global, address: &Address, purpose: &Purpose) -> anyhow::Result<Output> {
-    // `tofu` starts this in the module's directory, wherever the configuration is.
-    let workspace = workspace::chosen(".".as_ref());
     if let Some(agent) = global.agent_client()
-        && let Some(output) = agent.workspace(&workspace).provide(address, purpose)?
+        && let Some(output) = agent.started_by_tofu().provide(address, purpose)?
     {
         return Ok(output);
     }
-    let config = global.load_config_in(&workspace, &global.inputs()?)?;
+    let config = global.load_config_for_tofu()?;
     let providers = global.key_providers(&config);
     Ok(providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)

@@ -47,7 +47,6 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none();
     let inherited = global.config_path();
     let inherits = inherited != config && inherited.is_file();
-    let modules = tofu::find_root_modules(files::parent(&config)).unwrap_or_default();
     if config.exists() {
         ensure!(
             names_no_key,
@@ -69,11 +68,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             let file = files::shown(file);
             report += &format!("{file} is missing; get a copy from a team member\n");
         }
-    } else if inherits
-        && names_no_key
-        && !modules.is_empty()
-        && global.load_config()?.has_target(&TargetName::State)
-    {
+    } else if inherits && names_no_key && global.load_config()?.has_target(&TargetName::State) {
         // A new passphrase would lock out everyone who shares the inherited configuration.
         report += &format!(
             "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
@@ -139,7 +134,15 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let own_method = guard::own_method(&config);
     if own_method.is_none() && !command.no_guard {
         report += &guard::install(&config)?;
-        report += &guard::report_missing(&modules);
+    }
+    if command.all_guards {
+        for module in guard::unguarded(&tofu::find_root_modules(files::parent(&config))?) {
+            report += &guard::install(&module.join(tofu::guard::FILE_NAME))?;
+        }
+    } else if own_method.is_none() && !command.no_guard {
+        report += &guard::report_missing(
+            &tofu::find_root_modules(files::parent(&config)).unwrap_or_default(),
+        );
     }
     if command.recipients.is_some() {
         report += &format!("\nTo check your access:\n  {keyhost} doctor\n");

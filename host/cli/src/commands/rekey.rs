@@ -1,56 +1,95 @@
 use std::collections::BTreeSet;
 
-use keyhost::tofu::Module;
 use keyhost::tofu::diagnosis::Finding;
+use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
 use crate::cli::{Global, Rekey};
 use crate::{error, files, modules, stderr};
 
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
-    let (mut rekeyed, mut errors, mut backups) = (0, Vec::new(), BTreeSet::new());
+    let (mut rekeyed, mut errors) = (0, Vec::new());
+    let (mut backups, mut guards) = (BTreeSet::new(), BTreeSet::new());
+    let migration = command.migrate_to.clone().map(Migration::To);
+    let migration = migration.unwrap_or_else(|| command.modules.migration());
     let rekey = |module: &Module<'_>, workspace: &str| {
         if !command.allow_unlocked {
             module.require_locking()?;
         }
-        let result = module.rekey(workspace, command.lock_timeout)?;
-        backups.extend(module.unencrypted_backups());
+        if command.dry_run {
+            return module.preview_rekey(workspace);
+        }
+        let result = module.rekey(workspace, command.modules.lock_timeout)?;
+        if result
+            .as_ref()
+            .is_none_or(|result| result.migrated_to.is_none())
+            && command.migrate_to.is_none()
+        {
+            backups.extend(module.unencrypted_backups());
+        }
         Ok(result)
     };
-    modules::visit(global, &command.modules, rekey, |place, result| {
-        let ((number, total), name) = (place.progress, place.name());
-        let progress = |outcome| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
-        match result {
-            Ok(None) => progress("no state"),
-            Ok(Some(result)) => {
-                rekeyed += 1;
-                progress("rekeyed");
-                for change in result.before.changes(&result.after) {
-                    stderr::note(&format!("  {change}"));
+    let would = if command.dry_run { "would be " } else { "" };
+    modules::visit(
+        global,
+        &command.modules,
+        global.tofu_encryption()?,
+        migration,
+        rekey,
+        |place, result| {
+            let ((number, total), name) = (place.progress, place.name());
+            let progress =
+                |outcome: &str| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
+            match result {
+                Ok(None) => progress("no state"),
+                Ok(Some(result)) => {
+                    rekeyed += 1;
+                    progress(&format!("{would}{}", outcome(&result)));
+                    if result.migrated_to.is_none() {
+                        for change in result.before.changes(&result.after) {
+                            stderr::note(&format!("  {change}"));
+                        }
+                    }
+                    if command.migrate_to.is_some() && !command.dry_run {
+                        guards.insert(place.directory.join(guard::FILE_NAME));
+                    }
+                }
+                Err(error) => {
+                    progress("failed");
+                    stderr::error(&error);
+                    errors.push(error);
                 }
             }
-            Err(error) => {
-                progress("failed");
-                stderr::error(&error);
-                errors.push(error);
-            }
-        }
-        Ok(())
-    })?;
-    for path in backups {
-        stderr::warning(
-            &Finding::UnencryptedBackup(path).message(&global.keyhost(), files::in_shell),
-        );
+            Ok(())
+        },
+    )?;
+    let guards = guards.into_iter().filter(|path| path.exists());
+    let backups = backups.into_iter().map(Finding::UnencryptedBackup);
+    for finding in backups.chain(guards.map(Finding::LeftoverGuard)) {
+        stderr::warning(&finding.message(&global.keyhost(), files::in_shell));
     }
+    let verb = if command.migrate_to.is_some() {
+        "migrated"
+    } else {
+        "rekeyed"
+    };
     stderr::note(&format!(
-        "{} rekeyed, {} failed",
+        "{} {would}{verb}, {} failed",
         modules::count(rekeyed),
         errors.len()
     ));
-    if rekeyed > 0 {
+    if rekeyed > 0 && !command.dry_run && command.migrate_to.is_none() {
         stderr::note(
             "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",
         );
     }
     error::fail_if_any(&errors)
+}
+
+fn outcome(result: &Rekeyed) -> &'static str {
+    match result.migrated_to {
+        None => "rekeyed",
+        Some(OtherMethod::Unencrypted) => "decrypted",
+        Some(_) => "migrated",
+    }
 }

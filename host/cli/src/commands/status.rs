@@ -4,43 +4,52 @@ use keyhost_secrets::shown_text;
 use serde_json::{Value, json};
 
 use crate::cli::{Format, Global, Status};
-use crate::error::{self, UsageError};
+use crate::error;
 use crate::modules::{self, Place};
 use crate::{files, stderr};
 
 /// Shows how states are encrypted, and whether they match the configuration.
 pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
-    if global.recovery_identity.is_some() {
-        return Err(UsageError(
-            "status checks the configured keys, so it takes no --recovery-identity".to_owned(),
-        )
-        .into());
-    }
+    let is_drill = global.recovery_identity.is_some();
     let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
     let status = |module: &tofu::Module<'_>, workspace: &str| module.status(workspace);
-    modules::visit(global, &command.modules, status, |place, result| {
-        entries.push(json(place, &result));
-        match result {
-            Ok(status) => {
-                if let Format::Text = command.format {
-                    files::print(text(place, &status))?;
+    let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
+    modules::visit(
+        global,
+        &command.modules,
+        encryption,
+        command.modules.migration(),
+        status,
+        |place, result| {
+            entries.push(json(place, &result));
+            match result {
+                Ok(status) => {
+                    if let Format::Text = command.format {
+                        files::print(text(place, &status, is_drill))?;
+                    }
+                    if !status.problems.is_empty() {
+                        outdated.push(status);
+                    }
                 }
-                if !status.problems.is_empty() {
-                    outdated.push(status);
+                Err(error) => {
+                    let error = error.context(format!("cannot examine {}", place.name()));
+                    stderr::error(&error);
+                    errors.push(error);
                 }
             }
-            Err(error) => {
-                let error = error.context(format!("cannot examine {}", place.name()));
-                stderr::error(&error);
-                errors.push(error);
-            }
-        }
-        Ok(())
-    })?;
+            Ok(())
+        },
+    )?;
     if let Format::Json = command.format {
         files::print_json(&entries)?;
     }
     error::fail_if_any(&errors)?;
+    ensure!(
+        !is_drill || outdated.is_empty(),
+        "the recovery identity does not decrypt {}\nhelp: check the identity; after a change to the `recovery` block, run `{} rekey`",
+        modules::count(outdated.len()),
+        global.keyhost()
+    );
     let option = match outdated.iter().all(|status| status.encrypted) {
         true => "",
         false => " --migrate-from unencrypted",
@@ -54,7 +63,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn text(place: &Place<'_>, status: &tofu::Status) -> String {
+fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
     let name = place.name();
     if !status.exists {
         return format!("{name}: no state\n");
@@ -64,18 +73,23 @@ fn text(place: &Place<'_>, status: &tofu::Status) -> String {
     } else {
         "not encrypted"
     };
-    let verdict = if status.problems.is_empty() {
-        "matches"
-    } else {
-        "does not match"
+    let verdict = match (is_drill, status.problems.is_empty()) {
+        (false, true) => "matches the configuration",
+        (false, false) => "does not match the configuration",
+        (true, true) => "the recovery identity decrypts it",
+        (true, false) => "the recovery identity does not decrypt it",
     };
-    let mut text = format!("{name}: {encrypted}, {verdict} the configuration\n");
+    let mut text = format!("{name}: {encrypted}, {verdict}\n");
     let mut row = |label: &str, value: &str| {
         let value = shown_text::lines(value).replace('\n', &format!("\n{:13}", ""));
         text += &format!("  {label:9}  {value}\n");
     };
+    row("location", &status.location);
     for provider in &status.providers {
-        row("provider", provider);
+        match status.key_versions.get(provider) {
+            Some(version) => row("provider", &format!("{provider}, key version {version}")),
+            None => row("provider", provider),
+        }
     }
     if !status.providers.is_empty() && status.readers.recipients.is_empty() {
         row(

@@ -5,34 +5,44 @@ use std::net::Shutdown;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
+use std::sync::Arc;
+use std::{env, fmt, fs};
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::secret::KeyPair;
 use rustix::process::geteuid;
 use zeroize::Zeroizing;
 
-use super::protocol::{
-    self, Caller, Operation, Payload, Request, Response, failure, unexpected_response,
-};
+use super::protocol::{self, Operation, Payload, Request, Response, unexpected_response};
 use crate::credentials::action::CredentialsAction;
-use crate::error::{Error, Result};
-use crate::key_provider::metadata::Purpose;
+use crate::error::{Error, Result, failure};
+use crate::key_provider::KeyProviders;
+use crate::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::key_provider::output::{DecryptionKey, Output};
-
-/// The environment variable with the path of the agent's socket.
-pub const SOCKET_VARIABLE: &str = "KEYHOST_RUN";
+use crate::key_provider::remote::RemoteKeys;
+use crate::unit::caller::{Caller, identity};
+use crate::unit::enclosing::SOCKET_VARIABLE;
+use crate::unit::environment::Environment;
 
 /// A client of the agent, for one configuration.
 ///
 /// A request returns `Ok(None)` if the agent has stopped or does not serve this configuration.
 /// The caller then derives its keys itself.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Client {
     socket: PathBuf,
     config: PathBuf,
-    workspace: Option<String>,
-    is_agent: bool,
+    caller: Caller,
+}
+
+/// The caller's variables can be secret.
+impl fmt::Debug for Client {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (formatter.debug_struct("Client"))
+            .field("socket", &self.socket)
+            .field("config", &self.config)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Client {
@@ -46,25 +56,27 @@ impl Client {
     pub fn new(socket: PathBuf, config: &Path) -> Self {
         Self {
             socket,
-            config: protocol::identity(config),
-            workspace: None,
-            is_agent: false,
+            config: identity(config),
+            caller: Caller::new(&Environment::current(), Path::new("")),
         }
     }
 
     /// Sets the workspace. It defaults to that of the working directory.
     #[must_use]
     pub fn workspace(mut self, name: &str) -> Self {
-        self.workspace = Some(name.to_owned());
+        self.caller.workspace = Some(name.to_owned());
         self
     }
 
-    /// For the agent's own process, whose variables override nothing.
-    pub(super) fn inside_agent(self) -> Self {
-        Self {
-            is_agent: true,
-            ..self
-        }
+    /// Requests the keys of the state that the parent process, `tofu`, works on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn started_by_tofu(self) -> Self {
+        self.calling_as(Caller::started_by_tofu(&Environment::current()))
+    }
+
+    pub(super) fn calling_as(self, caller: Caller) -> Self {
+        Self { caller, ..self }
     }
 
     /// Whether the agent is running and serves this configuration.
@@ -110,11 +122,7 @@ impl Client {
         }
     }
 
-    pub(crate) fn new_key(&self, address: &Address) -> Result<Option<Output>> {
-        self.key(Operation::NewKey(address.to_string()))
-    }
-
-    pub(crate) fn decryption_key(&self, operation: Operation) -> Result<Option<DecryptionKey>> {
+    fn decryption_key(&self, operation: Operation) -> Result<Option<DecryptionKey>> {
         Ok(self.key(operation)?.map(|output| DecryptionKey {
             key: output.keys.encryption_key,
             metadata_keys: output.metadata.into_keys().collect(),
@@ -148,15 +156,10 @@ impl Client {
         if !self.is_socket_private() || self.config.to_str().is_none() {
             return Ok(None);
         }
-        let mut caller = Caller::in_directory(Path::new("."));
-        caller.workspace = self.workspace.clone().or(caller.workspace);
-        if self.is_agent {
-            caller.variables.clear();
-        }
         let request = Request {
             version: protocol::VERSION,
             config: self.config.clone(),
-            caller,
+            caller: self.caller.clone(),
             operation,
         };
         match self.exchange(&request, payload) {
@@ -191,6 +194,49 @@ impl Client {
         protocol::write(&stream, request, payload)?;
         stream.shutdown(Shutdown::Write)?;
         protocol::read(&stream)
+    }
+}
+
+impl RemoteKeys for Client {
+    fn is_available(&self) -> bool {
+        self.is_available()
+    }
+
+    fn new_key(&self, address: &Address) -> Result<Option<Output>> {
+        self.key(Operation::NewKey(address.to_string()))
+    }
+
+    fn stored_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        self.decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))
+    }
+
+    fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>> {
+        match self.send(Operation::SkippedRecipients(address.to_string()))? {
+            None => Ok(None),
+            Some(Response::Text(text)) => Ok(Some(text.lines().map(str::to_owned).collect())),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    fn lasting_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        self.decryption_key(Operation::LastingKey(address.to_string(), stored.clone()))
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Gets the keys from an agent for as long as it serves this configuration.
+    #[must_use]
+    pub fn with_agent(mut self, agent: Option<Client>) -> Self {
+        self.remote = agent.map(|client| Arc::new(client) as _);
+        self
     }
 }
 

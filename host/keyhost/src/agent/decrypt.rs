@@ -7,21 +7,23 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{message, shown_text};
 
+use super::dispatch::Resolved;
 use super::event::EventKind;
-use super::protocol::{Call, Caller, Plaintext, Role, failure};
+use super::protocol::{Call, Keys, Plaintext, Role};
+use super::provide::{local_metadata, of_module};
 use super::session::Session;
 use super::sessions::Agent;
-use crate::error::Result;
+use crate::error::{Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::method;
-use crate::tofu::local_state;
+use crate::unit::lookup::Origin;
+use crate::unit::resolver::Unit;
 
 struct Decrypted {
     plaintext: Secret,
@@ -42,25 +44,29 @@ impl Agent {
             target: TargetName::State,
             role: Role::Decrypt,
             plaintext: Plaintext::default(),
+            keys: Keys::Usual,
         };
-        let caller = Caller::in_workspace(directory, workspace);
-        self.decrypt(&self.nearest(&caller, call.lookup)?, &caller, &call, data)
+        let caller = self.caller(directory).in_workspace(workspace);
+        let resolved = Resolved {
+            call: &call,
+            caller: &caller,
+            lookup: &self.resolver.lookup,
+            unit: self.resolve(&caller)?,
+        };
+        self.decrypt(&resolved, data)
     }
 
-    pub(super) fn decrypt(
-        &self,
-        session: &Arc<Session>,
-        caller: &Caller,
-        call: &Call,
-        data: &mut Vec<u8>,
-    ) -> Result<Secret> {
+    pub(super) fn decrypt(&self, resolved: &Resolved<'_>, data: &mut Vec<u8>) -> Result<Secret> {
+        let Resolved {
+            call,
+            caller,
+            lookup,
+            unit,
+        } = resolved;
+        let session = &self.session(&unit.loaded);
         if call.target == TargetName::State {
             // `tofu` never shows an external provider the metadata of its built-in ones.
-            self.remember(
-                caller,
-                call,
-                local_state::metadata(caller.directory(), caller.workspace()).as_ref(),
-            );
+            self.remember(caller, call, local_metadata(unit).as_ref());
         }
         let candidates: Vec<_> = self.record(caller, |activity| {
             let stored = activity
@@ -83,21 +89,32 @@ impl Agent {
             );
             found.plaintext
         };
-        let causes = match self.try_methods(session, &call.target, &candidates, data) {
+        let causes = match self.try_methods(session, call, &candidates, data) {
             Ok(found) => return Ok(report(session, found)),
             Err(causes) => causes,
         };
         let (subject, config) = (
-            subject(caller, &call.target),
+            subject(unit, &call.target),
             shown_text::path(session.path()),
         );
-        for other in self.predecessors(caller, call.lookup) {
-            if Arc::ptr_eq(&other, session) {
+        let is_dependency = unit.site.origin == Origin::Dependency;
+        let target = session
+            .config()
+            .target(&session.target_or_state(&call.target));
+        // Anyone who has a parent's key, or only its public keys, could otherwise plant a state.
+        let is_strict = target.is_ok_and(|target| target.enforced)
+            && call.keys != Keys::WithParents
+            && !is_dependency;
+        let mut has_skipped = false;
+        for other in self.resolver.predecessors(lookup, unit) {
+            let other = self.session(&other);
+            if is_strict && other.identity() != session.identity() {
+                has_skipped |= other.has_targets();
                 continue;
             }
-            if let Ok(found) = self.try_methods(&other, &call.target, &candidates, data) {
-                if call.target == TargetName::State {
-                    let owner = match other.identity == session.identity {
+            if let Ok(found) = self.try_methods(&other, call, &candidates, data) {
+                if call.target == TargetName::State && !is_dependency {
+                    let owner = match other.identity() == session.identity() {
                         true if other.config().depends_on_workspace() => {
                             "another workspace".to_owned()
                         }
@@ -111,7 +128,10 @@ impl Agent {
                 return Ok(report(&other, found));
             }
         }
-        let message = explain(&subject, &config, &call.target, &causes);
+        let mut message = explain(&subject, &config, call, &causes);
+        if has_skipped && call.target == TargetName::State && call.keys == Keys::Usual {
+            message += "\nhelp: the state is enforced, so no parent's key was tried; to allow that once, pass `--migrate-from parent`";
+        }
         self.record(caller, |activity| activity.failure = Some(message.clone()));
         self.emit(caller, &call.target, EventKind::Failed(message.clone()));
         Err(failure(message))
@@ -122,11 +142,11 @@ impl Agent {
     fn try_methods(
         &self,
         session: &Session,
-        target: &TargetName,
+        call: &Call,
         candidates: &[StoredMetadata],
         data: &mut Vec<u8>,
     ) -> std::result::Result<Decrypted, Vec<String>> {
-        let methods = methods(session, target).map_err(|error| vec![error.to_string()])?;
+        let methods = methods(session, &call.target).map_err(|error| vec![error.to_string()])?;
         let ciphers = || {
             methods
                 .iter()
@@ -135,7 +155,14 @@ impl Agent {
         };
         let mut causes = Vec::new();
         for stored in candidates {
-            let find = |address: &Address| self.stored_key(session, address, stored);
+            let find = |address: &Address| match call.keys {
+                Keys::Recovery if !session.providers().has_recovery_identity() => {
+                    Err(Error::Recovery("no recovery identity was given".to_owned()))
+                }
+                // Unlike the shared key, this one does not fall back to the key provider.
+                Keys::Recovery => session.providers().decryption_key(address, stored),
+                _ => self.stored_key(session, address, stored),
+            };
             for (position, named) in ciphers() {
                 match method::open(&named.method, data, &find) {
                     Ok(plaintext) => {
@@ -172,19 +199,17 @@ fn methods(session: &Session, target: &TargetName) -> Result<Vec<NamedMethod>> {
     Ok(methods)
 }
 
-fn subject(caller: &Caller, target: &TargetName) -> String {
+fn subject(unit: &Unit, target: &TargetName) -> String {
     let kind = match target {
         TargetName::Remote(_) => "a terraform_remote_state".to_owned(),
         other => format!("the {other}"),
     };
-    match lookup::relative(caller.directory()) {
-        here if here.as_os_str().is_empty() => kind,
-        there => format!("{kind} of {}", shown_text::path(&there)),
-    }
+    kind + &of_module(unit)
 }
 
-fn explain(subject: &str, config: &str, target: &TargetName, causes: &[String]) -> String {
-    let help = match (target, causes) {
+fn explain(subject: &str, config: &str, call: &Call, causes: &[String]) -> String {
+    let help = match (&call.target, causes) {
+        _ if call.keys == Keys::Recovery => "use the private key of one of its recovery keys",
         (TargetName::Remote(_), _) => {
             "add the method of the other module to `remote_state_data_sources`"
         }

@@ -1,27 +1,42 @@
 //! Decides whether the agent serves a request, and routes it.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use keyhost_config::method::Method;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
-use keyhost_config::target::TargetName;
-use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
 use super::client::Client;
-use super::protocol::{
-    Call, Caller, HexKey, Operation, Payload, Plaintext, Request, Response, Role, failure,
-};
+use super::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::credentials::action::CredentialsAction;
 use crate::credentials::{Credentials, helper_address};
-use crate::error::Result;
+use crate::error::{Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::Output;
 use crate::key_provider::round_trip::Recovery;
 use crate::storage;
+use crate::unit::UnitError;
+use crate::unit::caller::Caller;
+use crate::unit::lookup::Lookup;
+use crate::unit::resolver::{Loaded, Unit, check_migration};
+use crate::unit::site::StateVariables;
+
+/// The error with which [`Role::Encrypt`] fails.
+pub(crate) const READ_ONLY: &str =
+    "keyhost started this command with read-only access to the state";
+
+/// A call from `tofu`, and the state that it is about.
+pub(super) struct Resolved<'a> {
+    pub(super) call: &'a Call,
+    pub(super) caller: &'a Caller,
+    pub(super) lookup: &'a Lookup,
+    pub(super) unit: Unit,
+}
 
 impl Agent {
     /// Whether any process has requested a key or a token.
@@ -30,44 +45,68 @@ impl Agent {
     }
 
     pub(super) fn handle(&self, request: Request, payload: &mut Payload) -> Result<Response> {
-        let session = self.session_for(&request);
-        if session.is_none() || !matches!(request.operation, Operation::Presence) {
+        let loaded = self.served(&request);
+        if !matches!(
+            (&loaded, &request.operation),
+            (Ok(Some(_)), Operation::Presence)
+        ) {
             self.was_used.store(true, Ordering::Relaxed);
         }
-        let Some(session) = session else {
+        let Some(loaded) = loaded? else {
             return Ok(Response::Declined);
         };
+        let session = self.session(&loaded);
         let (caller, providers) = (&request.caller, session.providers());
         let parse = |address: String| address.parse::<Address>().map_err(failure);
         let new = |output: Output| (output.keys.encryption_key, output.metadata);
-        let (key, metadata) =
-            match request.operation {
-                Operation::Presence => return Ok(Response::Text(Zeroizing::default())),
-                Operation::Tofu(call, stored) => {
-                    return self.call(&session, caller, &call, stored, payload);
+        let (key, metadata) = match request.operation {
+            Operation::Presence => return Ok(Response::Text(Zeroizing::default())),
+            Operation::Tofu(call, stored) => {
+                let lookup = self
+                    .resolver
+                    .lookup
+                    .starting_with(&loaded.path, call.lookup);
+                let unit = match self.resolver.resolve(&lookup, caller) {
+                    Ok(unit) if !self.is_overridden(&unit.loaded, caller) => unit,
+                    Err(error @ Error::Unit(_)) => return Err(error),
+                    _ => return Ok(Response::Declined),
+                };
+                let resolved = Resolved {
+                    call: &call,
+                    caller,
+                    lookup: &lookup,
+                    unit,
+                };
+                return self.call(&resolved, stored, payload);
+            }
+            Operation::Credentials { helper, action } => {
+                return self.credentials(&session, caller, helper.as_deref(), &action);
+            }
+            Operation::SkippedRecipients(address) => {
+                let reasons = providers.skipped_recipients(&parse(address)?)?;
+                return Ok(Response::Text(reasons.join("\n").into()));
+            }
+            Operation::SharedKey(address, _) => {
+                new(self.encryption_key(&session, &parse(address)?)?)
+            }
+            Operation::NewKey(address) => {
+                let address = parse(address)?;
+                self.check_given_secrets(&session, &address)?;
+                let (output, recovery) =
+                    providers.confirmed(&address, |address| providers.generate(address))?;
+                // The caller decides whether it accepts an encrypt-only key, and warns about it.
+                if !matches!(recovery, Recovery::Verified) {
+                    return Ok(Response::Declined);
                 }
-                Operation::Credentials { helper, action } => {
-                    return self.credentials(&session, caller, helper.as_deref(), &action);
-                }
-                Operation::SharedKey(address, _) => new(providers
-                    .confirmed(&parse(address)?, |address| providers.session_key(address))?),
-                Operation::NewKey(address) => {
-                    let address = parse(address)?;
-                    let (output, recovery) =
-                        providers.confirmed(&address, |address| providers.generate(address))?;
-                    // The caller decides whether it accepts an encrypt-only key, and warns about it.
-                    if !matches!(recovery, Recovery::Verified) {
-                        return Ok(Response::Declined);
-                    }
-                    new(output)
-                }
-                Operation::StoredKey(address, stored) => providers
-                    .shared_decryption_key(&parse(address)?, &stored)?
-                    .with_metadata(stored),
-                Operation::LastingKey(address, stored) => providers
-                    .lasting_key(&parse(address)?, &stored)?
-                    .with_metadata(stored),
-            };
+                new(output)
+            }
+            Operation::StoredKey(address, stored) => providers
+                .shared_decryption_key(&parse(address)?, &stored)?
+                .with_metadata(stored),
+            Operation::LastingKey(address, stored) => providers
+                .lasting_key(&parse(address)?, &stored)?
+                .with_metadata(stored),
+        };
         Ok(Response::Key(HexKey::new(&key), metadata))
     }
 
@@ -78,100 +117,117 @@ impl Agent {
         stored: Option<StoredMetadata>,
         payload: &mut Payload,
     ) -> Result<Response> {
-        let caller = Caller::in_directory(".".as_ref());
-        let session = self.nearest(&caller, call.lookup)?;
-        self.call(&session, &caller, call, stored, payload)
+        let is_overridden = self
+            .resolver
+            .enclosing
+            .as_ref()
+            .is_some_and(|it| it.is_overridden);
+        if is_overridden && matches!(call.role, Role::Write { .. }) {
+            return Err(UnitError::LostEncryption.into());
+        }
+        let caller = Caller::started_by_tofu(self.environment());
+        let resolved = Resolved {
+            call,
+            caller: &caller,
+            lookup: &self.resolver.lookup,
+            unit: self.resolve(&caller)?,
+        };
+        self.call(&resolved, stored, payload)
     }
 
     fn call(
         &self,
-        session: &Arc<Session>,
-        caller: &Caller,
-        call: &Call,
+        resolved: &Resolved<'_>,
         stored: Option<StoredMetadata>,
         payload: &mut Payload,
     ) -> Result<Response> {
-        for warning in session.config().warnings() {
+        let Resolved { call, unit, .. } = resolved;
+        for warning in unit.loaded.config.warnings() {
             self.warn_once(warning);
         }
-        self.check_plaintext(session, call.plaintext)?;
+        let has_own_block = || {
+            let outline = Outline::read(&unit.site.working, &Inputs::default());
+            outline.state_provider.is_some()
+        };
+        if !(matches!(call.role, Role::Probe) && has_own_block()) {
+            self.check_plaintext(unit, call.plaintext)?;
+        }
         match call.role {
-            Role::Encrypt => Err(failure(
-                "keyhost started this command with read-only access to the state",
-            )),
+            Role::Encrypt => Err(failure(READ_ONLY)),
             Role::Decrypt => {
-                *payload = self.decrypt(session, caller, call, payload)?.into_bytes();
+                *payload = self.decrypt(resolved, payload)?.into_bytes();
                 Ok(Response::Plaintext)
             }
-            _ => self.provide(session, caller, call, stored),
+            _ => self.provide(resolved, stored),
         }
     }
 
-    /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
-    fn check_plaintext(&self, session: &Session, allowed: Plaintext) -> Result<()> {
-        for (name, is_allowed) in [
-            (TargetName::State, allowed.states),
-            (TargetName::Plan, allowed.plans),
-        ] {
-            if !is_allowed || !session.config().has_target(&name) {
-                continue;
-            }
-            let target = session.config().target(&name)?;
-            let message = |verb: &str| {
-                format!(
-                    "{} {verb} the {name}, but this command allows an unencrypted one\nhelp: start `keyhost exec` in that directory, or use the same settings in {}",
-                    shown_text::path(session.path()),
-                    shown_text::path(self.root().path())
-                )
-            };
-            if target.enforced {
-                return Err(failure(message("enforces encryption of")));
-            }
-            let mut methods = target.methods.iter();
-            if !allowed.is_migration
-                && !methods.any(|named| matches!(named.method, Method::Unencrypted))
-            {
-                self.warn_once(&message("encrypts"));
-            }
-        }
-        Ok(())
-    }
-
-    /// If a configuration fails to load here, the declined caller loads it and reports the error.
-    fn session_for(&self, request: &Request) -> Option<Arc<Session>> {
+    /// The configuration that a request names, unless the caller has to load it itself. If it fails
+    /// to load here, the caller reports the error.
+    fn served(&self, request: &Request) -> Result<Option<Arc<Loaded>>> {
         let Request {
             config,
             caller,
             operation,
             ..
         } = request;
-        let own_variables = &self.options.inputs.environment;
-        let session = match (operation, *config == self.root().identity) {
-            (Operation::Tofu(call, _), true) => self.nearest(caller, call.lookup).ok()?,
-            (_, true) => self.session(config, caller).ok()?,
-            // A separately configured helper may need variables that the command did not inherit.
-            (Operation::Credentials { .. }, false)
-                if !self.options.shares_environment && config.is_file() =>
-            {
-                let session = self.session(config, caller).ok()?;
-                let own = own_variables.iter().map(|(name, _)| name.as_str());
-                let mut removed = own.chain(self.root().config().sensitive_variables());
-                removed
-                    .any(|name| session.config().has_variable(name))
-                    .then_some(session)?
-            }
-            (_, false) => return None,
+        let (resolver, is_root) = (&self.resolver, *config == self.root().identity());
+        if is_root && matches!(operation, Operation::Tofu(..)) {
+            return Ok(Some(Arc::clone(&resolver.root)));
+        }
+        let is_helper = matches!(operation, Operation::Credentials { .. });
+        if !(is_root || config.is_file() && (is_helper || self.is_in_repository(config))) {
+            return Ok(None);
+        }
+        let site = caller
+            .has_module()
+            .then(|| resolver.site(&resolver.lookup, caller));
+        let Ok(site) = site.transpose() else {
+            return Ok(None);
         };
+        let loaded = match &site {
+            Some(site) => resolver.load(config, site.workspace(caller), &site.variables),
+            None => resolver.load(config, caller.workspace(), &StateVariables::default()),
+        };
+        let Ok(loaded) = loaded else {
+            return Ok(None);
+        };
+        if self.is_overridden(&loaded, caller)
+            || !(is_root || self.has_inputs_of(&loaded, is_helper))
+        {
+            return Ok(None);
+        }
+        if let Some(site) = &site {
+            check_migration(&loaded.config, site, caller)?;
+        }
+        Ok(Some(loaded))
+    }
+
+    fn is_in_repository(&self, config: &Path) -> bool {
+        let lookup = &self.resolver.lookup;
+        lookup.is_enabled
+            && config.ends_with(keyhost_config::lookup::FILE_NAME)
+            && config.starts_with(lookup.top())
+    }
+
+    /// Whether a configuration needs a variable that the agent's clients did not inherit. A helper
+    /// takes one in place of its `command` or `file` too.
+    fn has_inputs_of(&self, loaded: &Loaded, is_helper: bool) -> bool {
+        let (config, names) = (&loaded.config, self.enclosing().variables);
+        names.iter().any(|name| {
+            config.has_variable(name) && (is_helper || config.variable_source(name).is_none())
+        })
+    }
+
+    /// Whether the caller has its own value for a variable of the configuration.
+    fn is_overridden(&self, loaded: &Loaded, caller: &Caller) -> bool {
         let is_inherited = |name: &str, value: &str| {
-            self.options.shares_environment
-                && own_variables
-                    .iter()
-                    .any(|own| own.0 == name && own.1 == value)
+            let mut own = self.resolver.inputs.environment.iter();
+            self.options.shares_environment && own.any(|own| own.0 == name && own.1 == value)
         };
         let mut variables = caller.variables.iter();
-        let overrides = variables
-            .any(|(name, value)| session.config().has_variable(name) && !is_inherited(name, value));
-        (!overrides).then_some(session)
+        variables
+            .any(|(name, value)| loaded.config.has_variable(name) && !is_inherited(name, value))
     }
 
     fn credentials(
@@ -186,10 +242,8 @@ impl Agent {
             return Ok(Response::Declined);
         };
         // A helper owns its key providers, so it reaches the session's cache through the socket.
-        let client = self.serving.get().map(|(socket, _)| {
-            Client::new(socket.clone(), &session.identity)
-                .workspace(caller.workspace())
-                .inside_agent()
+        let client = self.socket.get().map(|socket| {
+            Client::new(socket.clone(), session.identity()).calling_as(caller.clone())
         });
         let providers = self.options.key_providers(config).with_agent(client);
         let helper = Credentials::new(&address, providers, storage::configured(config)?)?;

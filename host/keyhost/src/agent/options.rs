@@ -21,6 +21,7 @@ pub struct Options {
     pub(crate) callbacks: Arc<dyn Callbacks>,
     pub(super) shares_environment: bool,
     pub(super) context: Context,
+    pub(super) uses_enclosing_agent: bool,
     factory: Box<Factory>,
 }
 
@@ -35,6 +36,7 @@ impl Options {
             context: Context::default(),
             callbacks: Arc::new(Unattended),
             shares_environment: true,
+            uses_enclosing_agent: false,
             factory: Box::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
         }
     }
@@ -75,6 +77,14 @@ impl Options {
     #[must_use]
     pub fn shares_environment(mut self, enabled: bool) -> Self {
         self.shares_environment = enabled;
+        self
+    }
+
+    /// Gets keys from the agent that started this process, if that serves the configuration. It has
+    /// inputs that it removed from the environment.
+    #[must_use]
+    pub fn uses_enclosing_agent(mut self, enabled: bool) -> Self {
+        self.uses_enclosing_agent = enabled;
         self
     }
 

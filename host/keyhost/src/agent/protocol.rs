@@ -1,15 +1,10 @@
 //! The agent's wire format. A connection carries one request and one response. Each is a line of
 //! JSON, optionally followed by a binary payload.
 
-use std::env;
-use std::ffi::OsString;
-use std::fs;
 use std::io::{self, Read, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use keyhost_config::inputs::Inputs;
 use keyhost_config::target::TargetName;
-use keyhost_config::workspace;
 use keyhost_secrets::file;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
@@ -17,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::credentials::action::CredentialsAction;
-use crate::error::{Blame, Error, Result};
+use crate::error::{Blame, Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
+use crate::unit::caller::Caller;
 
 /// Requests from keyhost 0.1.0 have no version. They count as version 0, a subset of this one.
 pub(crate) const VERSION: u32 = 1;
@@ -33,50 +29,12 @@ pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 pub(crate) struct Request {
     #[serde(default)]
     pub(crate) version: u32,
-    /// The [`identity`] of the caller's configuration.
+    /// The [identity](crate::unit::caller::identity) of the caller's configuration.
     pub(crate) config: PathBuf,
     #[serde(default)]
     pub(crate) caller: Caller,
     #[serde(alias = "wanted")]
     pub(crate) operation: Operation,
-}
-
-/// The process that sent a request.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct Caller {
-    /// Unlike a `PathBuf`, this can be serialized when it is not UTF-8.
-    directory: OsString,
-    pub(crate) workspace: Option<String>,
-    /// Its `KEYHOST_VAR_` variables.
-    pub(crate) variables: Vec<(String, Zeroizing<String>)>,
-}
-
-impl Caller {
-    /// A process with this one's environment that runs in `directory`.
-    pub(crate) fn in_directory(directory: &Path) -> Self {
-        Self::in_workspace(directory, &workspace::chosen(directory))
-    }
-
-    pub(crate) fn in_workspace(directory: &Path, workspace: &str) -> Self {
-        let inputs = Inputs::from_environment(env::vars_os()).unwrap_or_default();
-        let variables = inputs.environment.into_iter();
-        let resolved = fs::canonicalize(directory.join("."));
-        Self {
-            directory: resolved.unwrap_or_else(|_| directory.to_owned()).into(),
-            workspace: Some(workspace.to_owned()),
-            variables: variables
-                .map(|(name, value)| (name, value.into()))
-                .collect(),
-        }
-    }
-
-    pub(crate) fn directory(&self) -> &Path {
-        Path::new(&self.directory)
-    }
-
-    pub(crate) fn workspace(&self) -> &str {
-        self.workspace.as_deref().unwrap_or(workspace::DEFAULT)
-    }
 }
 
 /// The strings are addresses of key providers.
@@ -92,6 +50,8 @@ pub(crate) enum Operation {
     StoredKey(String, StoredMetadata),
     /// The key of existing data, if it is strong enough to protect new data too.
     LastingKey(String, StoredMetadata),
+    /// Why some configured recipients get no copy of new keys, one per line.
+    SkippedRecipients(String),
     Credentials {
         helper: Option<String>,
         action: CredentialsAction,
@@ -109,6 +69,20 @@ pub(crate) struct Call {
     pub(crate) target: TargetName,
     pub(crate) role: Role,
     pub(crate) plaintext: Plaintext,
+    #[serde(default)]
+    pub(crate) keys: Keys,
+}
+
+/// Which keys [`Role::Decrypt`] tries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Keys {
+    /// Those of the unit's configuration and, unless that is enforced, of its parents.
+    #[default]
+    Usual,
+    /// Those of the parents too.
+    WithParents,
+    /// Only the recovery identity.
+    Recovery,
 }
 
 /// What `TF_ENCRYPTION` allows without encryption. A unit's own configuration may be stricter.
@@ -118,6 +92,9 @@ pub(crate) struct Plaintext {
     pub(crate) plans: bool,
     /// Whether the user asked for that with a migration.
     pub(crate) is_migration: bool,
+    /// Whether `tofu` writes states unencrypted, rather than only reading such states.
+    #[serde(default)]
+    pub(crate) writes_states: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -135,6 +112,10 @@ pub(crate) enum Role {
     Write {
         aad: Vec<u8>,
         decryption: Decryption,
+        /// The names under which a state gets the metadata. Empty if the command writes none, or
+        /// migrates it.
+        #[serde(default)]
+        written_keys: Vec<String>,
     },
     /// A key provider that stores the same metadata under the common name.
     Copy,
@@ -146,6 +127,10 @@ pub(crate) enum Role {
     Decrypt,
     /// That method's `encrypt_command`, which always fails.
     Encrypt,
+    /// A key provider that only lets the agent refuse a unit that must be encrypted.
+    Probe,
+    /// Terragrunt's `tofu`, whose call goes to this socket instead of the agent.
+    Relay(PathBuf),
 }
 
 /// Whether a key provider returns the key of stored data.
@@ -229,25 +214,6 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
         })?;
     bytes.drain(..length);
     Ok((header, bytes))
-}
-
-/// The path by which processes agree on a configuration. A symbolic link to a file is a
-/// configuration of its own, because relative paths start beside the link.
-pub(crate) fn identity(config: &Path) -> PathBuf {
-    let resolved = match (config.is_dir(), config.parent(), config.file_name()) {
-        (false, Some(parent), Some(name)) => {
-            fs::canonicalize(parent.join(".")).map(|parent| parent.join(name))
-        }
-        _ => fs::canonicalize(config),
-    };
-    resolved.unwrap_or_else(|_| config.to_owned())
-}
-
-pub(crate) fn failure(message: impl ToString) -> Error {
-    Error::Run {
-        message: message.to_string(),
-        blame: Blame::Other,
-    }
 }
 
 pub(crate) fn unexpected_response() -> Error {

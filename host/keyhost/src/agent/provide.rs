@@ -1,8 +1,7 @@
 //! Answers the external key providers of the generated `TF_ENCRYPTION`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -11,16 +10,21 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_secrets::threads::side_by_side;
 
+use super::checks::check_own_block;
+use super::dispatch::Resolved;
 use super::event::EventKind;
-use super::protocol::{Call, Caller, Decryption, HexKey, Response, Role, failure};
+use super::protocol::{Call, Decryption, HexKey, Response, Role};
 use super::session::Session;
 use super::sessions::Agent;
-use crate::error::Result;
+use crate::error::{Result, failure};
+use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::{DecryptionKey, Output};
 use crate::readers::Readers;
-use crate::tofu::local_state;
+use crate::unit::caller::Caller;
+use crate::unit::error::shown;
+use crate::unit::resolver::Unit;
 
 /// How many sets of stored metadata are kept per module. `tofu` reads remote states in parallel.
 const MAXIMUM_STORED: usize = 64;
@@ -32,22 +36,26 @@ impl Agent {
     /// # Errors
     /// If there is no key for new data, or this user could not decrypt that data.
     pub fn unlock(&self, directory: &Path) -> Result<()> {
-        let caller = Caller::in_directory(directory);
-        let session = self.nearest(&caller, self.options.lookup)?;
+        self.unlock_unit(&self.resolve(&self.caller(directory))?)
+    }
+
+    pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
+        let session = self.session(&unit.loaded);
+        *lock(&self.named) = Some(session.identity().to_owned());
         let config = session.config();
         let new_keys = || {
             for name in [TargetName::State, TargetName::Plan] {
                 if config.has_target(&name)
                     && let Some(address) = config.target(&name)?.methods[0].method.key_provider()
                 {
-                    encryption_key(&session, address)?;
+                    self.encryption_key(&session, address)?;
                 }
             }
             Ok(())
         };
         // A failure here is reported when `tofu` reads the state.
         let stored_key = || {
-            let stored = local_state::metadata(directory, caller.workspace())?;
+            let stored = local_metadata(unit)?;
             let methods = config.target(&TargetName::State).ok()?.methods;
             let mut addresses = methods
                 .iter()
@@ -61,15 +69,35 @@ impl Agent {
         result
     }
 
+    /// The key of everything that this command writes with a provider.
+    pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
+        self.check_given_secrets(session, address)?;
+        let providers = session.providers();
+        providers.confirmed(address, |address| providers.session_key(address))
+    }
+
     pub(super) fn provide(
         &self,
-        session: &Session,
-        caller: &Caller,
-        call: &Call,
+        resolved: &Resolved<'_>,
         stored: Option<StoredMetadata>,
     ) -> Result<Response> {
+        let Resolved {
+            call, caller, unit, ..
+        } = resolved;
+        let session = &*self.session(&unit.loaded);
+        if let Role::Write {
+            aad, written_keys, ..
+        } = &call.role
+        {
+            let address = writer(session, &call.target, Some(aad))?;
+            self.check_backend(unit)?;
+            self.check_given_secrets(session, &address)?;
+            if !written_keys.is_empty() {
+                check_own_block(unit, &address, Some(written_keys))?;
+            }
+        }
         self.remember(caller, call, stored.as_ref());
-        let is_serving = self.serving.get().is_some();
+        let is_serving = self.socket.get().is_some();
         let decryption_key = |address: &Address, decryption| match (&stored, decryption) {
             (None, _) | (_, Decryption::Never) => Ok(None),
             (Some(stored), Decryption::Optional) if is_serving => {
@@ -89,17 +117,17 @@ impl Agent {
             } if !is_serving => {
                 return Err(failure("the agent has stopped"));
             }
-            Role::Write { aad, decryption } => {
-                let address = writer(session, &call.target, Some(aad))?;
+            Role::Write { decryption, .. } => {
+                let address = writer(session, &call.target, None)?;
                 let (new, old) = side_by_side(
-                    || encryption_key(session, &address),
+                    || self.encryption_key(session, &address),
                     || decryption_key(&address, *decryption),
                 );
                 let (old, new) = (old?, new?);
                 if let (Some(stored), TargetName::State) = (&stored, &call.target)
                     && !matches!(decryption, Decryption::Never)
                 {
-                    self.warn_about_readers(caller, stored, &new.metadata);
+                    self.warn_about_readers(unit, stored, &new.metadata);
                 }
                 self.emit(
                     caller,
@@ -111,9 +139,13 @@ impl Agent {
             // Without a server, this process cannot know the key that another one gave out.
             Role::Copy if is_serving => {
                 let address = writer(session, &call.target, None)?;
-                (unused, None, encryption_key(session, &address)?.metadata)
+                (
+                    unused,
+                    None,
+                    self.encryption_key(session, &address)?.metadata,
+                )
             }
-            Role::Read { config, provider } if *config == session.identity => {
+            Role::Read { config, provider } if config == session.identity() => {
                 let address = provider.parse().map_err(failure)?;
                 (
                     unused,
@@ -133,20 +165,12 @@ impl Agent {
     }
 
     /// Either the state or the checkout is out of date, and only the user knows which.
-    fn warn_about_readers(&self, caller: &Caller, stored: &StoredMetadata, new: &StoredMetadata) {
+    fn warn_about_readers(&self, unit: &Unit, stored: &StoredMetadata, new: &StoredMetadata) {
         let changes = Readers::of(stored).changes(&Readers::of(new));
         if changes.is_empty() {
             return;
         }
-        let directory = lookup::relative(caller.directory());
-        let unit: PathBuf = directory
-            .iter()
-            .take_while(|part| *part != ".terragrunt-cache")
-            .collect();
-        let place = match unit.as_os_str().is_empty() {
-            true => String::new(),
-            false => format!(" of {}", shown_text::path(&unit)),
-        };
+        let place = of_module(unit);
         self.warn_once(&format!(
             "the next write changes who can read the state{place}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
             changes.join("\n  ")
@@ -190,10 +214,13 @@ impl Agent {
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
         let deferred = lock(&session.deferred).remove(address);
-        match (deferred, self.serving.get()) {
-            (Some((metadata, error)), _) if metadata == *stored => Err(error),
-            (_, Some(_)) => session.providers().shared_decryption_key(address, stored),
-            (_, None) => session.providers().decryption_key(address, stored),
+        let providers = session.providers();
+        // Only the shared key falls back from the recovery identity to the key provider.
+        let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
+        match deferred {
+            Some((metadata, error)) if metadata == *stored => Err(error),
+            _ if is_shared => providers.shared_decryption_key(address, stored),
+            _ => providers.decryption_key(address, stored),
         }
     }
 }
@@ -221,9 +248,17 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
     }
 }
 
-fn encryption_key(session: &Session, address: &Address) -> Result<Output> {
-    let providers = session.providers();
-    providers.confirmed(address, |address| providers.session_key(address))
+/// The key providers' metadata in a unit's state, if it is local and encrypted.
+pub(super) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
+    Some(unwrap(unit.site.backend.local_metadata(&unit.workspace)?).0)
+}
+
+/// ` of DIRECTORY`, or nothing for the working directory.
+pub(super) fn of_module(unit: &Unit) -> String {
+    match shown(unit.site.source()).as_str() {
+        "." => String::new(),
+        directory => format!(" of {directory}"),
+    }
 }
 
 /// The key provider that encrypts a target. All modules of a command share one `TF_ENCRYPTION`,

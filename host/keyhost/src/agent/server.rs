@@ -10,17 +10,15 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
 use std::{env, io, thread};
 
-use keyhost_config::Config;
-use keyhost_config::inputs::{OWN_PREFIX, TF_ENCRYPTION};
 use keyhost_secrets::message;
 use tempfile::TempDir;
 
-use super::client::SOCKET_VARIABLE;
-use super::protocol::{self, Payload, Response, failure};
+use super::protocol::{self, Payload, Response};
 use super::sessions::Agent;
-use crate::error::Result;
+use crate::error::{Error, Result, failure};
+use crate::unit::enclosing::{INPUTS_VARIABLE, SOCKET_VARIABLE};
 
-const SOCKET_NAME: &str = "run";
+pub(crate) const SOCKET_NAME: &str = "run";
 
 /// Serves an [`Agent`] to this user's processes until it is dropped.
 pub struct Server {
@@ -42,11 +40,9 @@ impl Server {
             directory,
             is_stopped: Arc::default(),
         };
-        let serving = server
-            .agent
-            .serving
-            .set((server.socket(), SystemTime::now()));
+        let serving = server.agent.socket.set(server.socket());
         serving.map_err(|_| failure("an agent can have only one server"))?;
+        server.agent.resolver.cutoff.get_or_init(SystemTime::now);
         // Providers revoke their logins when dropped. If the listening thread owned the agent, the
         // process could exit before that.
         let agent = Arc::downgrade(&server.agent);
@@ -70,6 +66,9 @@ impl Server {
     /// Lets a command and its descendants find this server.
     pub fn configure(&self, command: &mut Command) {
         command.env(SOCKET_VARIABLE, self.socket());
+        // This fails only for a path that is not UTF-8, which no client can name either.
+        let inputs = serde_json::to_string(&self.agent.enclosing());
+        command.env(INPUTS_VARIABLE, inputs.unwrap_or_default());
     }
 }
 
@@ -81,24 +80,8 @@ impl Drop for Server {
     }
 }
 
-/// Removes the variables that hold keyhost's secrets from a command's environment.
-pub fn remove_secrets(config: &Config, child: &mut Command) {
-    for (name, _) in env::vars_os() {
-        let text = name.to_string_lossy();
-        let mut sensitive = config.sensitive_variables();
-        let variable = text.strip_prefix("TF_VAR_");
-        let is_sensitive = variable.is_some_and(|name| sensitive.any(|other| other == name));
-        if is_sensitive
-            || [TF_ENCRYPTION, "KEYHOST_AGE_IDENTITY"].contains(&&*text)
-            || text.starts_with(OWN_PREFIX)
-        {
-            child.env_remove(&name);
-        }
-    }
-}
-
 /// Socket paths have a short length limit, so not every directory works.
-fn listen() -> io::Result<(TempDir, UnixListener)> {
+pub(crate) fn listen() -> io::Result<(TempDir, UnixListener)> {
     let listen_in = |parent: &Path| {
         let directory = tempfile::Builder::new()
             .prefix("keyhost-")
@@ -145,13 +128,11 @@ fn serve(agent: &Agent, stream: &UnixStream) {
             protocol::write(stream, &Response::Plaintext, &payload)
         }
         Ok((response, _)) => protocol::write(stream, &response, &[]),
-        Err(error) => protocol::write(
-            stream,
-            &Response::Failed(
-                message::with_help(&error.to_string(), error.help()),
-                error.blame(),
-            ),
-            &[],
-        ),
+        Err(error) => protocol::write(stream, &failed(&error), &[]),
     };
+}
+
+pub(crate) fn failed(error: &Error) -> Response {
+    let message = message::with_help(&error.to_string(), error.help());
+    Response::Failed(message, error.blame())
 }

@@ -1,21 +1,22 @@
 //! One loaded configuration with its keys.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use super::protocol::identity;
 use crate::error::Error;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::unit::UnitError;
+use crate::unit::resolver::Loaded;
 
 self_cell::self_cell!(
-    struct Loaded {
-        owner: Config,
+    struct Cell {
+        owner: Arc<Loaded>,
         #[covariant]
         dependent: KeyProviders,
     }
@@ -23,48 +24,52 @@ self_cell::self_cell!(
 
 /// A configuration, evaluated for one workspace, and its key providers.
 pub struct Session {
-    path: PathBuf,
-    pub(crate) identity: PathBuf,
-    loaded: Loaded,
+    cell: Cell,
     /// Errors held back so that `tofu` goes on to its fallbacks. The last fallback reports them
     /// without a second prompt or KMS request.
     pub(super) deferred: Mutex<BTreeMap<Address, (StoredMetadata, Error)>>,
+    /// By variable, why the value that was given for it may not encrypt.
+    pub(super) given_secrets: Mutex<BTreeMap<String, Option<UnitError>>>,
 }
 
 impl Session {
     pub(super) fn new(
-        path: &Path,
-        config: Config,
+        loaded: Arc<Loaded>,
         providers: impl FnOnce(&Config) -> KeyProviders<'_>,
     ) -> Self {
         Self {
-            path: path.to_owned(),
-            identity: identity(path),
-            loaded: Loaded::new(config, providers),
+            cell: Cell::new(loaded, |loaded| providers(&loaded.config)),
             deferred: Mutex::default(),
+            given_secrets: Mutex::default(),
         }
+    }
+
+    pub(super) fn loaded(&self) -> &Arc<Loaded> {
+        self.cell.borrow_owner()
+    }
+
+    pub(crate) fn identity(&self) -> &Path {
+        &self.loaded().variant.identity
     }
 
     /// The path of the configuration.
     pub fn path(&self) -> &Path {
-        &self.path
+        &self.loaded().path
     }
 
     /// The configuration.
     pub fn config(&self) -> &Config {
-        self.loaded.borrow_owner()
+        &self.loaded().config
     }
 
     /// Its key providers, which cache every key.
     pub fn providers(&self) -> &KeyProviders<'_> {
-        self.loaded.borrow_dependent()
+        self.cell.borrow_dependent()
     }
 
     /// Whether it has a `state` or `plan` target.
     pub fn has_targets(&self) -> bool {
-        [TargetName::State, TargetName::Plan]
-            .iter()
-            .any(|name| self.config().has_target(name))
+        self.loaded().has_targets()
     }
 
     /// The target to use when `tofu` asks for `name`. A missing one defaults to `state`.

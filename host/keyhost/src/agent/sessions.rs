@@ -1,23 +1,24 @@
-//! The agent's state, and which configuration applies to a caller.
+//! The agent's state: a session per loaded configuration, and what `tofu` has requested.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::SystemTime;
 
-use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_config::{Config, Context, lookup};
-use keyhost_secrets::shown_text;
 
+use super::client::Client;
 use super::event::{Event, EventKind};
 use super::options::Options;
-use super::protocol::{Caller, identity};
 use super::session::Session;
 use crate::error::Result;
 use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::unit::caller::Caller;
+use crate::unit::environment::Environment;
+use crate::unit::lookup::Lookup;
+use crate::unit::resolver::{Loaded, Resolver, Unit, Variant};
+use crate::unit::site::StateVariables;
 
 /// Older events are dropped if nobody takes them.
 const MAXIMUM_EVENTS: usize = 4096;
@@ -25,23 +26,18 @@ const MAXIMUM_EVENTS: usize = 4096;
 /// Holds configurations and their keys. A [`Server`](super::Server) shares it with other processes.
 pub struct Agent {
     pub(crate) options: Options,
+    pub(crate) resolver: Resolver,
     root: Arc<Session>,
-    /// By the configuration's identity.
-    files: Mutex<BTreeMap<PathBuf, File>>,
-    /// The socket and the time at which the agent began to serve other processes.
-    pub(super) serving: OnceLock<(PathBuf, SystemTime)>,
+    sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
+    /// Set once the agent serves other processes.
+    pub(super) socket: OnceLock<PathBuf>,
+    /// The configuration of the directory that the command names, which its inputs are meant for.
+    pub(crate) named: Mutex<Option<PathBuf>>,
     /// By directory and workspace.
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
     pub(super) was_used: AtomicBool,
     events: Mutex<Vec<Event>>,
     warnings: Mutex<BTreeSet<String>>,
-}
-
-struct File {
-    path: PathBuf,
-    context: Context,
-    /// By workspace. `None` is the workspace of the configuration's own directory.
-    sessions: BTreeMap<Option<String>, Arc<Session>>,
 }
 
 /// What `tofu` requested in one directory and workspace.
@@ -59,20 +55,17 @@ impl Agent {
     /// # Errors
     /// [`Error::Config`](crate::Error::Config) if the configuration is invalid.
     pub fn new(options: Options) -> Result<Self> {
-        let mut file = File::new(&options.path, options.context.clone());
-        if options.lookup {
-            file.context = file.context.beside(&options.path);
-        }
-        let config = Config::load_in(&file.context, &options.path, &options.inputs)?;
-        let root = Arc::new(Session::new(&options.path, config, |config| {
-            options.key_providers(config)
-        }));
-        file.sessions.insert(None, Arc::clone(&root));
+        let lookup = Lookup::new(Environment::current(), Some(&options.path), options.lookup);
+        let (inputs, context) = (options.inputs.clone(), options.context.clone());
+        let resolver = Resolver::new(lookup, &options.path, inputs, context)?;
+        let root = Arc::new(new_session(&options, &resolver, &resolver.root, None));
         Ok(Self {
-            files: Mutex::new([(root.identity.clone(), file)].into()),
+            sessions: Mutex::new([(resolver.root.variant.clone(), Arc::clone(&root))].into()),
             options,
+            resolver,
             root,
-            serving: OnceLock::new(),
+            socket: OnceLock::new(),
+            named: Mutex::default(),
             activity: Mutex::default(),
             was_used: AtomicBool::new(false),
             events: Mutex::default(),
@@ -88,9 +81,10 @@ impl Agent {
     /// The configuration that encrypts the module in `directory`, for its current workspace.
     ///
     /// # Errors
-    /// [`Error::Config`](crate::Error::Config) if it is invalid or belongs to another user.
+    /// [`Error::Config`](crate::Error::Config) if it is invalid or belongs to another user, and
+    /// [`Error::Unit`](crate::Error::Unit) if keyhost cannot tell which one applies.
     pub fn module(&self, directory: &Path) -> Result<Arc<Session>> {
-        self.nearest(&Caller::in_directory(directory), self.options.lookup)
+        Ok(self.session(&self.resolve(&self.caller(directory))?.loaded))
     }
 
     /// Like [`Agent::module`], for the given workspace.
@@ -98,94 +92,34 @@ impl Agent {
     /// # Errors
     /// As for [`Agent::module`].
     pub fn module_in(&self, directory: &Path, workspace: &str) -> Result<Arc<Session>> {
-        self.nearest(
-            &Caller::in_workspace(directory, workspace),
-            self.options.lookup,
-        )
+        let caller = self.caller(directory).in_workspace(workspace);
+        Ok(self.session(&self.resolve(&caller)?.loaded))
     }
 
-    pub(super) fn nearest(&self, caller: &Caller, lookup: bool) -> Result<Arc<Session>> {
-        for path in self.candidates(caller, lookup) {
-            let session = self.session(&path?, caller)?;
-            // A unit's file may exist only for ephemeral resources or a credentials helper.
-            if session.has_targets() || session.identity == self.root.identity {
-                return Ok(session);
-            }
-        }
-        self.session(&self.options.path, caller)
+    pub(crate) fn environment(&self) -> &Environment {
+        &self.resolver.lookup.environment
     }
 
-    /// The configurations that may have encrypted a module's data earlier: those of its parent
-    /// directories, and the agent's own, in the caller's workspace and in the initial one.
-    pub(crate) fn predecessors(&self, caller: &Caller, lookup: bool) -> Vec<Arc<Session>> {
-        let paths = self.candidates(caller, lookup).into_iter().flatten();
-        let paths = paths.chain([self.options.path.clone()]);
-        let sessions = paths.filter_map(|path| self.session(&path, caller).ok());
-        let mut sessions: Vec<_> = sessions.chain([Arc::clone(&self.root)]).collect();
-        sessions.dedup_by(|one, other| Arc::ptr_eq(one, other));
-        sessions
+    /// A process with the agent's environment that runs in `directory`.
+    pub(crate) fn caller(&self, directory: &Path) -> Caller {
+        Caller::new(self.environment(), directory)
     }
 
-    fn candidates(
-        &self,
-        caller: &Caller,
-        lookup: bool,
-    ) -> Vec<std::result::Result<PathBuf, ConfigError>> {
-        match lookup {
-            true => lookup::candidates(caller.directory(), self.root.identity.parent()),
-            false => Vec::new(),
-        }
+    pub(crate) fn resolve(&self, caller: &Caller) -> Result<Unit> {
+        self.resolver.resolve(&self.resolver.lookup, caller)
     }
 
-    /// Loads a configuration for the caller's workspace, unless a current copy exists.
-    pub(super) fn session(&self, path: &Path, caller: &Caller) -> Result<Arc<Session>> {
-        let mut files = lock(&self.files);
-        let file = files
-            .entry(identity(path))
-            .or_insert_with(|| File::new(path, Context::default().beside(path)));
-        if file.context.has_changed() {
-            let message = format!("{} changed after it was loaded", shown_text::path(path));
-            return Err(ConfigError::new(message).into());
+    pub(crate) fn session(&self, loaded: &Arc<Loaded>) -> Arc<Session> {
+        let mut sessions = lock(&self.sessions);
+        let known = sessions.get(&loaded.variant).into_iter();
+        let is_same = |session: &&Arc<Session>| Arc::ptr_eq(session.loaded(), loaded);
+        if let Some(session) = known.chain([&self.root]).find(is_same) {
+            return Arc::clone(session);
         }
-        let workspace = match file.sessions.first_key_value() {
-            Some((first, session)) if !session.config().depends_on_workspace() => first.clone(),
-            _ => caller.workspace.clone(),
-        };
-        let current = file
-            .sessions
-            .get(&workspace)
-            .filter(|session| !session.config().is_stale());
-        let session = match current {
-            Some(session) => Arc::clone(session),
-            None => Arc::new(self.load(file, workspace.as_deref())?),
-        };
-        file.sessions.insert(workspace, Arc::clone(&session));
-        Ok(session)
-    }
-
-    fn load(&self, file: &File, workspace: Option<&str>) -> Result<Session> {
-        let mut context = file.context.clone();
-        if let Some(workspace) = workspace {
-            context = context.workspace(workspace);
-        }
-        if let Some((_, since)) = self.serving.get() {
-            // A client could otherwise write a configuration that reveals the agent's variables.
-            context = context.written_before(*since);
-        }
-        let mut inputs = self.options.inputs.clone();
-        if file.path != self.options.path {
-            // Other configurations need not declare these, and keep their own keys.
-            inputs.environment.append(&mut inputs.values);
-            if self.root.config().is_overridden() {
-                inputs.encryption = None;
-            }
-        }
-        let config = Config::load_in(&context, &file.path, &inputs)?;
-        Ok(Session::new(&file.path, config, |config| {
-            self.options
-                .key_providers(config)
-                .sharing_salts_with(self.root.providers())
-        }))
+        let session = new_session(&self.options, &self.resolver, loaded, Some(&self.root));
+        let session = Arc::new(session);
+        sessions.insert(loaded.variant.clone(), Arc::clone(&session));
+        session
     }
 
     pub(super) fn record<T>(&self, caller: &Caller, update: impl FnOnce(&mut Activity) -> T) -> T {
@@ -222,12 +156,34 @@ impl Agent {
     }
 }
 
-impl File {
-    fn new(path: &Path, context: Context) -> Self {
-        Self {
-            path: path.to_owned(),
-            context,
-            sessions: BTreeMap::new(),
+fn new_session(
+    options: &Options,
+    resolver: &Resolver,
+    loaded: &Arc<Loaded>,
+    root: Option<&Session>,
+) -> Session {
+    let Variant {
+        identity,
+        workspace,
+        variables,
+    } = &loaded.variant;
+    // The enclosing agent knows only the location that a module is initialized with.
+    let is_shared = options.uses_enclosing_agent && *variables == StateVariables::default();
+    let enclosing = Client::from_environment(identity)
+        .filter(|_| is_shared)
+        .map(|client| {
+            let mut caller = Caller::new(&resolver.lookup.environment, loaded.config.directory());
+            caller.workspace = workspace.clone().or(caller.workspace);
+            client.calling_as(caller.without_module())
+        });
+    Session::new(Arc::clone(loaded), |config| {
+        let mut providers = options.key_providers(config);
+        if enclosing.is_some() {
+            providers = providers.with_agent(enclosing);
         }
-    }
+        match root {
+            Some(root) => providers.sharing_salts_with(root.providers()),
+            None => providers,
+        }
+    })
 }

@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+pub use crate::agent::SOCKET_VARIABLE as VARIABLE;
 use crate::agent::client::Client;
-pub use crate::agent::client::SOCKET_VARIABLE as VARIABLE;
 use crate::agent::protocol::unexpected_response;
 pub use crate::credentials::action::CredentialsAction;
 use crate::error::{Blame, Result};

@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
+use super::names::{COMMON_KEY, is_method_key};
 use crate::key_provider::metadata::StoredMetadata;
-use crate::tofu::names::{COMMON_KEY, is_method_key};
 
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;

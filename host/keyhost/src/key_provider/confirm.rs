@@ -18,7 +18,6 @@ use super::cache::lock;
 use super::chain::Chain;
 use super::providers::KeyProviders;
 use super::resolve::Implementation;
-use crate::agent::client::Client;
 use crate::error::Result;
 
 impl KeyProviders<'_> {
@@ -32,7 +31,7 @@ impl KeyProviders<'_> {
         address: &Address,
         generate: impl FnOnce(&Address) -> Result<T> + Send,
     ) -> Result<T> {
-        if self.agent.as_ref().is_some_and(Client::is_available) {
+        if self.is_remote() {
             return generate(address);
         }
         let chain = self.chain(address)?;
@@ -47,9 +46,7 @@ impl KeyProviders<'_> {
     /// # Errors
     /// [`Error::Config`](crate::Error::Config) for a secret that differs from its source.
     pub fn confirm(&self) -> Result<()> {
-        if self.config.key_secrets()?.is_empty()
-            || self.agent.as_ref().is_some_and(Client::is_available)
-        {
+        if self.config.key_secrets()?.is_empty() || self.is_remote() {
             return Ok(());
         }
         let mut decrypt_only = BTreeSet::new();
@@ -77,11 +74,30 @@ impl KeyProviders<'_> {
         self.confirm_secrets(&others, None)
     }
 
-    fn confirm_chain(&self, address: &Address, chain: &Chain<'_>) -> Result<()> {
-        let is_input = |address: &Address| {
+    /// The secrets behind a provider's key that were given in place of their `command` or `file`.
+    pub(crate) fn given_secrets(&self, address: &Address) -> Result<Vec<KeySecret>> {
+        // A given secret needs no reading, so this shortcut misses none.
+        if !self
+            .config
+            .key_secrets()?
+            .iter()
+            .any(|secret| secret.is_given)
+        {
+            return Ok(Vec::new());
+        }
+        let mut secrets = self.secrets_of(&self.chain(address)?)?;
+        secrets.retain(|secret| secret.is_given);
+        Ok(secrets)
+    }
+
+    fn secrets_of(&self, chain: &Chain<'_>) -> Result<Vec<KeySecret>> {
+        Ok(self.config.key_secrets_of(|address| {
             chain.nodes().any(|node| node.address == *address) && self.derives_keys(address)
-        };
-        let secrets = self.config.key_secrets_of(is_input)?;
+        })?)
+    }
+
+    fn confirm_chain(&self, address: &Address, chain: &Chain<'_>) -> Result<()> {
+        let secrets = self.secrets_of(chain)?;
         // Checking a verifier must not cost a request to a service.
         let is_offline = |address: &Address| {
             self.derives_keys(address)

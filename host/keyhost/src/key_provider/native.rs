@@ -48,6 +48,10 @@ impl Provider for NativeProvider {
     fn has_public_keys(&self) -> bool {
         self.inner.has_public_keys()
     }
+
+    fn skipped_recipients(&self) -> Vec<String> {
+        self.inner.skipped_recipients()
+    }
 }
 
 impl NativeProvider {

@@ -62,6 +62,20 @@ impl KeyProviders<'_> {
         lock(&self.encrypt_only).get(address).cloned()
     }
 
+    /// Why some configured recipients of a chain get no copy of new keys.
+    pub(crate) fn skipped_recipients(&self, address: &Address) -> Result<Vec<String>> {
+        if let Some(remote) = &self.remote
+            && let Some(reasons) = remote.skipped_recipients(address)?
+        {
+            return Ok(reasons);
+        }
+        let chain = self.chain(address)?;
+        let nodes = chain.nodes();
+        Ok(nodes
+            .flat_map(|node| node.provider.skipped_recipients())
+            .collect())
+    }
+
     /// Describes how the new key and the key of existing data are derived.
     ///
     /// # Errors
@@ -86,8 +100,8 @@ impl KeyProviders<'_> {
 
     /// The only source of new keys.
     pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
-        if let Some(agent) = &self.agent
-            && let Some(output) = agent.new_key(address)?
+        if let Some(remote) = &self.remote
+            && let Some(output) = remote.new_key(address)?
         {
             return Ok((output, Recovery::Verified));
         }

@@ -44,6 +44,11 @@ pub(super) trait Provider: Send + Sync {
     fn has_public_keys(&self) -> bool {
         false
     }
+
+    /// Why some configured recipients get no copy of new keys.
+    fn skipped_recipients(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// Which of a provider's keys are exempt from the host's rules.

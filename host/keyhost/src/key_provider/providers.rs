@@ -18,7 +18,7 @@ use super::native::NativeProvider;
 use super::output::Output;
 use super::provider::Response;
 use super::registry::Registry;
-use crate::agent::client::Client;
+use super::remote::RemoteKeys;
 use crate::callbacks::{Callbacks, Unattended};
 use crate::error::Result;
 use crate::loaded::{Components, Loaded};
@@ -39,11 +39,11 @@ pub struct KeyProviders<'a> {
     /// Why this user cannot recover a provider's new keys.
     pub(super) encrypt_only: Mutex<BTreeMap<Address, String>>,
     pub(super) recovery_identity: Option<RecoveryIdentity>,
-    pub(super) agent: Option<Client>,
+    pub(crate) remote: Option<Arc<dyn RemoteKeys>>,
     pub(super) callbacks: Arc<dyn Callbacks>,
     /// By variable, whether its secret matches its source.
     pub(super) confirmations: Mutex<BTreeMap<String, std::result::Result<(), ConfigError>>>,
-    /// The passphrase attributes that have caused a warning.
+    /// The subjects of the warnings so far.
     pub(super) warned: Mutex<BTreeSet<String>>,
 }
 
@@ -62,7 +62,7 @@ impl<'a> KeyProviders<'a> {
             disclosed: Arc::default(),
             encrypt_only: Mutex::default(),
             recovery_identity: None,
-            agent: None,
+            remote: None,
             callbacks: Arc::new(Unattended),
             confirmations: Mutex::default(),
             warned: Mutex::default(),
@@ -85,12 +85,6 @@ impl<'a> KeyProviders<'a> {
         }
     }
 
-    /// Gets the keys from an agent for as long as it serves this configuration.
-    #[must_use]
-    pub fn with_agent(self, agent: Option<Client>) -> Self {
-        Self { agent, ..self }
-    }
-
     /// Sets the user interface.
     #[must_use]
     pub fn with_callbacks(self, callbacks: Arc<dyn Callbacks>) -> Self {
@@ -103,6 +97,28 @@ impl<'a> KeyProviders<'a> {
             disclosed: Arc::clone(&other.disclosed),
             ..self
         }
+    }
+
+    /// Providers with the same settings for another configuration, without an agent or a cache.
+    pub(crate) fn for_config<'b>(&self, config: &'b Config) -> KeyProviders<'b> {
+        KeyProviders::new(
+            config,
+            CompileCache::none(),
+            Arc::clone(&self.components.log),
+        )
+        .with_registry(self.registry.clone())
+        .with_callbacks(Arc::clone(&self.callbacks))
+        .sharing_salts_with(self)
+    }
+
+    pub(crate) fn has_recovery_identity(&self) -> bool {
+        self.recovery_identity.is_some()
+    }
+
+    pub(super) fn is_remote(&self) -> bool {
+        self.remote
+            .as_ref()
+            .is_some_and(|remote| remote.is_available())
     }
 
     /// The component of a block, loaded.

@@ -2,13 +2,13 @@
 
 use keyhost_config::reference::Address;
 
+use super::cache::lock;
 use super::chain::{Chain, Evaluation, Strength};
 use super::disclosure;
 use super::metadata::{MetadataError, StoredMetadata};
 use super::output::DecryptionKey;
 use super::provider::Request;
 use super::providers::KeyProviders;
-use crate::agent::protocol::Operation;
 use crate::error::{Error, Result};
 
 impl KeyProviders<'_> {
@@ -24,7 +24,9 @@ impl KeyProviders<'_> {
         if let Some(identity) = &self.recovery_identity {
             return identity.unwrap_key(stored).map_err(Error::Recovery);
         }
-        if let Some(key) = self.key_of_agent(Operation::StoredKey, address, stored)? {
+        if let Some(remote) = &self.remote
+            && let Some(key) = remote.stored_key(address, stored)?
+        {
             return Ok(key);
         }
         self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
@@ -36,7 +38,9 @@ impl KeyProviders<'_> {
     /// # Errors
     /// [`Error::Weak`] and [`Error::PublicKeys`] for such a key.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
-        if let Some(key) = self.key_of_agent(Operation::LastingKey, address, stored)? {
+        if let Some(remote) = &self.remote
+            && let Some(key) = remote.lasting_key(address, stored)?
+        {
             return Ok(key);
         }
         let chain = self.chain(address)?;
@@ -64,8 +68,15 @@ impl KeyProviders<'_> {
         };
         // `tofu` also reads states that have already moved to another recovery key.
         identity.unwrap_key(stored).or_else(|reason| {
-            self.shared_provider_key(address, stored)
-                .map_err(|_| Error::Recovery(reason))
+            let key = self.shared_provider_key(address, stored);
+            let key = key.map_err(|_| Error::Recovery(reason.clone()))?;
+            let is_own = self.session_metadata(address).as_ref() == Some(stored);
+            if !is_own && lock(&self.warned).insert(reason.clone()) {
+                self.callbacks.warn(&format!(
+                    "the recovery identity does not decrypt the data, so keyhost used the configured key\n  {reason}\nhelp: test a recovery key with `keyhost status --recovery-identity FILE`"
+                ));
+            }
+            Ok(key)
         })
     }
 
@@ -74,23 +85,16 @@ impl KeyProviders<'_> {
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
+        if let Some(remote) = &self.remote
+            && let Some(key) = remote.stored_key(address, stored)?
+        {
+            return Ok(key);
+        }
         let chain = self.chain(address)?;
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
         let checked = disclosure::check_cost(&evaluation.keyring.derivations(evaluation.key()));
         checked.map_err(|cause| refused(address, cause))?;
         self.share(address, evaluation)
-    }
-
-    fn key_of_agent(
-        &self,
-        operation: fn(String, StoredMetadata) -> Operation,
-        address: &Address,
-        stored: &StoredMetadata,
-    ) -> Result<Option<DecryptionKey>> {
-        let Some(agent) = &self.agent else {
-            return Ok(None);
-        };
-        agent.decryption_key(operation(address.to_string(), stored.clone()))
     }
 
     fn evaluate_stored(

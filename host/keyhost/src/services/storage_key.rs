@@ -10,7 +10,7 @@ use keyhost_storage::{KEY_LENGTH, SealedStorage, Storage, StorageError};
 use zeroize::Zeroizing;
 
 use crate::envelope::{Contents, Kind};
-use crate::error::{Error, Result};
+use crate::error::{Blame, Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::state::{STORAGE_KEY, StateEncryption};
 
@@ -23,12 +23,27 @@ const BEFORE: &str = "key before";
 /// What follows the key, in hexadecimal.
 const END: &str = "\"}";
 
-/// Opens the storage, and makes its key where it has none. A key that a fallback opened
-/// is encrypted anew by the method.
+/// Opens the store with the key that its own configuration file names, whatever `TF_ENCRYPTION`
+/// says. A store that was created with the merged settings still opens with them.
 pub(super) fn open(
     providers: &KeyProviders<'_>,
     storage: &Arc<dyn Storage>,
 ) -> Result<SealedStorage> {
+    let Some(own) = providers.config.without_override() else {
+        return open_with(providers, storage);
+    };
+    open_with(&providers.for_config(own), storage).or_else(|error| {
+        // The file may leave a value to `TF_ENCRYPTION`.
+        match error.blame() == Blame::Configuration || storage.exists(PLACE.0, PLACE.1)? {
+            true => open_with(providers, storage).map_err(|_| error),
+            false => Err(error),
+        }
+    })
+}
+
+/// Opens the store, and creates its key if it has none. A key that a fallback decrypted is
+/// re-encrypted with the primary method.
+fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result<SealedStorage> {
     let target = providers.config.target(&TargetName::Storage)?;
     let has_fallback = target.methods.len() > 1;
     let encryption = StateEncryption::new(target, providers);

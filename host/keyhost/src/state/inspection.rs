@@ -7,9 +7,9 @@ use serde_json::{Map, Value};
 
 use crate::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind};
 use crate::external_key_provider::metadata::unwrap;
+use crate::external_key_provider::names::{COMMON_KEY, is_method_key};
 use crate::key_provider::metadata;
 use crate::readers::{self, Readers};
-use crate::tofu::names::{COMMON_KEY, is_method_key};
 
 /// The most metadata entries that are shown.
 const MAXIMUM_ENTRIES: usize = 100;

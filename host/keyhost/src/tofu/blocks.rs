@@ -8,8 +8,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
-use crate::agent::protocol::failure;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, failure};
 
 /// The contents of an `encryption` block. Declaring something returns a reference to it.
 #[derive(Default)]
@@ -69,7 +68,8 @@ impl Blocks {
             ))
         };
         config.order(last, |address| {
-            let block = config.export(address)?;
+            let mut block = config.export(address)?;
+            super::export::adapt(address, &mut block.attributes)?;
             let mut attributes = vec![(
                 METADATA_ALIAS_ATTRIBUTE,
                 config.metadata_key(address)?.into(),

@@ -7,6 +7,7 @@ use std::str::FromStr;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
 use keyhost_secrets::secret::KeyPair;
 use serde::{Deserialize, Serialize};
@@ -14,11 +15,10 @@ use zeroize::Zeroizing;
 
 use crate::agent::client::Client;
 use crate::agent::protocol::{
-    self, Call, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, failure,
-    unexpected_response,
+    self, Call, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, unexpected_response,
 };
 use crate::agent::sessions::Agent;
-use crate::error::{Error, Result};
+use crate::error::{Error, Result, failure};
 use crate::external_key_provider::{self, read_request};
 use crate::key_provider::output::Output;
 
@@ -66,6 +66,21 @@ impl Callback {
         let _ = protocol::read::<Response>(data);
     }
 
+    /// The call of the [stand-in](super::relay) for `tofu`.
+    pub(super) fn relay(socket: PathBuf) -> Self {
+        let call = Call {
+            lookup: false,
+            target: TargetName::State,
+            role: Role::Relay(socket),
+            plaintext: protocol::Plaintext::default(),
+            keys: protocol::Keys::default(),
+        };
+        Self {
+            config: PathBuf::new(),
+            call,
+        }
+    }
+
     pub(super) fn to_arguments(&self) -> Result<[String; 3]> {
         Ok([
             "external".to_owned(),
@@ -94,6 +109,9 @@ impl Callback {
             let written = output.write_all(bytes).and_then(|()| output.flush());
             written.map_err(|error| failure(format!("failed to respond to tofu: {error}")))
         };
+        if let Role::Relay(socket) = &self.call.role {
+            return print(&super::relay::send(socket)?);
+        }
         // `tofu` shows why a program failed only if it has seen the header.
         let (stored, mut payload) = if matches!(self.call.role, Role::Decrypt | Role::Encrypt) {
             print(METHOD_HEADER.as_bytes())?;
@@ -109,7 +127,7 @@ impl Callback {
             (stored, Payload::default())
         };
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
-        let client = Client::from_environment(&self.config);
+        let client = Client::from_environment(&self.config).map(Client::started_by_tofu);
         let response = client.map(|client| client.send_with(operation, &mut payload));
         let response = match response.transpose()?.flatten() {
             Some(response) => response,

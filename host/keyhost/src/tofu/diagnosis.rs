@@ -3,19 +3,21 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
-use keyhost_config::{lookup, workspace};
 use keyhost_secrets::{file, shown_text};
 
 use super::migration::{Migration, OtherMethod};
-use super::survey::Survey;
-use super::{guard, local_state};
+use super::{guard, messages};
 use crate::agent::sessions::Agent;
 use crate::envelope::Contents;
 use crate::key_provider::cache::lock;
+use crate::unit::backend::Backend;
+use crate::unit::{UnitError, find_config, local_state};
 
 /// The first OpenTofu release with external key providers.
 pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
@@ -40,6 +42,8 @@ pub enum Finding {
     MissingGuard(PathBuf),
     /// This [guard] file still exists after a migration away from keyhost.
     LeftoverGuard(PathBuf),
+    /// `tofu` also uploads plain text to a backend of this type.
+    PlaintextBackend(String),
 }
 
 impl Finding {
@@ -69,6 +73,9 @@ impl Finding {
                 quote(path)
             ),
             Self::Unreadable(reason) => reason.clone(),
+            Self::PlaintextBackend(kind) => {
+                UnitError::PlaintextBackend { kind: kind.clone() }.to_string()
+            }
             Self::ErroredState(directory) => {
                 let (path, change) = (
                     directory.join(ERRORED_STATE),
@@ -77,7 +84,7 @@ impl Finding {
                 // Only a configuration that was looked up depends on the working directory.
                 let (change, file, tofu) = match keyhost == "keyhost"
                     && !directory.as_os_str().is_empty()
-                    && matches!(lookup::find(directory), Ok(Some(_)))
+                    && matches!(find_config(directory), Ok(Some(_)))
                 {
                     true => (change.as_str(), ERRORED_STATE.to_owned(), "tofu".to_owned()),
                     false => ("", quote(&path), tofu(directory)),
@@ -106,19 +113,12 @@ const ERRORED_STATE: &str = "errored.tfstate";
 
 /// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
 pub fn is_too_old(line: &str) -> bool {
-    let mut numbers = line
-        .strip_prefix("OpenTofu v")
-        .unwrap_or_default()
-        .split('.');
-    let mut next = || numbers.next()?.parse::<u32>().ok();
-    next()
-        .zip(next())
-        .is_some_and(|version| version < MINIMUM_VERSION)
+    messages::version(line, "OpenTofu ").is_some_and(|version| version < MINIMUM_VERSION)
 }
 
 /// Checks the current workspace's local state, without using any key.
 pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
-    let finding = unencrypted_state(directory, &workspace::chosen(directory))?;
+    let finding = unencrypted_state(agent, directory, &agent.environment().workspace(directory))?;
     (!reads_unencrypted(agent, directory)).then_some(finding)
 }
 
@@ -144,16 +144,15 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             && migration.method() != Some(&OtherMethod::Unencrypted)
             && !reads_unencrypted(agent, &directory)
         {
-            let remote = Survey::of_module(&directory)
-                .has_backend
+            let remote = matches!(BackendBlock::read(&directory.join(".")), Ok(Some(_)))
                 .then(|| Finding::PossiblyUnencryptedBackend(directory.clone()));
-            findings.extend(unencrypted_state(&directory, &workspace).or(remote));
+            findings.extend(unencrypted_state(agent, &directory, &workspace).or(remote));
         }
     }
     if succeeded && matches!(migration, Migration::From(_)) {
         let backups = directories
             .iter()
-            .flat_map(|directory| local_state::unencrypted_backups(directory));
+            .flat_map(|directory| backend(agent, directory).unencrypted_backups(directory));
         findings.extend(backups.map(Finding::UnencryptedBackup));
     }
     if succeeded && matches!(migration, Migration::To(_)) {
@@ -175,18 +174,25 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
         return Vec::new();
     }
-    let workspaces = local_state::workspaces(directory);
+    let backend = backend(agent, directory);
+    let workspaces = backend.local_workspaces();
     let mut findings: Vec<_> = workspaces
         .iter()
         .filter_map(|workspace| examine_state(agent, directory, workspace))
         .collect();
     findings.extend(
-        local_state::unencrypted_backups(directory)
+        backend
+            .unencrypted_backups(directory)
             .into_iter()
             .map(Finding::UnencryptedBackup),
     );
     if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
         findings.push(Finding::ErroredState(directory.to_owned()));
+    }
+    if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))
+        && Backend::new(block.kind(), Default::default(), directory).receives_plaintext()
+    {
+        findings.push(Finding::PlaintextBackend(block.kind().to_owned()));
     }
     let module = Outline::read(directory, &Inputs::default());
     if methods.len() == 1 {
@@ -207,7 +213,7 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
 }
 
 fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
-    let path = local_state::path(directory, workspace)?;
+    let path = state_path(agent, directory, workspace)?;
     // `tofu` leaves an empty file when it moves a state to a backend.
     let size = usize::try_from(path.metadata().ok()?.len()).ok()?;
     if !(1..=local_state::MAXIMUM_SIZE).contains(&size) {
@@ -228,8 +234,18 @@ fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Fin
     )))
 }
 
-fn unencrypted_state(directory: &Path, workspace: &str) -> Option<Finding> {
-    let path = local_state::path(directory, workspace)?;
+fn backend(agent: &Agent, directory: &Path) -> Backend {
+    Backend::current(agent.environment(), directory)
+}
+
+fn state_path(agent: &Agent, directory: &Path, workspace: &str) -> Option<PathBuf> {
+    Some(lookup::relative(
+        &backend(agent, directory).state_path(workspace)?,
+    ))
+}
+
+fn unencrypted_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = state_path(agent, directory, workspace)?;
     (!local_state::is_file_encrypted(&path)?).then_some(Finding::UnencryptedState(path))
 }
 

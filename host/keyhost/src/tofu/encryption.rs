@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::env;
 use std::ffi::OsString;
+use std::path::Path;
 use std::process::Command;
 
 use hcl::{Block, Body};
@@ -13,16 +14,20 @@ use keyhost_config::target::TargetName;
 use zeroize::Zeroizing;
 
 use super::blocks::{self, Blocks};
+use super::callback::Callback;
 use super::invocation::{Invocation, Mode};
 use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::survey::Survey;
 use super::targets::{Target, targets};
 use super::writer::Writer;
-use crate::agent::protocol::{Caller, Plaintext, failure};
+use crate::agent::protocol::{Keys, Plaintext};
 use crate::agent::server::Server;
 use crate::agent::sessions::Agent;
-use crate::error::Result;
+use crate::error::{Result, failure};
+use crate::unit::caller::{canonical, directory_of};
+use crate::unit::resolver::Unit;
+use crate::unit::tree::Tree;
 
 /// Options for the generated `TF_ENCRYPTION`.
 #[derive(Clone, Debug)]
@@ -30,6 +35,7 @@ pub struct Encryption {
     program: Vec<String>,
     migration: Migration,
     access: Access,
+    pub(crate) is_drill: bool,
 }
 
 impl Encryption {
@@ -40,6 +46,7 @@ impl Encryption {
             program,
             migration: Migration::None,
             access: Access::ReadWrite,
+            is_drill: false,
         }
     }
 
@@ -70,6 +77,19 @@ impl Encryption {
         self
     }
 
+    /// With [`Access::ReadOnly`], lets only the
+    /// [recovery identity](crate::KeyProviders::with_recovery_identity) decrypt, so that a wrong one
+    /// fails.
+    #[must_use]
+    pub fn recovery_drill(mut self, enabled: bool) -> Self {
+        self.is_drill = enabled;
+        self
+    }
+
+    pub(super) fn callback_command(&self, callback: &Callback) -> Result<Vec<String>> {
+        Ok([&self.program[..], &callback.to_arguments()?].concat())
+    }
+
     /// Prepares `tofu` with `arguments`, and unlocks the keys that it will need.
     ///
     /// # Errors
@@ -91,7 +111,7 @@ impl Encryption {
             && self.access != Access::ReadOnly
             && !matches!(self.migration, Migration::To(_))
         {
-            server.agent().unlock(&invocation.directory)?;
+            invocation.unlock(server.agent())?;
         }
         Ok(command)
     }
@@ -102,35 +122,97 @@ impl Encryption {
     /// If the configuration has no target, or a method that `tofu` cannot be given, or if the
     /// migration would leave an enforced target unencrypted.
     pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
-        let session = agent.module(&invocation.directory)?;
-        let mut survey = Survey::of_module(&invocation.directory);
+        let unit = invocation.unit(agent)?;
+        let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
-            let top = match agent.options.lookup {
-                true => session.config().directory(),
-                false => &invocation.directory,
-            };
-            survey = survey.with_tree(top);
+            // Loading them now fixes their contents, and tells which variables are secret.
+            agent.resolver.all();
+            let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
+            match lookup.is_enabled {
+                true => (lookup.tree().listings.iter())
+                    .filter(|listing| listing.path.starts_with(&top))
+                    .for_each(|listing| survey.add(listing)),
+                false => (Tree::read(&canonical(&invocation.directory))
+                    .listings
+                    .iter())
+                .for_each(|listing| survey.add(listing)),
+            }
         }
-        let known_keys = known_keys(agent, invocation);
-        let targets = targets(session.config(), &survey)?;
+        self.write(agent, &unit, invocation, &survey)
+    }
+
+    /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing, if another one in
+    /// the repository does. It changes nothing for `tofu`, except that the agent can refuse the
+    /// modules of those others.
+    ///
+    /// # Errors
+    /// If the HCL cannot be formatted.
+    pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
+        let (resolver, lookup) = (&agent.resolver, &agent.resolver.lookup);
+        let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
+            || lookup.is_enabled && !lookup.tree().is_complete;
+        is_needed
+            .then(|| super::writer::probe(self, agent).map(Zeroizing::new))
+            .transpose()
+    }
+
+    /// Like [`Encryption::render`], for `tofu state` in `module`, which stands for the unit.
+    pub(super) fn render_state_command(
+        &self,
+        agent: &Agent,
+        unit: &Unit,
+        module: &Path,
+    ) -> Result<Zeroizing<String>> {
+        let mut survey = Survey::of_module(&unit.site.working, agent.environment());
+        if module != unit.site.working {
+            survey = Survey {
+                own_keys: survey.own_keys,
+                ..Survey::default()
+            };
+        }
+        let invocation = Invocation::new(&["tofu", "state", "rm"].map(OsString::from));
+        self.write(agent, unit, &invocation, &survey)
+    }
+
+    fn write(
+        &self,
+        agent: &Agent,
+        unit: &Unit,
+        invocation: &Invocation,
+        survey: &Survey,
+    ) -> Result<Zeroizing<String>> {
+        if self.migration == Migration::To(OtherMethod::Parent) {
+            return Err(failure(
+                "states can be migrated only from a parent's key, not to it",
+            ));
+        }
+        let targets = targets(&unit.loaded.config, survey)?;
+        let find = |name: &TargetName| targets.iter().find(|target| target.name == *name);
         let allows_plaintext = |name: TargetName| {
-            let target = targets.iter().find(|target| target.name == name);
             self.removes_encryption(&name)
-                || target.is_none_or(|target| target.methods.contains(&None))
+                || find(&name).is_none_or(|target| target.methods.contains(&None))
         };
         let plaintext = Plaintext {
             states: allows_plaintext(TargetName::State),
             plans: allows_plaintext(TargetName::Plan),
-            is_migration: self.migration != Migration::None,
+            is_migration: self.migration.adds_method(),
+            writes_states: self.access != Access::ReadOnly
+                && find(&TargetName::State).is_none_or(|target| target.methods[0].is_none()),
         };
         let mut writer = Writer {
-            program: &self.program,
+            encryption: self,
             access: self.access,
             invocation,
             agent,
-            session: &session,
-            known_keys,
+            loaded: &unit.loaded,
+            known_keys: known_keys(agent, unit),
+            own_keys: &survey.own_keys,
             plaintext,
+            keys: match self.migration.method() {
+                _ if self.is_drill => Keys::Recovery,
+                Some(OtherMethod::Parent) => Keys::WithParents,
+                _ => Keys::Usual,
+            },
             blocks: Blocks::default(),
         };
         for target in targets {
@@ -168,14 +250,12 @@ impl Encryption {
 }
 
 /// The metadata keys under which keyhost may have written this module's data.
-fn known_keys(agent: &Agent, invocation: &Invocation) -> BTreeSet<String> {
+fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
     // `keyhost init` calls its method `main`.
     let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);
-    for session in agent.predecessors(
-        &Caller::in_directory(&invocation.directory),
-        agent.options.lookup,
-    ) {
-        keys.extend(session.config().methods().map(names::metadata_key));
+    let others = agent.resolver.predecessors(&agent.resolver.lookup, unit);
+    for loaded in others.iter().chain([&unit.loaded]) {
+        keys.extend(loaded.config.methods().map(names::metadata_key));
     }
     keys
 }

@@ -1,7 +1,15 @@
 //! A module file that makes `tofu` fail, instead of writing an unencrypted state, when it runs
 //! without keyhost.
 
+use std::ffi::OsStr;
+use std::process::{Command, Stdio};
+
 use keyhost_config::outline::Outline;
+
+use super::error::TofuError;
+use super::invocation::Invocation;
+use super::{messages, process};
+use crate::unit::error::shown;
 
 /// The file's name. An override file can coexist with the module's own `encryption` block, and
 /// Terraform, which has no such block, ignores the extension.
@@ -27,4 +35,25 @@ terraform {
 pub fn own_method(module: &Outline) -> Option<&str> {
     let method = module.state.first()?;
     (!method.starts_with("method.unencrypted.")).then_some(method.as_str())
+}
+
+/// Terraform ignores the guard file, so keyhost enforces it. `program` is the command's first word.
+///
+/// # Errors
+/// If the command would have Terraform write the state of a guarded module.
+pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> crate::Result<()> {
+    let path = invocation.directory.join(FILE_NAME);
+    if !invocation.writes_with_terraform() || !path.exists() {
+        return Ok(());
+    }
+    // `terraform` may be another name for `tofu`.
+    let mut command = Command::new(program);
+    let version = process::run(
+        command.arg("version").env("CHECKPOINT_DISABLE", "1"),
+        Stdio::piped(),
+    );
+    match version.map(|it| messages::version(&String::from_utf8_lossy(&it.stdout), "OpenTofu ")) {
+        Ok(None) => Err(TofuError::Terraform(shown(&path)).into()),
+        Ok(Some(_)) | Err(_) => Ok(()),
+    }
 }

@@ -1,10 +1,16 @@
 //! What a command line needs from keyhost.
 
-use std::env;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use keyhost_config::target::TargetName;
+
+use crate::agent::{Agent, Session};
+use crate::error::Result;
+use crate::unit::command_line::CommandLine;
+use crate::unit::environment::Environment;
+use crate::unit::resolver::Unit;
 
 /// How a command uses states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,54 +41,73 @@ pub struct Invocation {
     /// Whether the subcommand usually writes the state.
     pub(super) changes_state: bool,
     pub(super) is_plan: bool,
+    command: CommandLine,
 }
 
 impl Invocation {
     /// Classifies a program and its arguments.
     pub fn new(command: &[OsString]) -> Self {
-        let arguments: Vec<_> = command
-            .iter()
-            .skip(1)
-            .filter_map(|word| word.to_str())
-            .collect();
+        let arguments = command.iter().skip(1).filter_map(|word| word.to_str());
+        let line = CommandLine::new(
+            arguments.map(str::to_owned).collect(),
+            &Environment::current(),
+        );
         let program = command
             .first()
             .and_then(|program| Path::new(program).file_name()?.to_str());
-        let mode = match program {
-            Some("tofu") => tofu_mode(&arguments),
-            Some("terraform") => Mode::Terraform,
-            Some("terragrunt")
-                if matches!(
-                    arguments[..],
-                    ["hcl" | "hclfmt" | "fmt" | "--version" | "--help", ..]
-                ) =>
-            {
+        let first = line.arguments().first().map(String::as_str);
+        let mode = match (program, first) {
+            (Some("tofu"), _) => tofu_mode(&line),
+            (Some("terraform"), _) => Mode::Terraform,
+            (Some("terragrunt"), Some("hcl" | "hclfmt" | "fmt" | "--version" | "--help")) => {
                 Mode::Stateless
             }
             _ => Mode::Wrapper,
         };
-        let directory = arguments
-            .iter()
-            .find_map(|word| word.strip_prefix("-chdir="));
-        let is_plan = subcommand(&arguments).first() == Some(&"plan");
-        let inherited = ["TF_CLI_ARGS", "TF_CLI_ARGS_plan"]
-            .map(|name| env::var(name).ok().filter(|_| is_plan).unwrap_or_default());
+        let mut arguments = line.arguments().iter();
+        let directory = arguments.find_map(|word| word.strip_prefix("-chdir="));
         Self {
             mode,
             directory: directory.unwrap_or_default().into(),
-            saves_plan: arguments
-                .iter()
-                .copied()
-                .chain(inherited.iter().flat_map(|words| words.split_whitespace()))
-                .filter_map(option)
-                .any(|(name, _)| name == "out"),
-            is_plan,
+            saves_plan: line.has("out"),
+            is_plan: line.words().first() == Some(&"plan"),
             changes_state: matches!(
-                subcommand(&arguments)[..],
+                line.words()[..],
                 ["apply" | "destroy" | "import" | "taint" | "untaint", ..]
                     | ["state", "mv" | "push" | "replace-provider" | "rm", ..]
             ),
+            command: line,
         }
+    }
+
+    /// Whether the command is `terraform` with a subcommand that may write a state or plan.
+    pub fn writes_with_terraform(&self) -> bool {
+        self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
+    }
+
+    /// The state that the command works on. A wrapper's arguments say nothing about it.
+    pub(super) fn unit(&self, agent: &Agent) -> Result<Unit> {
+        let caller = agent.caller(&self.directory);
+        agent.resolve(&match self.is_tofu() {
+            true => caller.running(self.command.clone()),
+            false => caller,
+        })
+    }
+
+    /// Like [`Agent::module`], for the workspace and the backend that the command names.
+    ///
+    /// # Errors
+    /// As for [`Agent::module`], and if no one key is right for all that the command writes.
+    pub fn session(&self, agent: &Agent) -> Result<Arc<Session>> {
+        Ok(agent.session(&self.unit(agent)?.loaded))
+    }
+
+    /// Like [`Agent::unlock`], for [`Invocation::session`].
+    ///
+    /// # Errors
+    /// As for those.
+    pub fn unlock(&self, agent: &Agent) -> Result<()> {
+        agent.unlock_unit(&self.unit(agent)?)
     }
 
     /// Whether the command is `tofu` itself, working on the state of [`Invocation::directory`].
@@ -102,28 +127,15 @@ impl Invocation {
     }
 }
 
-fn tofu_mode(arguments: &[&str]) -> Mode {
-    let inherited = env::var("TF_CLI_ARGS_init").unwrap_or_default();
-    let words = inherited
-        .split_whitespace()
-        .chain(arguments.iter().copied());
-    let options: Vec<_> = words.filter_map(option).collect();
-    if options
+fn tofu_mode(line: &CommandLine) -> Mode {
+    if ["h", "help", "v", "version"]
         .iter()
-        .any(|(name, _)| ["h", "help", "v", "version"].contains(name))
+        .any(|name| line.has(name))
     {
         return Mode::Stateless;
     }
-    let backend = options.iter().rfind(|(name, _)| *name == "backend");
-    match subcommand(arguments)[..] {
-        ["init", ..]
-            if matches!(
-                backend,
-                Some((_, "0" | "f" | "F" | "false" | "False" | "FALSE"))
-            ) =>
-        {
-            Mode::Stateless
-        }
+    match line.words()[..] {
+        ["init", ..] if line.flag("backend") == Some(false) => Mode::Stateless,
         []
         | [
             "fmt" | "get" | "login" | "logout" | "metadata" | "validate" | "version",
@@ -134,15 +146,4 @@ fn tofu_mode(arguments: &[&str]) -> Mode {
         ["output" | "show", ..] | ["state", "list" | "pull" | "show", ..] => Mode::ReadOnly,
         _ => Mode::ReadWrite,
     }
-}
-
-fn subcommand<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
-    let words = arguments.iter().copied();
-    words.filter(|word| !word.starts_with('-')).collect()
-}
-
-/// Splits `-name=value`. Go's flag parser accepts one or two dashes.
-fn option(word: &str) -> Option<(&str, &str)> {
-    let option = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
-    Some(option.split_once('=').unwrap_or((option, "")))
 }

@@ -26,7 +26,7 @@ pub enum Migration {
     To(OtherMethod),
 }
 
-/// A method whose key does not come from keyhost.
+/// A method that is not in the module's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OtherMethod {
@@ -37,6 +37,9 @@ pub enum OtherMethod {
     OpenTofu,
     /// A `method.TYPE.NAME` that the module or an inherited `TF_ENCRYPTION` declares.
     Module(String),
+    /// The keys of parent configurations, which are otherwise not tried for an `enforced` state.
+    /// Only for [`Migration::From`].
+    Parent,
 }
 
 impl Migration {
@@ -46,6 +49,20 @@ impl Migration {
             Self::None => None,
             Self::From(method) | Self::To(method) => Some(method),
         }
+    }
+
+    /// Whether `tofu` itself gets another method, which can be `unencrypted`.
+    pub(super) fn adds_method(&self) -> bool {
+        self.method()
+            .is_some_and(|method| *method != OtherMethod::Parent)
+    }
+
+    /// Whether the module's own `encryption` block must still be able to read the state afterwards.
+    pub(crate) fn keeps_own_block(&self) -> bool {
+        matches!(
+            self,
+            Self::None | Self::From(OtherMethod::Unencrypted | OtherMethod::Parent)
+        )
     }
 
     /// Whether `tofu` evaluates a method of the module, which may need secrets from the environment.

@@ -1,89 +1,117 @@
-//! Reaches the states of a root module through `tofu`, which handles every backend.
+//! Reaches the states in one backend location through `tofu`, which handles every backend.
 
-use std::env;
-use std::ffi::{OsStr, OsString};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
-use keyhost_config::inputs::{Inputs, TF_ENCRYPTION};
-use keyhost_config::target::TargetName;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
+use memchr::memmem;
 
 use super::encryption::Encryption;
-use super::invocation::Invocation;
-use super::migration::{Access, Migration};
-use super::process::{self, Finished, NO_WORKSPACES};
-use super::{local_state, terragrunt};
-use crate::agent::EventKind;
-use crate::agent::server::{Server, remove_secrets};
+use super::error::TofuError;
+use super::messages::{self, LISTING_DENIED, NO_WORKSPACES};
+use super::migration::{Access, Migration, OtherMethod};
+use super::process;
+use super::runner::{Launch, Runner};
+use super::scratch::{Scratch, anchor};
 use crate::error::Result;
-use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::cache::lock;
+use crate::unit::UnitError;
+use crate::unit::backend::Backend;
+use crate::unit::error::shown;
+use crate::unit::location::Location;
+use crate::unit::resolver::Unit;
 
-/// An initialized root module or Terragrunt unit.
+/// The states of a root module or Terragrunt unit in one backend location.
 ///
 /// It consumes the [events](crate::agent::Agent::take_events) of its server's agent, so use one
 /// module of a server at a time.
 pub struct Module<'a> {
-    pub(super) server: &'a Server,
-    pub(super) migration: Migration,
-    /// Where `tofu` runs.
-    pub(super) directory: PathBuf,
-    encryption: Encryption,
-    program: OsString,
-    environment: Vec<(OsString, OsString)>,
-}
-
-/// What a state command did, and what the agent saw of the state.
-pub(super) struct Observed {
-    pub(super) process: Finished,
-    pub(super) stored: StoredMetadata,
-    /// The method that decrypted the state, and whether it is the one that encrypts.
-    pub(super) method: Option<(String, bool)>,
-    /// Why no method could decrypt it.
-    pub(super) failure: Option<String>,
+    pub(crate) runner: Runner<'a>,
+    pub(crate) location: Location,
+    pub(super) launch: Launch,
+    pub(crate) lock_timeout: Duration,
+    /// `None` if `tofu` runs in the module itself.
+    scratch: Option<Scratch>,
 }
 
 impl<'a> Module<'a> {
-    /// Uses the module in `directory`. A Terragrunt unit is initialized if necessary. `migration`
-    /// replaces that of `encryption`.
-    ///
-    /// # Errors
-    /// If the configuration is invalid or Terragrunt fails.
-    pub fn open(
-        server: &'a Server,
-        encryption: Encryption,
-        migration: Migration,
-        directory: &Path,
-    ) -> Result<Self> {
-        let mut module = Self {
-            server,
-            migration,
-            directory: directory.to_owned(),
-            encryption,
-            program: "tofu".into(),
-            environment: env::vars_os().collect(),
-        };
-        if terragrunt::is_unit(directory) {
-            let command =
-                module.command("terragrunt".as_ref(), Access::ReadOnly, &module.migration)?;
-            (module.directory, module.environment) = terragrunt::prepare(command)?;
-            if let Some(program) = module.variable("TG_TF_PATH") {
-                module.program = program.to_owned();
-            }
+    pub(crate) fn at(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
+        let site = &location.site;
+        if site.backend.receives_plaintext() {
+            let kind = site.backend.kind.clone();
+            return Err(UnitError::PlaintextBackend { kind }.into());
         }
-        // Extra arguments could turn off locking or name a real resource.
-        module
-            .environment
-            .retain(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"));
+        // Only the module has the variables and files that its own method refers to.
+        let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
+            if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
+        let scratch = (!needs_module).then(|| Scratch::new(site)).transpose();
+        let module = Self {
+            scratch: scratch.map_err(TofuError::temporary)?,
+            lock_timeout: Duration::from_secs(60),
+            runner,
+            location,
+            launch,
+        };
+        let sites = &module.runner.agent().resolver.scratch;
+        lock(sites).insert(module.directory(), module.location.site.clone());
+        module.initialize()?;
         Ok(module)
     }
 
-    /// The names of all workspaces.
+    /// Sets how long [`Module::status`] waits in a backend that locks a state even for reading.
+    /// The default is one minute.
+    #[must_use]
+    pub fn lock_timeout(mut self, timeout: Duration) -> Self {
+        self.lock_timeout = timeout;
+        self
+    }
+
+    fn initialize(&self) -> Result<()> {
+        let Some(scratch) = &self.scratch else {
+            return self.initialize_in_place();
+        };
+        let mut command = self.reading(workspace::DEFAULT)?;
+        command.args(["init", "-no-color", "-get=false", "-plugin-dir"]);
+        // It configures the backend, and may then fail to read the state or to find its providers.
+        let init = process::run(command.arg(scratch.empty_directory()), Stdio::null())?;
+        match scratch.is_initialized() {
+            true => Ok(()),
+            false => Err(init.error("tofu failed to configure the backend").into()),
+        }
+    }
+
+    fn initialize_in_place(&self) -> Result<()> {
+        let site = &self.location.site;
+        if site
+            .backend
+            .covers(&Backend::current(&self.launch.environment, &site.working))
+        {
+            return Ok(());
+        }
+        let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
+        let mut command = self.reading(workspace::DEFAULT)?;
+        let init = process::run(command.args(arguments.arguments()), Stdio::null())?;
+        match init.succeeded {
+            true => Ok(()),
+            false => Err(init.error("tofu failed to initialize the unit").into()),
+        }
+    }
+
+    /// The names of all workspaces: those that the backend lists, and the declared ones.
     ///
     /// # Errors
-    /// If the backend is not initialized or cannot be reached.
+    /// If the backend cannot be reached.
     pub fn workspaces(&self) -> Result<Vec<String>> {
-        let mut command = self.command(&self.program, Access::ReadOnly, &self.migration)?;
+        let mut command = self.reading(workspace::DEFAULT)?;
+        let log = self.scratch.as_ref().map(Scratch::log);
+        let log = log.filter(|_| self.location.site.backend.kind == "s3");
+        if let Some(path) = &log {
+            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
+        }
         let list = process::run(
             command.args(["workspace", "list", "-no-color"]),
             Stdio::piped(),
@@ -91,121 +119,109 @@ impl<'a> Module<'a> {
         if list.failed_with(NO_WORKSPACES) {
             return Ok(vec![workspace::DEFAULT.to_owned()]);
         }
-        let text = String::from_utf8_lossy(&list.stdout);
-        let names = text
-            .lines()
-            .filter_map(|line| line.strip_prefix("* ").or(line.strip_prefix("  ")));
-        // Warnings have indented lines too, but a name has no spaces.
-        let names = names.filter(|name| !name.is_empty() && !name.contains(' '));
-        let names: Vec<_> = names.map(str::to_owned).collect();
+        let mut names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
         if !list.succeeded || names.is_empty() {
-            return Err(list.error("tofu failed to list the workspaces"));
+            return Err(list.error("tofu failed to list the workspaces").into());
+        }
+        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
+        if memmem::find(&log, LISTING_DENIED.as_bytes()).is_some()
+            && self.location.workspaces.is_empty()
+        {
+            self.runner.agent().warn_once(&format!(
+                "{} may have other workspaces; keyhost covers only the default and the selected one\n  the credentials may not list the bucket\nhelp: grant s3:ListBucket, or list them as `workspaces` in the `states` block",
+                shown(self.location.site.source())
+            ));
+        }
+        for name in self.unlisted_workspaces() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
         }
         Ok(names)
     }
 
+    /// The workspaces that may have a state although the backend does not list them.
+    pub(crate) fn unlisted_workspaces(&self) -> Vec<String> {
+        let site = &self.location.site;
+        let selected = self.launch.environment.workspace(&site.working);
+        let selected =
+            Some(selected).filter(|name| site.backend.kind == "s3" && name != workspace::DEFAULT);
+        self.location
+            .workspaces
+            .iter()
+            .cloned()
+            .chain(selected)
+            .collect()
+    }
+
+    /// The backend's type and the place of a workspace's state in it, without credentials.
+    pub fn location(&self, workspace: &str) -> String {
+        let backend = &self.location.site.backend;
+        backend.describe(workspace, &self.launch.environment)
+    }
+
     /// The setting that would turn on state locking, if the backend is known to have it off.
     pub fn missing_lock_setting(&self) -> Option<&'static str> {
-        let backend = &local_state::data_file(&self.directory, "terraform.tfstate")["backend"];
-        let config = &backend["config"];
-        let is_set = |name: &str| {
-            config[name] == true || config[name].as_str().is_some_and(|value| !value.is_empty())
-        };
-        let setting = match backend["type"].as_str()? {
-            "consul" if config["lock"] == false => "lock",
-            "http" if self.variable("TF_HTTP_LOCK_ADDRESS").is_none() => "lock_address",
-            "oss" => "tablestore_table",
-            "s3" if !is_set("dynamodb_table") => "use_lockfile",
-            _ => return None,
-        };
-        (!is_set(setting)).then_some(setting)
+        let backend = &self.location.site.backend;
+        backend.missing_lock_setting(&self.launch.environment)
     }
 
     /// The local backups that are not encrypted.
     pub fn unencrypted_backups(&self) -> Vec<PathBuf> {
-        local_state::unencrypted_backups(&self.directory)
+        let site = &self.location.site;
+        site.backend.unencrypted_backups(&site.working)
     }
 
-    /// Reads a state with the configured methods, without locking it.
-    pub(super) fn read(&self, workspace: &str) -> Result<Observed> {
-        self.observe(
-            workspace,
-            Access::ReadOnly,
-            &Migration::None,
-            &["list", "-no-color"],
-        )
+    pub(crate) fn unit(&self, workspace: &str) -> Result<Unit> {
+        let resolver = &self.runner.agent().resolver;
+        resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)
     }
 
-    /// Runs a subcommand of `tofu state`.
-    pub(super) fn observe(
-        &self,
-        workspace: &str,
-        access: Access,
-        migration: &Migration,
-        arguments: &[&str],
-    ) -> Result<Observed> {
-        let mut command = self.command(&self.program, access, migration)?;
-        command
-            .arg("state")
-            .args(arguments)
-            .env("TF_WORKSPACE", workspace);
-        self.server.agent().take_events();
-        let process = process::run(&mut command, Stdio::null())?;
-        let mut observed = Observed {
-            process,
-            stored: StoredMetadata::new(),
-            method: None,
-            failure: None,
-        };
-        let events = self.server.agent().take_events().into_iter();
-        for event in events.filter(|event| event.target == TargetName::State) {
-            match event.kind {
-                EventKind::Stored(metadata) if !metadata.is_empty() => observed.stored = metadata,
-                EventKind::Decrypted {
-                    method, is_current, ..
-                } => observed.method = Some((method, is_current)),
-                EventKind::Failed(reason) => observed.failure = Some(reason),
-                _ => {}
-            }
-        }
-        Ok(observed)
+    /// The settings with which `tofu` decrypts every state that the workflow accepts, and cannot
+    /// write.
+    pub(crate) fn read_only(&self) -> Encryption {
+        self.encryption(Access::ReadOnly, self.runner.migration.clone())
     }
 
-    fn command(&self, program: &OsStr, access: Access, migration: &Migration) -> Result<Command> {
-        let agent = self.server.agent();
-        let invocation = Invocation {
-            directory: self.directory.clone(),
-            ..Invocation::new(&[program.to_owned(), "state".into()])
-        };
-        let encryption = self
-            .encryption
-            .clone()
-            .access(access)
-            .migration(migration.clone());
-        let mut text = encryption.render(agent, &invocation)?;
-        let mut command = Command::new(program);
-        command
-            .current_dir(&self.directory)
-            .env_clear()
-            .envs(self.environment.iter().cloned());
-        if migration.uses_module_method() {
-            text = Inputs::from_environment(env::vars_os())?
-                .encryption_with(&text)?
-                .into();
-        } else {
-            remove_secrets(agent.module(&self.directory)?.config(), &mut command);
+    pub(crate) fn encryption(&self, access: Access, migration: Migration) -> Encryption {
+        let encryption = self.runner.encryption.clone();
+        encryption.access(access).migration(migration)
+    }
+
+    /// Where `tofu` runs.
+    pub(super) fn directory(&self) -> PathBuf {
+        let scratch = self.scratch.as_ref().map(Scratch::module);
+        scratch.unwrap_or_else(|| self.location.site.working.clone())
+    }
+
+    fn reading(&self, workspace: &str) -> Result<Command> {
+        self.command(workspace, &self.read_only())
+    }
+
+    pub(super) fn command(&self, workspace: &str, encryption: &Encryption) -> Result<Command> {
+        let (unit, directory) = (self.unit(workspace)?, self.directory());
+        let working: &Path = &unit.site.working;
+        // Extra arguments could turn off locking or name a real resource.
+        let environment = (self.launch.environment.iter())
+            .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
+            .map(|(name, value)| (name, anchor(value, working)));
+        let program = &self.launch.program;
+        let mut command =
+            self.runner
+                .command(program, environment, encryption, &unit, &directory)?;
+        // It still starts in the module, where a version manager looks for its settings.
+        if self.scratch.is_some() {
+            let mut option = std::ffi::OsString::from("-chdir=");
+            option.push(directory);
+            command.arg(option).env_remove("TF_DATA_DIR");
         }
-        // Logs would bury the diagnostics on standard error.
-        if self.variable("TF_LOG_PATH").is_none() {
-            command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
-        }
-        command.env(TF_ENCRYPTION, &*text).env("TF_INPUT", "0");
-        self.server.configure(&mut command);
+        command.env("TF_WORKSPACE", workspace);
         Ok(command)
     }
+}
 
-    fn variable(&self, name: &str) -> Option<&OsStr> {
-        let (_, value) = self.environment.iter().find(|(other, _)| other == name)?;
-        (!value.is_empty()).then_some(value.as_os_str())
+impl Drop for Module<'_> {
+    fn drop(&mut self) {
+        lock(&self.runner.agent().resolver.scratch).remove(&self.directory());
     }
 }

@@ -1,20 +1,5 @@
 //! The names under which `tofu` stores keyhost's metadata.
 
-/// The name that does not depend on the configuration. Everything written under the agent has a
-/// copy of its metadata here, and a module's `key_provider "external" "keyhost"` uses it too.
-pub const COMMON_KEY: &str = "key_provider.external.keyhost";
-
-/// The name of the external key provider for a method, given as `method.TYPE.NAME`.
-pub fn provider_name(method: &str) -> String {
-    format!("keyhost_{}", method.rsplit('.').next().unwrap_or(method))
-}
-
-/// The metadata key of that provider.
-pub fn metadata_key(method: &str) -> String {
-    format!("key_provider.external.{}", provider_name(method))
-}
-
-/// Whether a key is the [`metadata_key`] of some method.
-pub fn is_method_key(key: &str) -> bool {
-    key.starts_with("key_provider.external.keyhost_")
-}
+pub use crate::external_key_provider::names::{
+    COMMON_KEY, is_method_key, metadata_key, provider_name,
+};

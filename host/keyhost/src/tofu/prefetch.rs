@@ -12,12 +12,11 @@ use keyhost_config::target::TargetName;
 use keyhost_secrets::sha256::Digest;
 
 use super::invocation::Invocation;
-use super::local_state;
-use crate::agent::protocol::Caller;
 use crate::agent::session::Session;
 use crate::agent::sessions::Agent;
 use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::unit::caller::Caller;
 
 /// Larger metadata is not remembered. That of one derivation has under 200 bytes.
 const MAXIMUM_SIZE: usize = 4096;
@@ -68,13 +67,12 @@ impl Agent {
     }
 
     fn remote_state(&self, invocation: &Invocation) -> Option<RemoteState> {
-        let caller = Caller::in_directory(&invocation.directory);
-        if !invocation.is_tofu()
-            || local_state::path(caller.directory(), caller.workspace()).is_some()
-        {
-            return None;
-        }
-        let session = self.module(&invocation.directory).ok()?;
+        let unit = invocation.is_tofu().then(|| invocation.unit(self))?;
+        let unit = unit.ok().filter(|unit| !unit.site.backend.is_local())?;
+        let (caller, session) = (
+            self.caller(&invocation.directory),
+            self.session(&unit.loaded),
+        );
         let target = session.config().target(&TargetName::State).ok()?;
         let provider = target.methods[0].method.key_provider()?.clone();
         Some(RemoteState {

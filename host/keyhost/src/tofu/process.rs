@@ -1,98 +1,116 @@
 //! Runs `tofu` and Terragrunt without a terminal.
 
+use std::fs::File;
 use std::io::{self, Read, Seek};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
-use crate::agent::protocol::failure;
-use crate::error::{Error, Result};
+use super::error::TofuError;
+use super::messages::{LOCK_ADVICE, LOCKED_ON_OPENING, NOT_INITIALIZED, UNENCRYPTED};
 
 const MAXIMUM_STDERR: u64 = 1 << 20;
 
 /// The most lines of a diagnostic that an error quotes.
 const MAXIMUM_LINES: usize = 30;
 
-/// OpenTofu's state commands report these conditions only as text.
-pub(super) const NO_STATE: &str = "No state file was found";
-pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
-pub(super) const NO_MATCH: &str = "No matching objects found";
-pub(super) const UNENCRYPTED: &str = "encountered unencrypted payload";
+pub(super) struct Running {
+    child: Child,
+    program: String,
+    /// If this process died, a pipe would kill `tofu` before it released its lock.
+    stderr: File,
+}
 
-pub(super) struct Finished {
-    pub(super) succeeded: bool,
+pub(crate) struct Finished {
+    pub(crate) succeeded: bool,
     pub(super) stdout: Zeroizing<Vec<u8>>,
     stderr: String,
 }
 
-pub(super) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished> {
+pub(super) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished, TofuError> {
+    start(command, stdout)?.finish()
+}
+
+pub(super) fn start(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
     let program = shown_text::path(command.get_program().as_ref());
-    let run = move || -> io::Result<_> {
-        // If this process died, a pipe would kill `tofu` before it released its lock.
-        let mut file = tempfile::tempfile()?;
-        let output = command
-            .stdin(Stdio::null())
-            .stdout(stdout)
-            .stderr(file.try_clone()?)
-            .output()?;
-        let mut stderr = Vec::new();
-        file.rewind()?;
-        file.take(MAXIMUM_STDERR).read_to_end(&mut stderr)?;
-        Ok(Finished {
-            succeeded: output.status.success(),
-            stdout: output.stdout.into(),
-            stderr: match stderr.is_empty() {
-                true => output.status.to_string(),
-                false => String::from_utf8_lossy(&stderr).into_owned(),
-            },
-        })
-    };
-    run().map_err(|error| {
-        failure(format!(
-            "failed to run {program}\n  {error}\nhelp: check that it is installed and in PATH"
-        ))
+    let stderr = tempfile::tempfile().map_err(TofuError::temporary)?;
+    let copy = stderr.try_clone().map_err(TofuError::temporary)?;
+    let child = command
+        .stdin(Stdio::null())
+        .stdout(stdout)
+        .stderr(copy)
+        .spawn();
+    Ok(Running {
+        child: child.map_err(|error| not_started(&program, &error))?,
+        program,
+        stderr,
     })
+}
+
+fn not_started(program: &str, error: &io::Error) -> TofuError {
+    TofuError::NotStarted {
+        program: program.to_owned(),
+        cause: error.to_string(),
+    }
+}
+
+impl Running {
+    pub(super) fn finish(mut self) -> Result<Finished, TofuError> {
+        let wait = || -> io::Result<_> {
+            let output = self.child.wait_with_output()?;
+            let mut stderr = Vec::new();
+            self.stderr.rewind()?;
+            self.stderr.take(MAXIMUM_STDERR).read_to_end(&mut stderr)?;
+            Ok(Finished {
+                succeeded: output.status.success(),
+                stdout: output.stdout.into(),
+                stderr: match stderr.is_empty() {
+                    true => output.status.to_string(),
+                    false => String::from_utf8_lossy(&stderr).into_owned(),
+                },
+            })
+        };
+        wait().map_err(|error| not_started(&self.program, &error))
+    }
 }
 
 impl Finished {
     /// Whether the program failed with this phrase, however it was wrapped.
-    pub(super) fn failed_with(&self, phrase: &str) -> bool {
-        !self.succeeded
-            && self
-                .stderr
-                .split_whitespace()
-                .collect::<Vec<_>>()
-                .join(" ")
-                .contains(phrase)
+    pub(crate) fn failed_with(&self, phrase: &str) -> bool {
+        let words = || Vec::from_iter(self.stderr.split_whitespace());
+        !self.succeeded && words().join(" ").contains(phrase)
+    }
+
+    pub(super) fn was_locked_on_opening(&self) -> bool {
+        LOCKED_ON_OPENING
+            .iter()
+            .any(|phrase| self.failed_with(phrase))
     }
 
     /// Quotes the program's diagnostic below a summary, unless its cause is known.
-    pub(super) fn error(&self, summary: &str) -> Error {
+    pub(crate) fn error(&self, summary: &'static str) -> TofuError {
         if self.failed_with(UNENCRYPTED) {
-            return failure(format!(
-                "{summary}\n  found an unencrypted state\nhelp: to accept it, add `--migrate-from unencrypted`"
-            ));
+            return TofuError::Unencrypted(summary);
         }
-        if self.failed_with("Backend initialization required") {
-            return failure(
-                "the backend is not initialized\nhelp: run `keyhost exec -- tofu init` in the module",
-            );
+        if self.failed_with(NOT_INITIALIZED) {
+            return TofuError::NotInitialized;
         }
-        // The advice that follows is about options of `tofu`.
-        let (diagnostic, help) = match self.stderr.split_once("OpenTofu acquires a state lock") {
-            Some((diagnostic, _)) => (
+        let before_advice = self.stderr.split_once(LOCK_ADVICE).map(|(text, _)| text);
+        let text = before_advice.unwrap_or(&self.stderr);
+        let lines = text[text.find("\nError: ").unwrap_or(0)..].lines();
+        let lines = lines.map(str::trim).filter(|line| !line.is_empty());
+        let diagnostic =
+            Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::fit)).join("\n  ");
+        match before_advice.is_some() || self.was_locked_on_opening() {
+            true => TofuError::Locked {
+                summary,
                 diagnostic,
-                "\nhelp: try again later or raise --lock-timeout; `tofu force-unlock` removes the lock of a killed run",
-            ),
-            None => (&self.stderr[..], ""),
-        };
-        let diagnostic = &diagnostic[diagnostic.find("\nError: ").unwrap_or(0)..];
-        let lines = diagnostic
-            .lines()
-            .map(str::trim)
-            .filter(|line| !line.is_empty());
-        let lines: Vec<_> = lines.take(MAXIMUM_LINES).map(shown_text::fit).collect();
-        failure(format!("{summary}\n  {}{help}", lines.join("\n  ")))
+            },
+            false => TofuError::Failed {
+                summary,
+                diagnostic,
+            },
+        }
     }
 }

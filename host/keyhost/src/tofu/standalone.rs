@@ -11,6 +11,7 @@ use super::survey::Survey;
 use super::targets::targets;
 use super::{guard, names};
 use crate::error::Result;
+use crate::unit::environment::Environment;
 
 /// Where the settings go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +34,7 @@ pub fn standalone(
     keyhost: &[String],
     form: Form,
 ) -> Result<String> {
-    let mut survey = Survey::of_module(directory);
+    let mut survey = Survey::of_module(directory, &Environment::current());
     // The output replaces the module's block.
     survey.has_remote_default &= form != Form::Module;
     let is_guarded = form == Form::Module && directory.join(guard::FILE_NAME).exists();

@@ -7,8 +7,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::{NamedMethod, TargetName};
 
 use super::survey::Survey;
-use crate::agent::protocol::failure;
-use crate::error::Result;
+use crate::error::{Result, failure};
 
 pub(super) struct Target {
     pub(super) name: TargetName,

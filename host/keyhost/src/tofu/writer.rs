@@ -8,33 +8,28 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks, first_of};
 use super::callback::Callback;
+use super::encryption::Encryption;
+use super::export::BUILT_IN;
 use super::invocation::Invocation;
 use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::targets::{AesGcm, Target};
-use crate::agent::protocol::{Call, Decryption, Plaintext, Role, failure};
-use crate::agent::session::Session;
+use crate::agent::protocol::{Call, Decryption, Keys, Plaintext, Role};
 use crate::agent::sessions::Agent;
-use crate::error::Result;
-
-/// The key providers of OpenTofu 1.11.
-const BUILT_IN: [&str; 6] = [
-    "aws_kms",
-    "azure_vault",
-    "external",
-    "gcp_kms",
-    "openbao",
-    "pbkdf2",
-];
+use crate::error::{Result, failure};
+use crate::unit::resolver::Loaded;
 
 pub(super) struct Writer<'a> {
-    pub(super) program: &'a [String],
+    pub(super) encryption: &'a Encryption,
     pub(super) access: Access,
     pub(super) invocation: &'a Invocation,
     pub(super) agent: &'a Agent,
-    pub(super) session: &'a Session,
+    pub(super) loaded: &'a Loaded,
     pub(super) known_keys: BTreeSet<String>,
+    /// The metadata keys of the modules' own blocks.
+    pub(super) own_keys: &'a BTreeSet<String>,
     pub(super) plaintext: Plaintext,
+    pub(super) keys: Keys,
     pub(super) blocks: Blocks,
 }
 
@@ -58,6 +53,15 @@ impl Writer<'_> {
         if migration.uses_module_method() || !has_fallback {
             free_keys.remove(COMMON_KEY);
         }
+        // The metadata goes under these too: for a renamed method, and for the module's own block.
+        let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
+        if *name == TargetName::State && !migration.uses_module_method() {
+            free_keys.extend(self.own_keys.iter().cloned());
+            copies.extend(self.own_keys.iter().cloned());
+        }
+        // Each copy costs a process, even if `tofu` only reads.
+        let may_write = writes && self.invocation.may_write(name);
+        copies.retain(|key| may_write && free_keys.contains(key));
         let decryption = match (self.access, has_fallback) {
             (Access::Rewrite, _) => Decryption::Never,
             (_, true) => Decryption::Optional,
@@ -70,17 +74,30 @@ impl Writer<'_> {
                 Some(_)
                     if is_read_only || self.access == Access::Rewrite && !methods.is_empty() => {}
                 Some(method) => {
+                    let key = names::metadata_key(&method.address);
+                    free_keys.remove(&key);
+                    copies.remove(&key);
+                    let is_checked =
+                        may_write && *name == TargetName::State && migration.keeps_own_block();
                     let role = match writes && methods.is_empty() {
                         true => Role::Write {
                             aad: method.aad.clone(),
                             decryption,
+                            written_keys: (copies.iter().cloned().chain([key]))
+                                .filter(|_| is_checked)
+                                .collect(),
                         },
                         false => Role::Read {
-                            config: self.session.identity.clone(),
+                            config: self.loaded.variant.identity.clone(),
                             provider: method.provider.to_string(),
                         },
                     };
-                    methods.push(self.aes_gcm(name, method, role, &mut free_keys)?);
+                    let copies = match role {
+                        Role::Write { .. } => std::mem::take(&mut copies),
+                        _ => BTreeSet::new(),
+                    };
+                    free_keys.retain(|key| !copies.contains(key));
+                    methods.push(self.aes_gcm(name, method, role, &copies)?);
                 }
             }
         }
@@ -91,11 +108,8 @@ impl Writer<'_> {
         } else if has_fallback {
             methods.push(self.agent_method(name, free_keys)?);
         }
-        self.blocks.target(
-            name,
-            target.enforced && *migration == Migration::None,
-            methods,
-        );
+        self.blocks
+            .target(name, target.enforced && !migration.adds_method(), methods);
         Ok(())
     }
 
@@ -104,16 +118,18 @@ impl Writer<'_> {
         target: &TargetName,
         method: &AesGcm,
         role: Role,
-        free_keys: &mut BTreeSet<String>,
+        copies: &BTreeSet<String>,
     ) -> Result<Expression> {
         let writes = matches!(role, Role::Write { .. });
         let key = names::metadata_key(&method.address);
-        free_keys.remove(&key);
-        let mut keys = self.provider(target, role, &key)?;
-        // The copy doubles the processes that `tofu` starts, even if it only reads.
-        if writes && self.invocation.may_write(target) && free_keys.remove(COMMON_KEY) {
-            keys = first_of(vec![keys, self.provider(target, Role::Copy, COMMON_KEY)?]);
+        let mut providers = vec![self.provider(target, role, &key)?];
+        for key in copies {
+            providers.push(self.provider(target, Role::Copy, key)?);
         }
+        let keys = match copies.is_empty() {
+            true => providers.remove(0),
+            false => first_of(providers),
+        };
         // A module can refer to the state's method by name, but never to one that cannot encrypt.
         let name = match writes && *target == TargetName::State {
             true => names::provider_name(&method.address),
@@ -141,7 +157,7 @@ impl Writer<'_> {
 
     fn other_methods(&mut self, target: &Target, migration: &Migration) -> Result<Vec<Expression>> {
         match migration.method() {
-            None => Ok(Vec::new()),
+            None | Some(OtherMethod::Parent) => Ok(Vec::new()),
             Some(OtherMethod::Unencrypted) => Ok(vec![self.blocks.unencrypted()?]),
             Some(OtherMethod::Module(address)) => Ok(vec![blocks::reference(address)?]),
             Some(OtherMethod::OpenTofu) => {
@@ -150,9 +166,7 @@ impl Writer<'_> {
                 let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
                 let mut copies = Vec::new();
                 for method in methods {
-                    let keys = self
-                        .blocks
-                        .export(self.session.config(), &method.provider)?;
+                    let keys = self.blocks.export(&self.loaded.config, &method.provider)?;
                     let name = self.blocks.unique_name();
                     copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
                 }
@@ -182,12 +196,38 @@ impl Writer<'_> {
             lookup: self.agent.options.lookup,
             target: target.clone(),
             plaintext: self.plaintext,
+            keys: self.keys,
             role,
         };
-        let callback = Callback {
-            config: self.agent.root().identity.clone(),
-            call,
-        };
-        Ok([self.program, &callback.to_arguments()?].concat().into())
+        command(self.encryption, self.agent, call)
     }
+}
+
+fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
+    let config = agent.root().identity().to_owned();
+    Ok(encryption
+        .callback_command(&Callback { config, call })?
+        .into())
+}
+
+/// Settings for a data source that no module has. `tofu` requests its key at the start anyway.
+pub(super) fn probe(encryption: &Encryption, agent: &Agent) -> Result<String> {
+    let (name, mut blocks) = ("keyhost_probe", Blocks::default());
+    let call = Call {
+        lookup: agent.options.lookup,
+        target: TargetName::Remote(name.to_owned()),
+        role: Role::Probe,
+        plaintext: Plaintext {
+            states: true,
+            plans: true,
+            is_migration: false,
+            writes_states: true,
+        },
+        keys: Keys::Usual,
+    };
+    let attributes = vec![("command", command(encryption, agent, call.clone())?)];
+    let keys = blocks.declare(["key_provider", "external", name], attributes)?;
+    let method = blocks.aes_gcm(name, keys, &[])?;
+    blocks.target(&call.target, false, vec![method]);
+    blocks::format(&blocks.into_body())
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use keyhost::agent::{Agent, Session};
-use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod};
+use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
@@ -12,6 +12,7 @@ use keyhost_secrets::threads::side_by_side;
 use zeroize::Zeroizing;
 
 use crate::cli::{Exec, Global};
+use crate::global::plain;
 use crate::{files, stderr};
 
 /// How the command's states are encrypted.
@@ -42,7 +43,9 @@ impl Setup {
         };
         let keeps_environment = command.keep_env || migration.uses_module_method();
         let load = |inputs: Inputs| {
-            let options = global.agent_options_with(&invocation.directory, inputs)?;
+            let options = global
+                .agent_options_with(&invocation.directory, inputs)
+                .map_err(plain)?;
             anyhow::Ok(Agent::new(options.shares_environment(keeps_environment))?)
         };
         let mut agent = load(inputs.clone())?;
@@ -53,7 +56,8 @@ impl Setup {
                 ..inputs.clone()
             })?;
         }
-        let module = agent.module(&invocation.directory)?;
+        guard::refuse_terraform(&invocation, &command.command[0])?;
+        let module = invocation.session(&agent)?;
         if let Migration::From(method) | Migration::To(method) = &mut migration
             && let OtherMethod::Module(address) = &*method
             && invocation.is_tofu()
@@ -89,7 +93,7 @@ impl Setup {
         let (confirmed, unlocked) = side_by_side(
             || self.module.providers().confirm(),
             || match self.expects_tofu(command) {
-                true => self.agent.unlock(&self.invocation.directory),
+                true => self.invocation.unlock(&self.agent),
                 false => Ok(()),
             },
         );
@@ -106,11 +110,10 @@ impl Setup {
         Ok(())
     }
 
-    /// Whether `TF_ENCRYPTION` has key providers, rather than being absent or a refusal.
+    /// Whether `TF_ENCRYPTION` has key providers, rather than being absent, a probe or a refusal.
     pub(super) fn provides_keys(&self) -> bool {
-        self.variable
-            .as_ref()
-            .is_some_and(|text| !text.starts_with("keyhost_error"))
+        let is_refusal = |text: &Zeroizing<String>| text.starts_with("keyhost_error");
+        self.module.has_targets() && self.variable.as_ref().is_some_and(|text| !is_refusal(text))
     }
 
     /// Whether the purpose of the command is to run `tofu` on a state.
@@ -128,6 +131,9 @@ impl Setup {
         let (config, is_tofu) = (self.module.config(), self.invocation.is_tofu());
         let is_migrating = self.migration != Migration::None;
         if config.targets().all(|name| name == TargetName::Storage) && !is_migrating {
+            if self.invocation.mode == Mode::Wrapper {
+                return Ok(global.tofu_encryption()?.probe(&self.agent)?);
+            }
             if !is_tofu || !command.addresses.is_empty() {
                 return Ok(None);
             }

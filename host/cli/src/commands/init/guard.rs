@@ -15,19 +15,25 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
     guard::own_method(&module).map(str::to_owned)
 }
 
-/// Lists the modules in which `tofu` can still write an unencrypted state.
-pub(super) fn report_missing(modules: &[PathBuf]) -> String {
+/// The modules in which `tofu` can still write an unencrypted state. A stack's units are copies.
+pub(super) fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
     let is_unguarded = |module: &&PathBuf| {
         let path = module.join(guard::FILE_NAME);
-        !path.exists() && own_method(&path).is_none()
+        !path.exists()
+            && own_method(&path).is_none()
+            && module.iter().all(|part| part != ".terragrunt-stack")
     };
-    let line = |module: &PathBuf| {
-        format!(
-            "{} has no guard yet: run `keyhost init` there too\n",
-            files::shown(module)
-        )
-    };
-    modules.iter().filter(is_unguarded).map(line).collect()
+    let modules = modules.iter().filter(is_unguarded);
+    modules.map(|module| module.strip_prefix(".").unwrap_or(module))
+}
+
+pub(super) fn report_missing(modules: &[PathBuf]) -> String {
+    let line = |module| format!("{} has no guard yet\n", files::shown(module));
+    let lines: String = unguarded(modules).map(line).collect();
+    match lines.is_empty() {
+        true => lines,
+        false => lines + "run `keyhost init --all-guards` to write them\n",
+    }
 }
 
 /// Writes the guard beside `config` unless it exists, and returns a report.

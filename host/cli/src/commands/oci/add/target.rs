@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, ComponentEditor};
 use keyhost_config::module::own_file;
-use keyhost_config::{Config, lookup};
 use keyhost_oci::Reference;
 use zeroize::Zeroizing;
 
@@ -24,7 +24,7 @@ impl Target {
     pub(super) fn open(global: &Global) -> anyhow::Result<Self> {
         if global.named_config().is_none() {
             // A parent's configuration that is refused must not be shadowed by a new file.
-            lookup::find(Path::new(""))?;
+            keyhost::unit::find_config(Path::new(""))?;
         }
         let path = own_file(&global.config_path())?;
         if files::is_standard_stream(&path) || path.exists() && !path.is_file() {

@@ -1,0 +1,48 @@
+# shellcheck shell=bash
+# exec-support.sh, and helpers for the transcripts about repositories with many states and keys.
+
+# shellcheck source=/dev/null
+. "$(dirname "${BASH_SOURCE[0]}")/exec-support.sh"
+
+PEOPLE=$PWD/people
+export HOME=$PWD/home KEYHOST_AGE_IDENTITY_FILE=$PEOPLE/alice
+export GIT_AUTHOR_NAME=alice GIT_AUTHOR_EMAIL=alice@example.com
+export GIT_COMMITTER_NAME=alice GIT_COMMITTER_EMAIL=alice@example.com
+mkdir "$PEOPLE" "$HOME"
+for name in alice bob carol; do ssh-keygen -q -t ed25519 -N '' -C $name -f "$PEOPLE/$name"; done
+
+# keys NAME...: prints public keys.
+keys() { for name; do cat "$PEOPLE/$name.pub"; done; }
+
+# team NAME...: sets up keyhost in the working directory, for these people.
+team() { keys "$@" >team.txt && keyhost init --recipients team.txt >/dev/null; }
+
+# readers [FILE]: prints who can unwrap a state's data key with the `age` program.
+readers() {
+    local key names=()
+    key=$(python3 -Sc 'import base64, json, sys
+entry = json.loads(base64.b64decode(next(iter(json.load(sys.stdin)["meta"].values()))))
+print(json.loads(entry["external_data"]["metadata"]["key_provider.age.team"])["encrypted_key"], end="")' <"${1:-/dev/stdin}")
+    for name in alice bob carol; do
+        if age --decrypt --identity "$PEOPLE/$name" <<<"$key" &>/dev/null; then names+=("$name"); fi
+    done
+    echo "${names[*]}"
+}
+
+# backend BLOCK: prints a `terraform` block with `backend BLOCK`.
+backend() { printf 'terraform {\n  backend %s\n}\n' "$1"; }
+
+# quietly COMMAND...: prints the command's output only if it fails.
+quietly() {
+    local output
+    output=$("$@" 2>&1) || { echo "$output"; return 1; }
+}
+
+# short COMMAND...: leaves out fingerprints, ports and the closing note of `rekey`.
+short() {
+    "$@" 2>&1 | sed -E 's/ \(ssh-ed25519[^)]*\)//; s/127.0.0.1:[0-9]+/HOST/; /^note:/d'
+    return "${PIPESTATUS[0]}"
+}
+
+# refusal COMMAND...: prints the first line of keyhost's error, which tofu wraps and quotes.
+refusal() { "$@" 2>&1 | sed -n '/^error: /,$p' | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '; }

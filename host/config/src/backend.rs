@@ -1,0 +1,194 @@
+//! A module's `backend` block, evaluated as `tofu init` evaluates it.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use hcl_edit::expr::Expression;
+use keyhost_secrets::shown_text;
+use serde_json::{Map, Value};
+
+use super::context::Context;
+use super::document::{self, Block, Body};
+use super::evaluate::{Evaluator, Scope};
+use super::inputs::Inputs;
+use super::layout::{BACKEND, BACKEND_FILE};
+use super::locals::locals;
+use super::module::ModuleFiles;
+use super::names::Known;
+use super::source::{ConfigError, Source};
+use super::sources::Sources;
+use super::syntax::Syntax;
+use super::uses::Uses;
+use super::variables::variables;
+use super::{assemble, parser};
+
+/// The settings of a backend. They can include credentials.
+pub type Settings = Map<String, Value>;
+
+/// A `backend` or `cloud` block.
+pub struct BackendBlock {
+    sources: Sources,
+    block: Block,
+}
+
+/// The result of [`BackendBlock::evaluate`].
+#[non_exhaustive]
+pub struct Evaluated {
+    /// The block's attributes, with the overrides.
+    pub settings: Settings,
+    /// The module's variables that the block depends on.
+    pub variables: BTreeSet<String>,
+}
+
+impl BackendBlock {
+    /// Finds the block among a module's files. An override file replaces it as a whole.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a file that may have the block cannot be read or parsed.
+    pub fn read(directory: &Path) -> Result<Option<Self>, ConfigError> {
+        let files = ModuleFiles::list(directory)?;
+        for path in files.primary.iter().chain(&files.overrides).rev() {
+            let found = Self::parse(Context::default().read(path)?, Syntax::of(path))?;
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    /// Finds the block in one file.
+    ///
+    /// # Errors
+    /// As for [`BackendBlock::read`].
+    pub fn parse(source: Source, syntax: Syntax) -> Result<Option<Self>, ConfigError> {
+        // Most files need no parsing, and a syntax error in them is not keyhost's concern.
+        let mentions = |word: &str| {
+            let is_name = |character: char| character.is_alphanumeric() || character == '_';
+            let mut words = source.text().split(|character| !is_name(character));
+            words.any(|other| other == word)
+        };
+        if !(mentions("terraform") && (mentions("backend") || mentions("cloud"))) {
+            return Ok(None);
+        }
+        let mut sources = Sources::new(source.name().to_owned());
+        let body = syntax.parse(sources.add(source), &BACKEND_FILE)?;
+        let mut blocks = body.blocks.into_iter().flat_map(|block| block.body.blocks);
+        Ok(blocks.next().map(|block| Self { sources, block }))
+    }
+
+    /// The backend's type, or `cloud`.
+    pub fn kind(&self) -> &str {
+        self.block.labels.first().unwrap_or(&self.block.name)
+    }
+
+    /// Evaluates the block in the module's `directory`, which must be absolute. `overrides` are
+    /// values of `-backend-config`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] for a variable without a value, an unknown function or an invalid file.
+    pub fn evaluate(
+        mut self,
+        directory: &Path,
+        context: &Context,
+        inputs: &Inputs,
+        overrides: &[String],
+    ) -> Result<Evaluated, ConfigError> {
+        self.sources.context = context.fork();
+        self.sources.context.working_directory = Some(directory.to_owned());
+        let known = self.referenced(directory, inputs)?;
+        let variables = known.variables.keys().cloned().collect();
+        let scope = Scope::new(directory, known);
+        let mut settings = object(Evaluator::new(&self.sources, &scope), &self.block.body)?;
+        for argument in overrides {
+            match argument.split_once('=') {
+                Some((name, text)) => _ = settings.insert(name.to_owned(), value(name, text)),
+                None => {
+                    let path = directory.join(argument);
+                    let source = self.sources.read(&path)?;
+                    let body = Syntax::of(&path).parse(source, &BACKEND)?;
+                    let scope = Scope::of_values();
+                    settings.extend(object(Evaluator::new(&self.sources, &scope), &body)?);
+                }
+            }
+        }
+        Ok(Evaluated {
+            settings,
+            variables,
+        })
+    }
+
+    /// The module's variables that the block depends on, as far as its files are valid.
+    pub fn variables(mut self, directory: &Path) -> BTreeSet<String> {
+        let known = self.referenced(directory, &Inputs::default());
+        known.unwrap_or_default().variables.into_keys().collect()
+    }
+
+    /// Loads only the variables that the block uses, so that no other one can cause an error.
+    fn referenced(&mut self, directory: &Path, inputs: &Inputs) -> Result<Known, ConfigError> {
+        let mut known = Known::default();
+        let expressions = self.block.body.expressions();
+        let has_reference = |expression: &&Expression| {
+            let uses = Uses::of(expression);
+            uses.any_variable || !uses.variables.is_empty() || !uses.locals.is_empty()
+        };
+        if !expressions.iter().any(has_reference) {
+            return Ok(known);
+        }
+        let files = ModuleFiles {
+            own: None,
+            ..ModuleFiles::list(directory)?
+        };
+        let mut body = assemble::module(&mut self.sources, &files)?;
+        known.locals = locals(&self.sources, &body)?;
+        let is_used = |name: &str| {
+            let mut expressions = expressions.iter();
+            expressions.any(|expression| known.has_variable(expression, name))
+        };
+        (body.blocks).retain(|block| block.name == "variable" && is_used(&block.labels.concat()));
+        let values = inputs.values.iter().filter(|(name, _)| is_used(name));
+        let inputs = Inputs {
+            module_environment: inputs.module_environment.clone(),
+            files: inputs.files.clone(),
+            values: values.cloned().collect(),
+            ..Inputs::default()
+        };
+        known.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
+        Ok(known)
+    }
+}
+
+fn object(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError> {
+    let mut settings = Settings::new();
+    for attribute in &body.attributes {
+        let value = serde_json::to_value(evaluator.evaluate(&attribute.value)?).map_err(|_| {
+            let name = shown_text::fit(&attribute.name);
+            evaluator.error(&attribute.span, format!("{name} is not valid in a backend"))
+        })?;
+        settings.insert(attribute.name.clone(), value);
+    }
+    for block in &body.blocks {
+        settings.insert(block.name.clone(), object(evaluator, &block.body)?.into());
+    }
+    Ok(settings)
+}
+
+/// `tofu` parses the value of `NAME=VALUE` only if the attribute is a list or an object.
+fn value(name: &str, text: &str) -> Value {
+    // Google's credentials are a string that contains JSON.
+    let is_collection = text.starts_with(['[', '{']) && name != "credentials";
+    let parsed = is_collection.then(|| {
+        let expression = document::Expression {
+            expression: parser::parse(text).ok()?,
+            span: 0..0,
+            from_json: false,
+        };
+        let (sources, scope) = (Sources::new(String::new()), Scope::of_values());
+        serde_json::to_value(
+            Evaluator::new(&sources, &scope)
+                .evaluate(&expression)
+                .ok()?,
+        )
+        .ok()
+    });
+    parsed.flatten().unwrap_or_else(|| text.into())
+}

@@ -1,0 +1,210 @@
+//! The `states` block: states that cannot be discovered, and directories that have none.
+
+use std::path::{Component, Path, PathBuf};
+
+use glob::{MatchOptions, Pattern};
+use hcl::Value;
+use keyhost_secrets::shown_text;
+
+use super::assemble;
+use super::document::{Attribute, Block, Body};
+use super::evaluate::{Evaluator, Scope};
+use super::module::own_file;
+use super::read::read;
+use super::source::{ConfigError, Source};
+use super::sources::Sources;
+use super::syntax::Syntax;
+
+/// The evaluated `states` block of one configuration.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct States {
+    exclude: Vec<Pattern>,
+    /// The `module` blocks.
+    pub modules: Vec<Declaration>,
+}
+
+/// One backend location of a module.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Declaration {
+    /// The module, relative to the configuration.
+    pub directory: PathBuf,
+    /// The values of `-backend-config`: files relative to the module, or `NAME=VALUE`.
+    pub backend_config: Vec<String>,
+    /// The values of `-var-file`, relative to the module.
+    pub var_files: Vec<String>,
+    /// Workspaces to cover even if the backend does not list them.
+    pub workspaces: Vec<String>,
+    /// The file, line and column of the block.
+    pub place: String,
+}
+
+impl States {
+    /// Reads the block of a configuration file or directory. It cannot use variables, so no secret
+    /// is read.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the file has the block and is invalid.
+    pub fn read(config: &Path) -> Result<Self, ConfigError> {
+        match own_file(config) {
+            Ok(path) if path.is_file() => {
+                let directory = path.parent().unwrap_or(Path::new(""));
+                Self::parse(read(&path)?, Syntax::of(&path), directory)
+            }
+            _ => Ok(Self::default()),
+        }
+    }
+
+    /// Like [`States::read`], for the contents of a file.
+    ///
+    /// # Errors
+    /// As for [`States::read`].
+    pub fn parse(source: Source, syntax: Syntax, directory: &Path) -> Result<Self, ConfigError> {
+        if !source.text().contains("states") {
+            return Ok(Self::default());
+        }
+        let mut sources = Sources::new(source.name().to_owned());
+        let body = assemble::text(&mut sources, source, syntax)?;
+        Self::decode(&sources, &body, directory)
+    }
+
+    pub(super) fn decode(
+        sources: &Sources,
+        body: &Body,
+        directory: &Path,
+    ) -> Result<Self, ConfigError> {
+        let mut states = Self::default();
+        let Some(block) = body.blocks("states").next() else {
+            return Ok(states);
+        };
+        let scope = Scope::early(directory);
+        let evaluator = Evaluator::new(sources, &scope);
+        if let Some(attribute) = block.body.attribute("exclude") {
+            let invalid = |message: &str| {
+                let message = format!("invalid pattern in exclude: {message}");
+                sources.error(&attribute.value.span, message)
+            };
+            for text in strings(evaluator, attribute)? {
+                // Excluding a directory excludes its contents, so both forms mean the same.
+                let path = below(text.strip_suffix("/**").unwrap_or(&text));
+                let path = path.ok_or_else(|| invalid("it must be relative, and without `..`"))?;
+                let pattern = Pattern::new(&path.to_string_lossy());
+                (states.exclude).push(pattern.map_err(|error| invalid(error.msg))?);
+            }
+        }
+        for module in block.body.blocks("module") {
+            let place = sources.of(&module.span).place(&module.span);
+            states.modules.push(declaration(evaluator, module, place)?);
+        }
+        Ok(states)
+    }
+
+    /// Whether a directory, given relative to the configuration, is excluded.
+    pub fn excludes(&self, directory: &Path) -> bool {
+        let options = MatchOptions {
+            require_literal_separator: true,
+            ..MatchOptions::new()
+        };
+        let mut paths = directory.ancestors();
+        paths.any(|path| {
+            let mut patterns = self.exclude.iter();
+            !path.as_os_str().is_empty()
+                && patterns.any(|pattern| pattern.matches_path_with(path, options))
+        })
+    }
+}
+
+fn declaration(
+    evaluator: Evaluator<'_>,
+    block: &Block,
+    place: String,
+) -> Result<Declaration, ConfigError> {
+    let list = |name: &str| match block.body.attribute(name) {
+        Some(attribute) => strings(evaluator, attribute),
+        None => Ok(Vec::new()),
+    };
+    let label = block.labels.concat();
+    let directory = below(&label).ok_or_else(|| {
+        let message = format!(
+            "the module \"{}\" is not below this file\nhelp: use a relative path without `..`",
+            shown_text::fit(&label)
+        );
+        evaluator.error(&block.span, message)
+    })?;
+    Ok(Declaration {
+        directory,
+        backend_config: list("backend_config")?,
+        var_files: list("var_files")?,
+        workspaces: list("workspaces")?,
+        place,
+    })
+}
+
+fn strings(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<Vec<String>, ConfigError> {
+    let value = evaluator.evaluate(&attribute.value)?;
+    let string = |element: &Value| Some(element.as_str().filter(|text| !text.is_empty())?.into());
+    let strings = value.as_array().map(|list| list.iter().map(string));
+    strings.and_then(Iterator::collect).ok_or_else(|| {
+        let message = format!("{} must be a list of non-empty strings", attribute.name);
+        evaluator.error(&attribute.value.span, message)
+    })
+}
+
+/// Normalizes a relative path, unless it can leave the directory.
+fn below(path: &str) -> Option<PathBuf> {
+    let parts = Path::new(path).components();
+    parts
+        .filter(|part| *part != Component::CurDir)
+        .map(|part| matches!(part, Component::Normal(_)).then_some(part))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::{ConfigError, Source, States, Syntax};
+
+    fn parse(body: &str) -> Result<States, ConfigError> {
+        let source = Source::new("f".to_owned(), format!("states {{\n{body}\n}}"));
+        States::parse(source, Syntax::Hcl, Path::new(""))
+    }
+
+    #[test]
+    fn a_pattern_excludes_a_directory_and_its_contents() {
+        let states = parse(r#"exclude = ["examples/**", "./old/", "**/test", "env/*/tmp"]"#);
+        let states = states.expect("valid");
+        for (directory, is_excluded) in [
+            ("examples", true),
+            ("examples/a/b", true),
+            ("examples2", false),
+            ("a/examples", false),
+            ("old/a", true),
+            ("test", true),
+            ("a/b/test/c", true),
+            ("env/a/tmp", true),
+            ("env/a/b/tmp", false),
+            ("", false),
+        ] {
+            let actual = states.excludes(Path::new(directory));
+            assert_eq!(actual, is_excluded, "{directory}");
+        }
+    }
+
+    #[test]
+    fn invalid_declarations_name_their_cause() {
+        for (body, cause) in [
+            (r#"exclude = "a""#, "must be a list"),
+            (r#"exclude = ["a/***"]"#, "invalid pattern"),
+            (r#"exclude = ["../a"]"#, "without `..`"),
+            (r#"module "/a" {}"#, "is not below"),
+            (r#"module "a" { workspaces = [""] }"#, "non-empty"),
+            (r#"module "a" { var_files = [var.a] }"#, "neither variables"),
+            (r#"module "a" { var_file = [] }"#, "unexpected argument"),
+        ] {
+            let error = parse(body).expect_err(body).to_string();
+            assert!(error.contains(cause), "{body}: {error}");
+        }
+    }
+}

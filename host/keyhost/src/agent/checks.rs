@@ -1,0 +1,144 @@
+//! Refusals at `tofu`'s first key request, before it has changed anything.
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::method::Method;
+use keyhost_config::outline::Outline;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+
+use super::protocol::Plaintext;
+use super::session::Session;
+use super::sessions::Agent;
+use crate::error::Result;
+use crate::key_provider::cache::lock;
+use crate::unit::UnitError;
+use crate::unit::caller::{canonical, directory_of};
+use crate::unit::resolver::{Loaded, Unit};
+
+impl Agent {
+    /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
+    pub(super) fn check_plaintext(&self, unit: &Unit, allowed: Plaintext) -> Result<()> {
+        let config = &unit.loaded.config;
+        for (name, is_allowed) in [
+            (TargetName::State, allowed.states),
+            (TargetName::Plan, allowed.plans),
+        ] {
+            if !is_allowed || !config.has_target(&name) {
+                continue;
+            }
+            let target = config.target(&name)?;
+            let error = |verb: &str| UnitError::Unencrypted {
+                config: unit.loaded.path.clone(),
+                rule: format!("{verb} the {name}"),
+                start: self.root().path().to_owned(),
+            };
+            if target.enforced {
+                return Err(error("enforces encryption of").into());
+            }
+            let mut methods = target.methods.iter();
+            match methods.position(|named| matches!(named.method, Method::Unencrypted)) {
+                Some(0) => {}
+                _ if allowed.is_migration => {}
+                _ if allowed.writes_states && name == TargetName::State => {
+                    return Err(error("encrypts").into());
+                }
+                None => self.warn_once(&error("encrypts").to_string()),
+                Some(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_backend(&self, unit: &Unit) -> Result<()> {
+        let backend = unit
+            .site
+            .next_backend
+            .as_ref()
+            .unwrap_or(&unit.site.backend);
+        if !backend.receives_plaintext() || !unit.loaded.config.has_target(&TargetName::State) {
+            return Ok(());
+        }
+        let error = UnitError::PlaintextBackend {
+            kind: backend.kind.clone(),
+        };
+        if unit.loaded.config.target(&TargetName::State)?.enforced {
+            return Err(error.into());
+        }
+        self.warn_once(&error.to_string());
+        Ok(())
+    }
+
+    /// A value from the environment or the command line reaches every configuration. If they have
+    /// different sources for the variable, it is right for at most one of them.
+    pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
+        let mut verdicts = lock(&session.given_secrets);
+        for secret in session.providers().given_secrets(address)? {
+            let check = || {
+                let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
+                let (own, all) = (source(session.loaded()), self.resolver.all());
+                let other = all
+                    .iter()
+                    .find(|it| source(it).is_some() && source(it) != own)?;
+                let cause = match session.config().matches_source(&secret) {
+                    Some(true) => return None,
+                    None if self.is_addressed(session) => return None,
+                    None => "its own source cannot be read to confirm the value",
+                    Some(false) => "the value differs from that of its own source",
+                };
+                Some(UnitError::AmbiguousVariable {
+                    variable: secret.variable.clone(),
+                    config: session.path().to_owned(),
+                    other: other.path.clone(),
+                    cause,
+                })
+            };
+            let verdict = verdicts
+                .entry(secret.variable.clone())
+                .or_insert_with(check);
+            verdict.clone().map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the user started the command in this configuration's directory, or named it.
+    fn is_addressed(&self, session: &Session) -> bool {
+        let is_start = session.identity() == self.root().identity();
+        lock(&self.named).as_deref() == Some(session.identity())
+            || is_start && canonical("".as_ref()).starts_with(directory_of(session.identity()))
+    }
+}
+
+/// Fails if the module's own `encryption` block reads the state now, and would not after a write
+/// with the key of `provider` and metadata under `written_keys`. `None` stands for all that it needs.
+pub(crate) fn check_own_block(
+    unit: &Unit,
+    provider: &Address,
+    written_keys: Option<&[String]>,
+) -> Result<()> {
+    let outline = Outline::read(&unit.site.working, &Inputs::default());
+    let (Some(own), Some(method)) = (outline.state_provider, outline.state.first()) else {
+        return Ok(());
+    };
+    let cause = match own.keyhost_address {
+        Some(address) if address != provider.to_string() => {
+            format!("it uses {address}, and the configuration encrypts with {provider}")
+        }
+        Some(_) if written_keys.is_none_or(|keys| keys.contains(&own.metadata_key)) => {
+            return Ok(());
+        }
+        Some(_) => "the block did not exist when `keyhost exec` started".to_owned(),
+        // In any other backend, keyhost cannot read such a state without a migration.
+        None => match unit.site.backend.local_metadata(&unit.workspace) {
+            Some(stored) if stored.contains_key(&own.metadata_key) => {
+                "it encrypted the state with a key provider of OpenTofu".to_owned()
+            }
+            _ => return Ok(()),
+        },
+    };
+    Err(UnitError::OwnBlock {
+        module: unit.site.source().to_owned(),
+        method: method.clone(),
+        cause: keyhost_secrets::shown_text::fit(&cause),
+    }
+    .into())
+}

@@ -1,0 +1,122 @@
+//! Gives every directory with a module one verdict: covered, skipped for a reason, or unknown.
+//!
+//! `keyhost status` and `keyhost rekey` work on the same list.
+
+mod locate;
+mod scan;
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+
+use crate::agent::{Agent, Options, Server};
+use crate::error::{Error, Result};
+use crate::tofu::runner::{Launch, Runner};
+use crate::tofu::{Encryption, Migration, Module};
+use crate::unit::caller::identity;
+pub use crate::unit::discovery::Skipped;
+use crate::unit::location;
+
+/// Finds the states below some directories, and opens them.
+pub struct Inventory<'a> {
+    encryption: Encryption,
+    migration: Migration,
+    inputs: Inputs,
+    options: Box<Factory<'a>>,
+    /// Modules that start with the same configuration share one, so each secret is read once.
+    servers: Vec<Server>,
+}
+
+type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
+
+/// A directory, or one of its backend locations.
+#[non_exhaustive]
+pub struct Entry {
+    /// The directory, as a path that starts with the searched one.
+    pub directory: PathBuf,
+    /// What is known about its states.
+    pub verdict: Verdict,
+}
+
+/// What is known about the states of a directory.
+#[non_exhaustive]
+pub enum Verdict {
+    /// [`Inventory::open`] reaches the states in this location.
+    Covered(Box<Location>),
+    /// It has no state that belongs to this repository.
+    Skipped(Skipped),
+    /// It may have states that keyhost cannot reach.
+    Unknown(Error),
+}
+
+/// One backend location of a module or Terragrunt unit.
+pub struct Location {
+    inner: location::Location,
+    launch: Launch,
+    /// The position in [`Inventory::servers`].
+    server: usize,
+}
+
+impl Location {
+    /// The backend's type and the place of the default workspace in it, without credentials.
+    pub fn describe(&self) -> String {
+        let backend = &self.inner.site.backend;
+        backend.describe(keyhost_config::workspace::DEFAULT, &self.launch.environment)
+    }
+
+    /// Says that the module may have states in other locations too. Show it to the user.
+    pub fn warning(&self) -> Option<&str> {
+        self.inner.warning.as_deref()
+    }
+}
+
+impl<'a> Inventory<'a> {
+    /// `options` returns the settings of the agent for a module's directory, with the given inputs.
+    /// `migration` replaces that of `encryption`.
+    pub fn new(
+        encryption: Encryption,
+        migration: Migration,
+        inputs: Inputs,
+        options: impl Fn(&Path, Inputs) -> Result<Options> + 'a,
+    ) -> Self {
+        Self {
+            encryption,
+            migration,
+            inputs,
+            options: Box::new(options),
+            servers: Vec::new(),
+        }
+    }
+
+    /// Configures the backend of a location from [`Inventory::scan`].
+    ///
+    /// # Errors
+    /// If `tofu` cannot configure it, or it cannot be protected.
+    pub fn open(&self, location: &Location) -> Result<Module<'_>> {
+        let Location {
+            inner,
+            launch,
+            server,
+        } = location;
+        Module::at(self.runner(*server), inner.clone(), launch.clone())
+    }
+
+    fn runner(&self, server: usize) -> Runner<'_> {
+        Runner {
+            server: &self.servers[server],
+            encryption: self.encryption.clone(),
+            migration: self.migration.clone(),
+        }
+    }
+
+    /// Starts the server for a directory unless it is running, and returns its position.
+    fn server(&mut self, directory: &Path) -> Result<usize> {
+        let options = (self.options)(directory, self.inputs.clone())?;
+        let (config, mut servers) = (identity(&options.path), self.servers.iter());
+        if let Some(position) = servers.position(|it| it.agent().root().identity() == config) {
+            return Ok(position);
+        }
+        self.servers.push(Server::start(Agent::new(options)?)?);
+        Ok(self.servers.len() - 1)
+    }
+}

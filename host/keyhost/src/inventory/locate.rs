@@ -1,0 +1,124 @@
+//! The backend locations of one module or Terragrunt unit.
+
+use std::path::Path;
+
+use keyhost_config::inputs::Inputs;
+
+use crate::agent::Server;
+use crate::error::Result;
+use crate::tofu::runner::{Launch, Runner};
+use crate::tofu::terragrunt::{Outputs, Rendered, Terragrunt};
+use crate::tofu::{Encryption, Migration, Module};
+use crate::unit::UnitError;
+use crate::unit::backend::Backend;
+use crate::unit::caller::canonical;
+use crate::unit::command_line::CommandLine;
+use crate::unit::discovery::Candidate;
+use crate::unit::location::{Evidence, Location};
+use crate::unit::site;
+use crate::unit::tree::Listing;
+
+pub(super) type Located = (Vec<Location>, Launch);
+
+pub(super) fn module(
+    runner: &Runner<'_>,
+    candidate: &Candidate,
+    inputs: &Inputs,
+) -> Result<Located> {
+    let launch = Launch::direct(runner.agent().environment());
+    let evidence = Evidence {
+        module: site::Module {
+            source: &candidate.source,
+            working: &candidate.source,
+            context: runner.agent().root().config().context(),
+            inputs,
+            init: &CommandLine::default(),
+        },
+        declared: &candidate.declared,
+        environment: &launch.environment,
+        backend_files: &candidate.backend_files,
+        is_unit: false,
+    };
+    Ok((evidence.locations()?, launch))
+}
+
+pub(super) fn unit(
+    runner: &Runner<'_>,
+    candidate: &Candidate,
+    rendered: &Rendered,
+    outputs: &mut Outputs,
+) -> Result<Located> {
+    let (working, launch) =
+        Terragrunt::new(runner, &candidate.source, outputs).prepare(rendered)?;
+    let evidence = Evidence {
+        module: site::Module {
+            source: &candidate.source,
+            working: &working,
+            context: runner.agent().root().config().context(),
+            inputs: &launch.environment.inputs(),
+            init: &launch.init.clone().unwrap_or_default(),
+        },
+        declared: &candidate.declared,
+        environment: &launch.environment,
+        backend_files: &[],
+        is_unit: true,
+    };
+    let mut locations = evidence.locations()?;
+    // Terragrunt ran no `init` because the saved backend is current, and that has the options.
+    let current = Backend::current(&launch.environment, &working);
+    if launch.init.is_none() && candidate.declared.locations.is_empty() {
+        locations.retain(|location| location.site.backend.covers(&current));
+        locations
+            .iter_mut()
+            .for_each(|location| location.warning = None);
+    }
+    Ok((locations, launch))
+}
+
+impl<'a> Module<'a> {
+    /// Uses the root module or Terragrunt unit in `directory`, which must have one backend location.
+    /// `migration` replaces that of `encryption`. [`Inventory`](super::Inventory) handles any number
+    /// of modules and locations.
+    ///
+    /// # Errors
+    /// If the configuration is invalid, the location is unknown, or Terragrunt or `tofu` fails.
+    pub fn open(
+        server: &'a Server,
+        encryption: Encryption,
+        migration: Migration,
+        directory: &Path,
+    ) -> Result<Self> {
+        let runner = Runner {
+            server,
+            encryption,
+            migration,
+        };
+        let (resolver, source) = (&server.agent().resolver, canonical(directory));
+        let candidate = Candidate {
+            listing: Listing::read(directory)
+                .map_err(|error| UnitError::unreadable(directory, &error))?,
+            declared: resolver.lookup.declared(&source)?,
+            backend_files: Vec::new(),
+            source,
+        };
+        let (locations, launch) = if candidate.listing.is_unit() {
+            let outputs = &mut Outputs::new();
+            let rendered = Terragrunt::new(&runner, &candidate.source, outputs).render()?;
+            unit(
+                &runner,
+                &candidate,
+                &rendered.ok_or(UnitError::NoModule)?,
+                outputs,
+            )?
+        } else {
+            module(&runner, &candidate, &resolver.inputs)?
+        };
+        let [location] = locations
+            .try_into()
+            .map_err(|_| UnitError::SeveralLocations)?;
+        if let Some(warning) = &location.warning {
+            server.agent().warn_once(warning);
+        }
+        Self::at(runner, location, launch)
+    }
+}

@@ -1,0 +1,29 @@
+//! Keys from another process, which has the secrets.
+
+use keyhost_config::reference::Address;
+
+use super::metadata::StoredMetadata;
+use super::output::{DecryptionKey, Output};
+use crate::error::Result;
+
+/// Each method returns `Ok(None)` if this process has to derive the key itself.
+pub(crate) trait RemoteKeys: Send + Sync {
+    fn is_available(&self) -> bool;
+
+    fn new_key(&self, address: &Address) -> Result<Option<Output>>;
+
+    fn stored_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>>;
+
+    fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>>;
+
+    /// A stored key that is strong enough to protect new data too.
+    fn lasting_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>>;
+}

@@ -1,0 +1,194 @@
+//! Re-encrypts a state in its backend.
+//!
+//! `tofu state rm` with an address that matches nothing locks the state, reads it and saves it,
+//! all in one process and without starting a provider. It writes an unchanged state if a fallback
+//! decrypted it, which [`Access::Rewrite`] ensures.
+//!
+//! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
+//! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
+
+use std::time::Duration;
+
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+use keyhost_secrets::crypto::random;
+
+use crate::agent::checks::check_own_block;
+use crate::error::{Result, failure};
+use crate::key_provider::metadata::StoredMetadata;
+use crate::readers::Readers;
+use crate::tofu::messages::NO_MATCH;
+use crate::tofu::{Access, Migration, Module, OtherMethod, is_unencrypted};
+
+/// An apply can replace the state between writing and verifying it.
+const ATTEMPTS: usize = 3;
+
+/// A state that was read back with its new key.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Rekeyed {
+    /// The readers that the old metadata listed.
+    pub before: Readers,
+    /// The readers of the new key.
+    pub after: Readers,
+    /// The method that the state was moved to, if its key no longer comes from keyhost.
+    pub migrated_to: Option<OtherMethod>,
+}
+
+/// A state cannot be re-encrypted safely.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RekeyError {
+    /// The backend's locking is off, and this setting turns it on.
+    #[error(
+        "the backend does not lock, so rekeying could overwrite a concurrent apply\nhelp: set `{0}` in the backend block, or stop all other runs and pass --allow-unlocked"
+    )]
+    NoLocking(&'static str),
+    /// The state's primary method has no key provider.
+    #[error("{0} has no key provider\nhelp: use an `aes_gcm` method with a key provider")]
+    NoKeyProvider(String),
+    /// The state that was read back is not the one that was written.
+    #[error(
+        "the backend did not return the state with its new key\nhelp: wait for other runs to finish, then try again"
+    )]
+    NotVerified,
+}
+
+/// How a state is to be written.
+enum Goal {
+    /// With the key that has this metadata.
+    Key(StoredMetadata),
+    Other(OtherMethod),
+}
+
+impl Goal {
+    fn result(&self, before: Readers) -> Rekeyed {
+        let (after, migrated_to) = match self {
+            Self::Key(metadata) => (Readers::of(metadata), None),
+            Self::Other(method) => (Readers::default(), Some(method.clone())),
+        };
+        Rekeyed {
+            before,
+            after,
+            migrated_to,
+        }
+    }
+}
+
+impl Module<'_> {
+    /// Re-encrypts the state of a workspace under the current configuration, or with the method of
+    /// a [`Migration::To`]. Returns `None` if the workspace has no state.
+    ///
+    /// A state that looks current is rewritten too, because its metadata is not authenticated.
+    ///
+    /// # Errors
+    /// If the state cannot be locked, decrypted or written, or this user could not decrypt the
+    /// result.
+    pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
+        let list = ["state", "list", "-no-color"];
+        let goal = self.goal(workspace);
+        // Opening a missing state for writing can create it, and it needs no key.
+        let may_create = self
+            .unlisted_workspaces()
+            .iter()
+            .any(|name| name == workspace)
+            || workspace == workspace::DEFAULT
+                && self.location.site.backend.creates_default_state();
+        if (may_create || goal.is_err())
+            && self
+                .observe(workspace, &self.read_only(), &list, lock_timeout)?
+                .has_no_state()
+        {
+            return Ok(None);
+        }
+        let goal = goal?;
+        let (writing, verifying) = match &goal {
+            Goal::Key(_) => (
+                self.encryption(Access::Rewrite, self.runner.migration.clone()),
+                self.encryption(Access::ReadOnly, Migration::None),
+            ),
+            Goal::Other(method) => {
+                let encryption = self.encryption(Access::ReadWrite, Migration::To(method.clone()));
+                (encryption.clone(), encryption)
+            }
+        };
+        let address = hex::encode(random::bytes(16).map_err(failure)?);
+        let address = format!("keyhost_rekey.none_{address}");
+        let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
+        let arguments = ["state", "rm", "-no-color", &timeout, &address];
+        let mut before = None;
+        for _ in 0..ATTEMPTS {
+            let write = self.observe(workspace, &writing, &arguments, lock_timeout)?;
+            if write.has_no_state() {
+                return Ok(None);
+            }
+            if !write.process.succeeded && !write.process.failed_with(NO_MATCH) {
+                return Err(write.error("tofu failed to rewrite the state").into());
+            }
+            self.require_key_request(workspace)?;
+            let before = before.get_or_insert_with(|| Readers::of(&write.stored));
+            let read = self.observe(workspace, &verifying, &list, lock_timeout)?;
+            let is_verified = match &goal {
+                Goal::Key(new) => read.stored == *new && matches!(read.method, Some((_, true))),
+                Goal::Other(_) => read.process.succeeded && read.stored.is_empty(),
+            };
+            if is_verified {
+                return Ok(Some(goal.result(before.clone())));
+            }
+        }
+        Err(RekeyError::NotVerified.into())
+    }
+
+    /// Returns what [`Module::rekey`] would, without locking or writing. It decrypts the state and
+    /// creates the new key.
+    ///
+    /// # Errors
+    /// If either of those fails.
+    pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
+        let read = self.read(workspace, &self.read_only())?;
+        if read.has_no_state() {
+            return Ok(None);
+        }
+        let goal = self.goal(workspace)?;
+        if !read.process.succeeded {
+            return Err(read.error("tofu failed to read the state").into());
+        }
+        Ok(Some(goal.result(Readers::of(&read.stored))))
+    }
+
+    /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
+    /// relies on the lock to keep a concurrent apply safe.
+    pub fn require_locking(&self) -> Result<()> {
+        match self.missing_lock_setting() {
+            None => Ok(()),
+            Some(setting) => Err(RekeyError::NoLocking(setting).into()),
+        }
+    }
+
+    /// Creates the key before `tofu` takes the lock, because that may prompt.
+    fn goal(&self, workspace: &str) -> Result<Goal> {
+        let (agent, migration, unit) = (
+            self.runner.agent(),
+            &self.runner.migration,
+            self.unit(workspace)?,
+        );
+        let session = agent.session(&unit.loaded);
+        if let Migration::To(method) = migration {
+            return Ok(Goal::Other(method.clone()));
+        }
+        if is_unencrypted(session.config(), &TargetName::State) {
+            return Ok(Goal::Other(OtherMethod::Unencrypted));
+        }
+        let primary = session
+            .config()
+            .target(&TargetName::State)?
+            .methods
+            .remove(0);
+        let address = primary.method.key_provider();
+        let address = address.ok_or_else(|| RekeyError::NoKeyProvider(primary.address.clone()))?;
+        if migration.keeps_own_block() {
+            check_own_block(&unit, address, None)?;
+        }
+        Ok(Goal::Key(agent.encryption_key(&session, address)?.metadata))
+    }
+}

@@ -1,0 +1,147 @@
+//! Reports how a state in its backend is encrypted.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::shown_text::fit;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::error::Result;
+use crate::key_provider::metadata::StoredMetadata;
+use crate::readers::{RECOVERY_KEY, Readers};
+use crate::state::drift::Drift;
+use crate::tofu::messages::UNENCRYPTED;
+use crate::tofu::observed::Observed;
+use crate::tofu::{Access, Migration, Module, is_unencrypted};
+
+/// The encryption of one state.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Status {
+    /// Whether the workspace has a state.
+    pub exists: bool,
+    /// Whether the state is encrypted.
+    pub encrypted: bool,
+    /// The method with which this user decrypted it.
+    pub method: Option<String>,
+    /// The key providers, by the names under which the state stores their metadata.
+    pub providers: Vec<String>,
+    /// The age recipients, according to that unauthenticated metadata.
+    #[serde(flatten)]
+    pub readers: Readers,
+    /// How the state differs from the configuration. Empty if it matches.
+    pub problems: Vec<String>,
+    /// The backend's type and the state's place in it.
+    pub location: String,
+    /// By key provider, the version of its KMS key, if the metadata names one.
+    pub key_versions: BTreeMap<String, String>,
+}
+
+impl Module<'_> {
+    /// Reads the state of a workspace and compares it with the configuration. Nothing is written.
+    /// In a [recovery drill](crate::tofu::Encryption::recovery_drill), it checks only that the
+    /// recovery identity decrypts the state.
+    ///
+    /// # Errors
+    /// If the backend cannot be read or the configuration cannot be used.
+    pub fn status(&self, workspace: &str) -> Result<Status> {
+        let session = self.runner.agent().session(&self.unit(workspace)?.loaded);
+        let (mut status, read) = self.examine(workspace)?;
+        if !status.exists {
+            return Ok(status);
+        }
+        if self.runner.encryption.is_drill {
+            let problem = (!status.encrypted).then(|| "it has no recovery key".to_owned());
+            status.problems.extend(problem);
+            return Ok(status);
+        }
+        if status.encrypted == is_unencrypted(session.config(), &TargetName::State) {
+            let problem = match status.encrypted {
+                true => "the configuration leaves states unencrypted",
+                false => "anyone with access to the backend can read it",
+            };
+            status.problems.push(problem.to_owned());
+        }
+        if let Some((method, false)) = &read.method {
+            status
+                .problems
+                .push(format!("only the fallback {method} decrypts it"));
+        }
+        if (status.method.is_some() || !status.readers.recipients.is_empty())
+            && let Some(address) = session.config().target(&TargetName::State)?.methods[0]
+                .method
+                .key_provider()
+        {
+            let providers = session.providers();
+            status
+                .problems
+                .extend(Drift::of(providers, address, &read.stored)?.describe());
+            let skipped = providers.skipped_recipients(address)?.into_iter();
+            status.problems.extend(skipped.map(|reason| {
+                format!("a configured key cannot read it; replace or remove that key\n  {reason}")
+            }));
+        }
+        Ok(status)
+    }
+
+    fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
+        let encryption = &self.encryption(Access::ReadOnly, Migration::None);
+        let (read, location) = (self.read(workspace, encryption)?, self.location(workspace));
+        if read.has_no_state() {
+            return Ok((
+                Status {
+                    location,
+                    ..Status::default()
+                },
+                read,
+            ));
+        }
+        if !read.process.succeeded
+            && read.failure.is_none()
+            && !read.process.failed_with(UNENCRYPTED)
+        {
+            return Err(read.error("tofu failed to read the state").into());
+        }
+        let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);
+        let status = Status {
+            exists: true,
+            encrypted: read.method.is_some() || read.failure.is_some(),
+            method: read.method.clone().map(|(method, _)| method),
+            providers: providers.map(|key| fit(key)).collect(),
+            readers: Readers::of(&read.stored),
+            problems: Vec::from_iter(read.failure.clone()),
+            location,
+            key_versions: key_versions(&read.stored),
+        };
+        Ok((status, read))
+    }
+}
+
+/// Azure stores the version in a field, and OpenBao and Vault in the ciphertext's prefix. AWS and
+/// Google keep it inside an opaque ciphertext.
+fn key_versions(metadata: &StoredMetadata) -> BTreeMap<String, String> {
+    let version = |text: &str| {
+        let entry: Value = serde_json::from_str(text).ok()?;
+        match entry.get("key_version").or(entry.get("version")) {
+            Some(Value::String(version)) if !version.is_empty() => return Some(fit(version)),
+            Some(Value::Number(version)) => return Some(version.to_string()),
+            _ => {}
+        }
+        let ciphertext = entry["ciphertext"].as_str()?;
+        let decoded = STANDARD
+            .decode(ciphertext)
+            .unwrap_or_else(|_| ciphertext.into());
+        let (version, _) = str::from_utf8(&decoded)
+            .ok()?
+            .strip_prefix("vault:v")?
+            .split_once(':')?;
+        Some(fit(version))
+    };
+    let entries = metadata.iter();
+    entries
+        .filter_map(|(key, text)| Some((fit(key), version(text)?)))
+        .collect()
+}

@@ -1,0 +1,73 @@
+//! Failures of the programs that keyhost runs.
+
+/// `tofu` or Terragrunt did not do what keyhost asked. Diagnostics are safe to print.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TofuError {
+    /// The program cannot be started.
+    #[error("failed to run {program}\n  {cause}\nhelp: check that it is installed and in PATH")]
+    #[non_exhaustive]
+    NotStarted {
+        /// Its name or path.
+        program: String,
+        /// The operating system's error.
+        cause: String,
+    },
+    /// Its temporary directory cannot be prepared.
+    #[error(
+        "failed to prepare a temporary directory\n  {0}\nhelp: set TMPDIR to a writable directory"
+    )]
+    TemporaryDirectory(String),
+    /// The program reported an error.
+    #[error("{summary}\n  {diagnostic}")]
+    #[non_exhaustive]
+    Failed {
+        /// What it was to do.
+        summary: &'static str,
+        /// Its message.
+        diagnostic: String,
+    },
+    /// Another run holds the state's lock.
+    #[error(
+        "{summary}\n  {diagnostic}\nhelp: try again later or raise --lock-timeout; `tofu force-unlock` removes the lock of a killed run"
+    )]
+    #[non_exhaustive]
+    Locked {
+        /// What it was to do.
+        summary: &'static str,
+        /// Its message, which names the holder.
+        diagnostic: String,
+    },
+    /// A state is not encrypted, and no migration allows that.
+    #[error(
+        "{0}\n  found an unencrypted state\nhelp: to accept it, add `--migrate-from unencrypted`"
+    )]
+    Unencrypted(&'static str),
+    /// No configured key decrypts a state.
+    #[error("{0}")]
+    Undecryptable(String),
+    /// A method of the module works only in the module, which is not initialized for this location.
+    #[error(
+        "the backend is not initialized\n  a method of the module needs the module itself\nhelp: run `tofu init` for this backend in the module"
+    )]
+    NotInitialized,
+    /// The program ignores `TF_ENCRYPTION`.
+    #[error(
+        "{0} requested no key\nhelp: use OpenTofu 1.10 or later; Terraform cannot encrypt states"
+    )]
+    NoKeyRequested(String),
+    /// Terraform was to run in the module with this guard file.
+    #[error(
+        "Terraform cannot encrypt states, and {0} requires that\nhelp: run tofu instead, or delete the file to accept an unencrypted state"
+    )]
+    Terraform(String),
+    /// Terragrunt failed, and predates the commands that keyhost uses.
+    #[error("{0} cannot describe its units\nhelp: install Terragrunt 1.0 or later")]
+    OldTerragrunt(String),
+}
+
+impl TofuError {
+    pub(super) fn temporary(error: impl ToString) -> Self {
+        Self::TemporaryDirectory(error.to_string())
+    }
+}

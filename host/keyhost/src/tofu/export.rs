@@ -1,0 +1,46 @@
+//! Translates a key provider's block for OpenTofu's built-in provider of the same type.
+
+use keyhost_config::reference::Address;
+use serde_json::{Map, Value};
+
+use crate::error::{Result, failure};
+
+/// The key providers of OpenTofu 1.11. 1.10 lacks `azure_vault`.
+pub(super) const BUILT_IN: [&str; 6] = [
+    "aws_kms",
+    "azure_vault",
+    "external",
+    "gcp_kms",
+    "openbao",
+    "pbkdf2",
+];
+
+/// Attributes of the KMS components that only tune keyhost's HTTP client.
+const TRANSPORT: [&str; 7] = [
+    "headers",
+    "max_retries",
+    "secret_headers",
+    "timeout_seconds",
+    "tls_ca_file",
+    "tls_certificate_file",
+    "tls_key_file",
+];
+
+/// Removes what OpenTofu does not know, and adds what it requires.
+pub(super) fn adapt(address: &Address, attributes: &mut Map<String, Value>) -> Result<()> {
+    if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
+        return Ok(());
+    }
+    // Without these, OpenTofu would use another server, or fail to unwrap a stored key.
+    for name in ["endpoint_override", "additional_authenticated_data"] {
+        if attributes.get(name).is_some_and(|value| !value.is_null()) {
+            return Err(failure(format!(
+                "OpenTofu's {} provider has no `{name}`\nhelp: rekey with a key provider that does not set it, then migrate",
+                address.kind()
+            )));
+        }
+    }
+    attributes.retain(|name, value| !TRANSPORT.contains(&name.as_str()) && !value.is_null());
+    attributes.entry("key_length").or_insert(32.into());
+    Ok(())
+}

@@ -1,0 +1,48 @@
+//! What keyhost recognizes in the output of `tofu` and Terragrunt, which report these conditions
+//! only as text.
+
+pub(crate) const NO_STATE: &str = "No state file was found";
+pub(crate) const NO_MATCH: &str = "No matching objects found";
+pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
+pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
+pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
+
+/// Starts the advice about `tofu`'s own options that follows a lock error.
+pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
+
+/// Some backends lock a workspace when it is opened, and ignore `-lock-timeout` then.
+pub(super) const LOCKED_ON_OPENING: [&str; 5] = [
+    "failed to lock state in",
+    "failed to lock s3 state",
+    "failed to lock azure state",
+    "failed to lock OSS state",
+    "Failed to lock cos state",
+];
+
+/// In the debug log of the `s3` backend, which otherwise hides that it may not list workspaces.
+pub(super) const LISTING_DENIED: &str = "<Code>AccessDenied</Code>";
+
+/// Terragrunt: a dependency was not applied, and has no mock outputs for this command.
+pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
+
+/// Terragrunt: the configuration is a template for stacks.
+pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
+
+/// The names in the output of `tofu workspace list`.
+pub(super) fn workspaces(output: &str) -> Vec<String> {
+    let lines = output.lines();
+    let names = lines.filter_map(|line| line.strip_prefix("* ").or(line.strip_prefix("  ")));
+    // Warnings have indented lines too, but a name has no spaces.
+    let names = names.filter(|name| !name.is_empty() && !name.contains(' '));
+    names.map(str::to_owned).collect()
+}
+
+/// The first two numbers of `OpenTofu v1.11.5` or `terragrunt version v1.0.6`.
+pub(super) fn version(line: &str, prefix: &str) -> Option<(u32, u32)> {
+    let mut numbers = line
+        .strip_prefix(prefix)?
+        .trim_start_matches('v')
+        .split('.');
+    let mut next = || numbers.next()?.parse().ok();
+    next().zip(next())
+}

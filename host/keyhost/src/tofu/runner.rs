@@ -1,0 +1,80 @@
+//! Prepares the commands that `status` and `rekey` run.
+
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
+use std::process::Command;
+
+use keyhost_config::inputs::TF_ENCRYPTION;
+
+use super::encryption::Encryption;
+use super::migration::Migration;
+use crate::agent::{Agent, Server};
+use crate::error::Result;
+use crate::unit::command_line::CommandLine;
+use crate::unit::environment::Environment;
+use crate::unit::resolver::Unit;
+
+/// What all commands of one workflow share.
+#[derive(Clone)]
+pub(crate) struct Runner<'a> {
+    pub(crate) server: &'a Server,
+    pub(crate) encryption: Encryption,
+    pub(crate) migration: Migration,
+}
+
+/// How `tofu` is started for a module.
+#[derive(Clone)]
+pub(crate) struct Launch {
+    pub(super) program: OsString,
+    pub(crate) environment: Environment,
+    /// For a Terragrunt unit, the arguments with which Terragrunt initializes it.
+    pub(crate) init: Option<CommandLine>,
+}
+
+impl Launch {
+    /// For a module that the user runs without Terragrunt.
+    pub(crate) fn direct(environment: &Environment) -> Self {
+        Self {
+            program: "tofu".into(),
+            environment: environment.clone(),
+            init: None,
+        }
+    }
+}
+
+impl Runner<'_> {
+    pub(crate) fn agent(&self) -> &Agent {
+        self.server.agent()
+    }
+
+    /// A command that gets the keys of a unit, and none of the agent's secrets. `module` is the
+    /// directory whose files `tofu` reads.
+    pub(super) fn command(
+        &self,
+        program: &OsStr,
+        environment: impl Iterator<Item = (OsString, OsString)>,
+        encryption: &Encryption,
+        unit: &Unit,
+        module: &Path,
+    ) -> Result<Command> {
+        let agent = self.agent();
+        let mut text = encryption.render_state_command(agent, unit, module)?;
+        let mut command = Command::new(program);
+        command
+            .current_dir(&unit.site.working)
+            .env_clear()
+            .envs(environment);
+        if self.migration.uses_module_method() {
+            text = agent.environment().inputs().encryption_with(&text)?.into();
+        } else {
+            agent.remove_secrets(&mut command);
+        }
+        // Logs would bury the diagnostics on standard error.
+        if agent.environment().get("TF_LOG_PATH").is_none() {
+            command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
+        }
+        command.env(TF_ENCRYPTION, &*text).env("TF_INPUT", "0");
+        self.server.configure(&mut command);
+        Ok(command)
+    }
+}

@@ -1,0 +1,92 @@
+//! A temporary module that has only another module's backend.
+//!
+//! `tofu` reaches the states there without modules, providers or a lock file. So a fresh clone
+//! works, the checkout stays as it is, and an untrusted state cannot have a provider installed.
+
+use std::ffi::OsString;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use keyhost_config::module::is_module_file;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use zeroize::Zeroizing;
+
+use crate::unit::backend::{Backend, STATE_FILE};
+use crate::unit::caller::canonical;
+use crate::unit::site::Site;
+
+pub(super) struct Scratch(TempDir);
+
+impl Scratch {
+    pub(super) fn new(site: &Site) -> io::Result<Self> {
+        let directory = tempfile::Builder::new()
+            .prefix("keyhost-")
+            .permissions(fs::Permissions::from_mode(0o700))
+            .tempdir()?;
+        let scratch = Self(directory);
+        let module = scratch.module();
+        fs::create_dir(&module)?;
+        fs::create_dir(scratch.empty_directory())?;
+        let Backend { kind, settings, .. } = &site.backend;
+        let settings = literal(Value::Object(settings.clone()));
+        let text =
+            Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
+        fs::write(module.join("backend.tf.json"), text)?;
+        // A backend can name files in ways that keyhost does not know, as in a connection string.
+        for entry in fs::read_dir(&site.working)? {
+            let name = entry?.file_name();
+            let text = name.to_string_lossy();
+            let is_for_tofu = is_module_file(&text)
+                || text.starts_with(STATE_FILE)
+                || text.starts_with(".terraform")
+                || text.contains(".tfvars");
+            if !is_for_tofu {
+                symlink(site.working.join(&name), module.join(&name))?;
+            }
+        }
+        Ok(scratch)
+    }
+
+    pub(super) fn module(&self) -> PathBuf {
+        canonical(self.0.path()).join("module")
+    }
+
+    /// For `-plugin-dir`, which turns off every other source of providers.
+    pub(super) fn empty_directory(&self) -> PathBuf {
+        self.0.path().join("empty")
+    }
+
+    pub(super) fn log(&self) -> PathBuf {
+        self.0.path().join("log")
+    }
+
+    pub(super) fn is_initialized(&self) -> bool {
+        Backend::saved(&self.module(), &self.module().join(".terraform")).is_some()
+    }
+}
+
+/// Makes an environment variable that names a file above the module work in the scratch directory.
+pub(super) fn anchor(value: OsString, module: &Path) -> OsString {
+    match Path::new(&value).starts_with("..") && module.join(&value).exists() {
+        true => module.join(value).into(),
+        false => value,
+    }
+}
+
+/// Strings in a JSON module are templates.
+fn literal(value: Value) -> Value {
+    let escape = |text: &str| text.replace("${", "$${").replace("%{", "%%{");
+    match value {
+        Value::String(text) => escape(&text).into(),
+        Value::Array(values) => values.into_iter().map(literal).collect(),
+        Value::Object(fields) => {
+            let fields = fields.into_iter();
+            fields
+                .map(|(name, value)| (escape(&name), literal(value)))
+                .collect()
+        }
+        other => other,
+    }
+}

@@ -1,0 +1,27 @@
+//! Which states exist, and which configuration protects each of them.
+//!
+//! Every command gets its answers here, so the readers of a state do not depend on how `tofu` was
+//! started. If the answer is not certain, the result is a [`UnitError`].
+
+pub(crate) mod backend;
+pub(crate) mod caller;
+pub(crate) mod command_line;
+pub(crate) mod discovery;
+pub(crate) mod download;
+pub(crate) mod enclosing;
+pub(crate) mod environment;
+pub(crate) mod local_state;
+pub(crate) mod location;
+pub(crate) mod lookup;
+pub(crate) mod resolver;
+pub(crate) mod site;
+pub(crate) mod tree;
+
+pub(crate) mod error;
+mod standalone;
+
+pub use error::UnitError;
+#[doc(hidden)]
+pub use standalone::{
+    enclosing_config, find_config, has_enclosing_files, load_config, load_config_for_tofu,
+};

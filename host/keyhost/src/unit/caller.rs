@@ -1,0 +1,113 @@
+//! The process for which a configuration is resolved.
+
+use std::ffi::OsString;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::workspace;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use super::command_line::CommandLine;
+use super::environment::Environment;
+
+/// A process that needs a key. The default is one that works on no module.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Caller {
+    /// Unlike a `PathBuf`, this can be serialized when it is not UTF-8.
+    directory: OsString,
+    pub(crate) workspace: Option<String>,
+    /// Its `KEYHOST_VAR_` variables.
+    pub(crate) variables: Vec<(String, Zeroizing<String>)>,
+    #[serde(default)]
+    data_directory: OsString,
+    #[serde(default)]
+    pub(crate) command: CommandLine,
+}
+
+impl Caller {
+    /// A process with this environment that runs in `directory`.
+    pub(crate) fn new(environment: &Environment, directory: &Path) -> Self {
+        let directory = canonical(directory);
+        let variables = environment.inputs().environment.into_iter();
+        Self {
+            workspace: Some(environment.workspace(&directory)),
+            variables: variables
+                .map(|(name, value)| (name, value.into()))
+                .collect(),
+            data_directory: environment.data_directory(&directory).into(),
+            directory: directory.into(),
+            command: CommandLine::default(),
+        }
+    }
+
+    /// This process, which `tofu` started.
+    pub(crate) fn started_by_tofu(environment: &Environment) -> Self {
+        Self::new(environment, Path::new("")).running(CommandLine::of_parent(environment))
+    }
+
+    #[must_use]
+    pub(crate) fn in_workspace(mut self, name: &str) -> Self {
+        self.workspace = Some(name.to_owned());
+        self
+    }
+
+    #[must_use]
+    pub(crate) fn running(self, command: CommandLine) -> Self {
+        Self { command, ..self }
+    }
+
+    /// The same process, for a configuration as such rather than for a module.
+    #[must_use]
+    pub(crate) fn without_module(self) -> Self {
+        Self {
+            workspace: self.workspace,
+            variables: self.variables,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn has_module(&self) -> bool {
+        !self.directory.is_empty()
+    }
+
+    pub(crate) fn directory(&self) -> &Path {
+        Path::new(&self.directory)
+    }
+
+    pub(crate) fn data_directory(&self) -> PathBuf {
+        match self.data_directory.is_empty() {
+            true => Environment::default().data_directory(self.directory()),
+            false => self.data_directory.clone().into(),
+        }
+    }
+
+    pub(crate) fn workspace(&self) -> &str {
+        self.workspace.as_deref().unwrap_or(workspace::DEFAULT)
+    }
+}
+
+/// The absolute path of a directory, without links. An empty path is the working directory.
+pub(crate) fn canonical(directory: &Path) -> PathBuf {
+    fs::canonicalize(directory.join(".")).unwrap_or_else(|_| directory.to_owned())
+}
+
+/// The path by which processes agree on a configuration. A symbolic link to a file is a
+/// configuration of its own, because relative paths start beside the link.
+pub(crate) fn identity(config: &Path) -> PathBuf {
+    let resolved = match (config.is_dir(), config.parent(), config.file_name()) {
+        (false, Some(parent), Some(name)) => {
+            fs::canonicalize(parent.join(".")).map(|parent| parent.join(name))
+        }
+        _ => fs::canonicalize(config),
+    };
+    resolved.unwrap_or_else(|_| config.to_owned())
+}
+
+/// The absolute directory in which a configuration's relative paths start.
+pub(crate) fn directory_of(config: &Path) -> PathBuf {
+    match config.is_dir() {
+        true => canonical(config),
+        false => canonical(config.parent().unwrap_or(Path::new(""))),
+    }
+}

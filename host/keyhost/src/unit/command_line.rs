@@ -1,0 +1,128 @@
+//! The arguments of a `tofu` command.
+
+use std::fs;
+use std::os::unix::process::parent_id;
+use std::process::{Command, Stdio};
+
+use serde::{Deserialize, Serialize};
+
+use super::environment::Environment;
+
+/// The arguments after the program's name. Empty if they are not known.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct CommandLine {
+    arguments: Vec<String>,
+    /// From `TF_CLI_ARGS` and its variant for the subcommand.
+    inherited: Vec<String>,
+}
+
+/// Arguments can have secret values.
+impl std::fmt::Debug for CommandLine {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("CommandLine(…)")
+    }
+}
+
+impl CommandLine {
+    pub(crate) fn new(arguments: Vec<String>, environment: &Environment) -> Self {
+        let mut line = Self {
+            arguments,
+            inherited: Vec::new(),
+        };
+        let specific = format!("TF_CLI_ARGS_{}", line.words().first().unwrap_or(&""));
+        let texts = ["TF_CLI_ARGS", &specific].map(|name| environment.text(name));
+        let words = texts.into_iter().flatten().map(shell_words::split);
+        // `tofu` refuses a variable with unbalanced quotes.
+        line.inherited = words.flat_map(Result::unwrap_or_default).collect();
+        line
+    }
+
+    /// The command line of the `tofu` that started this process. Its key request does not say
+    /// which workspace or backend a command is about.
+    pub(crate) fn of_parent(environment: &Environment) -> Self {
+        let process = parent_id();
+        let words = from_proc(process).or_else(|| from_ps(process));
+        Self::new(words.into_iter().flatten().skip(1).collect(), environment)
+    }
+
+    pub(crate) fn arguments(&self) -> &[String] {
+        &self.arguments
+    }
+
+    /// The subcommand and the other arguments that are not options.
+    pub(crate) fn words(&self) -> Vec<&str> {
+        let words = self.arguments.iter().map(String::as_str);
+        words.filter(|word| !word.starts_with('-')).collect()
+    }
+
+    /// Every option, with the value after its `=` if it has one.
+    pub(crate) fn options(&self) -> impl DoubleEndedIterator<Item = (&str, Option<&str>)> {
+        let words = self.inherited.iter().chain(&self.arguments);
+        words.filter_map(|word| option(word))
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.options().any(|(other, _)| other == name)
+    }
+
+    /// The last value of a Boolean option.
+    pub(crate) fn flag(&self, name: &str) -> Option<bool> {
+        let (_, value) = self.options().rfind(|(other, _)| *other == name)?;
+        let is_off = matches!(value, Some("0" | "f" | "F" | "false" | "False" | "FALSE"));
+        Some(!is_off)
+    }
+
+    /// All values of an option that takes one, as `-name=value` or `-name value`.
+    pub(crate) fn values(&self, name: &str) -> Vec<String> {
+        let mut words = self.inherited.iter().chain(&self.arguments);
+        let mut values = Vec::new();
+        while let Some(word) = words.next() {
+            if let Some((_, value)) = option(word).filter(|(other, _)| *other == name) {
+                values.extend(value.or_else(|| words.next().map(String::as_str)));
+            }
+        }
+        values.into_iter().map(str::to_owned).collect()
+    }
+}
+
+/// Splits `-name=value`. Go's flag parser accepts one or two dashes.
+fn option(word: &str) -> Option<(&str, Option<&str>)> {
+    let option = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
+    Some(match option.split_once('=') {
+        Some((name, value)) => (name, Some(value)),
+        None => (option, None),
+    })
+}
+
+fn from_proc(process: u32) -> Option<Vec<String>> {
+    let bytes = fs::read(format!("/proc/{process}/cmdline")).ok()?;
+    let text = String::from_utf8_lossy(&bytes);
+    Some(text.split_terminator('\0').map(str::to_owned).collect())
+}
+
+/// For systems without `/proc`. An argument with spaces is split.
+fn from_ps(process: u32) -> Option<Vec<String>> {
+    let mut ps = Command::new("ps");
+    ps.args(["-ww", "-o", "args=", "-p", &process.to_string()]);
+    let output = ps.stdin(Stdio::null()).output().ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    Some(text.split_whitespace().map(str::to_owned).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::CommandLine;
+
+    #[test]
+    fn options_come_from_the_environment_and_in_both_forms() {
+        let variable = "-backend-config='a b' -force-copy";
+        let environment = [("TF_CLI_ARGS_init".into(), variable.into())];
+        let arguments = "-chdir=x init --backend-config c -backend-config=d=e -force-copy=false";
+        let arguments = arguments.split(' ').map(str::to_owned).collect();
+        let line = CommandLine::new(arguments, &environment.into_iter().collect());
+        assert_eq!(line.words()[0], "init");
+        assert_eq!(line.values("backend-config"), ["a b", "c", "d=e"]);
+        assert_eq!(line.flag("force-copy"), Some(false));
+        assert_eq!(line.flag("reconfigure"), None);
+    }
+}

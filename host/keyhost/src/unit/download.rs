@@ -1,0 +1,122 @@
+//! Maps Terragrunt's working directories back to their units.
+//!
+//! Terragrunt runs a unit in `DOWNLOAD/base64url(sha1(unit))/HASH/…`, where `unit` is the absolute
+//! path as Terragrunt saw it, with links unresolved. It reads the outputs of a dependency that is
+//! not initialized in `DOWNLOAD/NUMBER`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sha1::{Digest, Sha1};
+
+use super::caller::{Caller, canonical};
+use super::environment::Environment;
+use super::tree::UNIT_FILES;
+
+/// Terragrunt writes this file into `HASH`.
+pub(super) const MARKER: &str = ".terragrunt-source-version";
+
+/// The default for `DOWNLOAD`, inside the unit.
+const CACHE: &str = ".terragrunt-cache";
+
+/// A working directory that Terragrunt copied a unit to.
+pub(super) struct Download<'a> {
+    working: &'a Path,
+    /// `DOWNLOAD`.
+    parent: &'a Path,
+    digest: &'a str,
+}
+
+impl<'a> Download<'a> {
+    pub(super) fn containing(working: &'a Path) -> Option<Self> {
+        let mut parents = working.ancestors();
+        let copy = parents
+            .find(|parent| parent.join(MARKER).exists())?
+            .parent()?;
+        let digest = copy.file_name()?.to_str()?;
+        let parent = copy.parent().filter(|_| digest.len() == hash(copy).len())?;
+        Some(Self {
+            working,
+            parent,
+            digest,
+        })
+    }
+
+    /// The unit, if it has the default download directory.
+    pub(super) fn adjacent_unit(&self, environment: &Environment) -> Option<PathBuf> {
+        let unit = self.parent.parent()?;
+        self.is_of(unit, environment).then(|| unit.to_owned())
+    }
+
+    pub(super) fn is_of(&self, unit: &Path, environment: &Environment) -> bool {
+        hash(unit) == self.digest || hash(&as_in_shell(unit, environment)) == self.digest
+    }
+
+    /// The unit that contains the download directory, if the copy has its `terragrunt.hcl`. This
+    /// identifies a unit that was reached through a link that keyhost does not know.
+    pub(super) fn containing_unit(&self) -> Option<PathBuf> {
+        let unit = self
+            .parent
+            .parent()
+            .filter(|_| self.parent.ends_with(CACHE))?;
+        let read = |directory: &Path| {
+            let paths = UNIT_FILES.iter().map(|name| directory.join(name));
+            paths
+                .filter(|path| path.is_file())
+                .find_map(|path| fs::read(path).ok())
+        };
+        (read(unit)? == read(self.working)?).then(|| unit.to_owned())
+    }
+}
+
+/// Whether the caller reads a dependency's outputs in a directory that does not name the unit.
+pub(super) fn is_unnamed_dependency(caller: &Caller, environment: &Environment) -> bool {
+    let directory = caller.directory();
+    let name = directory.file_name().unwrap_or_default().as_encoded_bytes();
+    let is_in_unit = directory
+        .parent()
+        .is_some_and(|parent| parent.ends_with(CACHE))
+        && environment.get("TG_DOWNLOAD_DIR").is_none();
+    let arguments: Vec<_> = caller
+        .command
+        .arguments()
+        .iter()
+        .map(String::as_str)
+        .collect();
+    name.iter().all(u8::is_ascii_digit)
+        && !is_in_unit
+        && matches!(
+            arguments[..],
+            ["init", "-get=false", ..] | ["output", "-json", ..]
+        )
+        && !directory.join(keyhost_config::lookup::FILE_NAME).exists()
+}
+
+fn hash(unit: &Path) -> String {
+    URL_SAFE_NO_PAD.encode(Sha1::digest(unit.as_os_str().as_encoded_bytes()))
+}
+
+/// Spells an absolute path as a shell in `$PWD` does, which keeps the links that it followed.
+pub(crate) fn as_in_shell(path: &Path, environment: &Environment) -> PathBuf {
+    let mut parents = Path::new(environment.get("PWD").unwrap_or_default()).ancestors();
+    let spelled = parents.find_map(|parent| {
+        let rest = path
+            .strip_prefix(canonical(parent))
+            .ok()
+            .filter(|_| parent.is_absolute())?;
+        Some(parent.components().chain(rest.components()).collect())
+    });
+    spelled.unwrap_or_else(|| path.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_digest_is_that_of_terragrunt() {
+        // From `terragrunt info print` 1.0.6 in that directory.
+        let digest = super::hash("/tmp/x/live/a".as_ref());
+        assert_eq!(digest, "V3aKYnvzDSddXBWdVGKKRZgzdzM");
+    }
+}

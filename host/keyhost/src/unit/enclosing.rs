@@ -1,0 +1,44 @@
+//! What a process knows about the `keyhost exec` that started it.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use keyhost_config::Context;
+use serde::{Deserialize, Serialize};
+
+use super::environment::Environment;
+
+/// The environment variable with the path of the agent's socket.
+pub const SOCKET_VARIABLE: &str = "KEYHOST_RUN";
+
+/// The environment variable with an [`Enclosing`] as JSON.
+pub(crate) const INPUTS_VARIABLE: &str = "KEYHOST_RUN_INPUTS";
+
+const WITHHELD: &str = "it was given to `keyhost exec`, whose agent has stopped or has another version of the configuration\n\
+     help: start the command again, or set the variable here too";
+
+/// The names of the agent's inputs, never their values. A process that has to work without the
+/// agent uses them to refuse instead of deriving another key.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Enclosing {
+    /// The configuration that the agent started with.
+    pub(crate) config: PathBuf,
+    /// The variables whose values the agent has, and its descendants do not.
+    pub(crate) variables: BTreeSet<String>,
+    pub(crate) var_files: Vec<PathBuf>,
+    /// Whether an inherited `TF_ENCRYPTION` replaced a setting.
+    pub(crate) is_overridden: bool,
+}
+
+impl Enclosing {
+    pub(crate) fn of(environment: &Environment) -> Option<Self> {
+        environment.get(SOCKET_VARIABLE)?;
+        serde_json::from_str(environment.text(INPUTS_VARIABLE)?).ok()
+    }
+
+    /// Keeps the defaults of the agent's variables from applying.
+    pub(crate) fn withhold(&self, context: Context) -> Context {
+        let names = self.variables.iter();
+        names.fold(context, |context, name| context.withhold(name, WITHHELD))
+    }
+}

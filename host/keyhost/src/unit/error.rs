@@ -1,0 +1,188 @@
+//! Why keyhost refuses to choose a state or a key.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::relative;
+use keyhost_secrets::shown_text::{self, fit};
+
+use crate::error::Blame;
+
+/// keyhost cannot tell where a state is, or which key it must have.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum UnitError {
+    /// A directory cannot be searched.
+    #[error(
+        "cannot read {}\n  {cause}\nhelp: pass the directory of a root module, or a parent of it",
+        shown(directory)
+    )]
+    #[non_exhaustive]
+    Unreadable {
+        /// The directory.
+        directory: PathBuf,
+        /// The operating system's error.
+        cause: String,
+    },
+    /// A directory has no root module in or below it.
+    #[error(
+        "found no OpenTofu root module or Terragrunt unit\nhelp: pass the directory of a root module"
+    )]
+    NoModule,
+    /// A module's files do not say where its states are.
+    #[error(
+        "cannot tell where the module's states are\n  {cause}\n\
+         help: declare each location in {}: `states {{ {declaration} }}`\n\
+         help: if the module has no state, write `states {{ exclude = [\"{label}\"] }}`",
+        shown(config)
+    )]
+    #[non_exhaustive]
+    UnknownLocation {
+        /// What is missing.
+        cause: String,
+        /// The configuration in which to declare the module.
+        config: PathBuf,
+        /// The module's directory relative to that, escaped for HCL.
+        label: String,
+        /// An example of the `module` block.
+        declaration: String,
+    },
+    /// The `states` block declares a directory that is not a module.
+    #[error(
+        "{place}: the declared directory is not a module or Terragrunt unit\nhelp: correct the label, or remove the block"
+    )]
+    #[non_exhaustive]
+    MissingModule {
+        /// The file, line and column of the declaration.
+        place: String,
+    },
+    /// Two modules with different keys have the same state.
+    #[error(
+        "{} has the same state, but another key\n  {location}\nhelp: give each its own location, or exclude one of them in the `states` block",
+        shown(other)
+    )]
+    #[non_exhaustive]
+    SharedState {
+        /// The other module.
+        other: PathBuf,
+        /// The state's location.
+        location: String,
+    },
+    /// A module has several locations, and the caller can handle only one.
+    #[error(
+        "the module has states in several locations\nhelp: use `keyhost::inventory::Inventory`"
+    )]
+    SeveralLocations,
+    /// No configuration is found for a directory, and the repository has several.
+    #[error(
+        "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several\nhelp: run tofu inside the repository, or name the configuration with --config",
+        shown(.0)
+    )]
+    UnknownConfiguration(PathBuf),
+    /// A directory is Terragrunt's copy of a unit that cannot be found.
+    #[error(
+        "cannot tell which Terragrunt unit was copied to {}\nhelp: run Terragrunt inside the repository, with a path that has no symbolic link, or name the configuration with --config",
+        shown(.0)
+    )]
+    UnknownUnit(PathBuf),
+    /// The nearest configuration is a `keyhost.json`, which has to be named.
+    #[error("the nearest configuration is {0}, which is never looked up\nhelp: pass --config {0}")]
+    JsonConfiguration(String),
+    /// `tofu init` would copy the states of several workspaces with one workspace's key.
+    #[error(
+        "the key depends on the workspace, but `tofu init` copies all workspaces with one key\n\
+         help: save each workspace with `tofu state pull`, initialize the new backend without migrating, and restore each with `tofu state push`"
+    )]
+    WorkspaceMigration,
+    /// One value was given for a variable that several configurations read from different sources.
+    #[error(
+        "refusing to encrypt with the value given for the variable {variable} of {}\n  {} has a variable of that name with another `command` or `file`\n  {cause}\n\
+         help: give the variables different names, and set KEYHOST_VAR_NAME for each",
+        shown(config),
+        shown(other)
+    )]
+    #[non_exhaustive]
+    AmbiguousVariable {
+        /// The variable's name.
+        variable: String,
+        /// The configuration that was to encrypt.
+        config: PathBuf,
+        /// Another configuration that declares the variable.
+        other: PathBuf,
+        /// The result of comparing the value with its source.
+        cause: &'static str,
+    },
+    /// Writing the state would make it unreadable for the module's own `encryption` block.
+    #[error(
+        "the `encryption` block in {} could not decrypt the state after this command\n  {cause}\n\
+         help: delete that block or regenerate it with `keyhost init --print hcl`, or pass `--migrate-from {}` to stop using it",
+        shown(module),
+        fit(method)
+    )]
+    #[non_exhaustive]
+    OwnBlock {
+        /// The module.
+        module: PathBuf,
+        /// The block's method.
+        method: String,
+        /// How it differs from the configuration.
+        cause: String,
+    },
+    /// The command would let `tofu` write data unencrypted that the configuration encrypts.
+    #[error(
+        "{} {rule}, but this command allows an unencrypted one\nhelp: start `keyhost exec` in that directory, or use the same settings in {}",
+        shown(config),
+        shown(start)
+    )]
+    #[non_exhaustive]
+    Unencrypted {
+        /// The module's configuration.
+        config: PathBuf,
+        /// What it requires, such as `encrypts the state`.
+        rule: String,
+        /// The configuration that the command started with.
+        start: PathBuf,
+    },
+    /// `tofu` uploads plain text to this backend, whatever the encryption settings.
+    #[error(
+        "the `{kind}` backend is not protected\n  tofu also uploads {} to it in plain text\nhelp: move the state to another backend",
+        if kind == "cloud" { "the whole state" } else { "all outputs, including sensitive ones," }
+    )]
+    #[non_exhaustive]
+    PlaintextBackend {
+        /// `cloud` or `remote`.
+        kind: String,
+    },
+    /// The `TF_ENCRYPTION` that chose the key stayed with an agent that no longer serves the caller.
+    #[error(
+        "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available\nhelp: run `keyhost exec` again"
+    )]
+    LostEncryption,
+}
+
+impl UnitError {
+    pub(crate) fn unreadable(directory: &Path, cause: &std::io::Error) -> Self {
+        Self::Unreadable {
+            directory: directory.to_owned(),
+            cause: cause.to_string(),
+        }
+    }
+
+    pub(crate) fn blame(&self) -> Blame {
+        match self {
+            Self::MissingModule { .. }
+            | Self::UnknownConfiguration(_)
+            | Self::UnknownUnit(_)
+            | Self::JsonConfiguration(_)
+            | Self::AmbiguousVariable { .. } => Blame::Configuration,
+            _ => Blame::Other,
+        }
+    }
+}
+
+/// A path for a message, relative to the working directory if that is shorter to follow.
+pub(crate) fn shown(path: &Path) -> String {
+    match relative(path) {
+        here if here.as_os_str().is_empty() => ".".to_owned(),
+        there => shown_text::path(&there),
+    }
+}

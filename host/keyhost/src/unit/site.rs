@@ -1,0 +1,226 @@
+//! Where a `tofu` process works: its module, its backend, and the variables that belong to them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::Context;
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::states::Declaration;
+
+use super::backend::Backend;
+use super::caller::Caller;
+use super::command_line::CommandLine;
+use super::lookup::{Lookup, Origin};
+use crate::error::Result;
+
+const UNDECLARED: &str = "the `states` block sets it for each location of this module, and the backend in use is none of them\n\
+     help: run `tofu init` with a declared backend configuration, or declare this location too";
+
+/// One backend location of a module.
+#[derive(Clone)]
+pub(crate) struct Site {
+    pub(crate) origin: Origin,
+    /// The absolute directory in which `tofu` runs.
+    pub(crate) working: PathBuf,
+    /// Where the states are now.
+    pub(crate) backend: Backend,
+    /// The backend that the running `tofu init` configures, if it can be evaluated.
+    pub(crate) next_backend: Option<Backend>,
+    pub(crate) variables: StateVariables,
+}
+
+/// What the `states` block adds to a configuration's inputs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct StateVariables {
+    /// The `var_files` of this location.
+    pub(crate) files: Vec<PathBuf>,
+    /// If the location is not declared, the variables that the module's other locations set.
+    undeclared: BTreeSet<String>,
+}
+
+impl StateVariables {
+    /// The variables of the declaration that covers `backend`.
+    pub(crate) fn of(
+        module: &Module<'_>,
+        declared: &[Declaration],
+        backend: Option<&Backend>,
+    ) -> Result<Self> {
+        let mut variables = Self::default();
+        if declared.iter().all(|one| one.var_files.is_empty()) {
+            return Ok(variables);
+        }
+        // A declaration that cannot be evaluated here matches nothing, which is the safe result.
+        let covers = |one: &&Declaration| {
+            let own = module.backend(one).ok().zip(backend);
+            own.is_some_and(|((own, _), backend)| own.covers(backend))
+        };
+        let matching = declared.iter().filter(covers);
+        let mut matching: BTreeSet<_> = matching.map(|one| module.var_files(one)).collect();
+        if matching.len() == 1 {
+            variables.files = matching.pop_first().unwrap_or_default();
+            return Ok(variables);
+        }
+        for path in declared.iter().flat_map(|one| module.var_files(one)) {
+            (variables.undeclared).extend(Context::default().variables_in(&path)?);
+        }
+        Ok(variables)
+    }
+
+    pub(crate) fn declared(files: Vec<PathBuf>) -> Self {
+        Self {
+            files,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn add_to(&self, context: Context) -> Context {
+        let names = self.undeclared.iter();
+        let context = names.fold(context, |context, name| context.withhold(name, UNDECLARED));
+        context.state_files(self.files.clone())
+    }
+}
+
+/// A module with the inputs that its `backend` block is evaluated with.
+pub(crate) struct Module<'a> {
+    pub(crate) source: &'a Path,
+    pub(crate) working: &'a Path,
+    /// Holds the variables files that were read, which may be pipes.
+    pub(crate) context: &'a Context,
+    pub(crate) inputs: &'a Inputs,
+    /// The arguments of `tofu init`, if they are known.
+    pub(crate) init: &'a CommandLine,
+}
+
+impl Module<'_> {
+    /// The backend of a declared location, and the variables that it depends on.
+    pub(crate) fn backend(&self, declared: &Declaration) -> Result<(Backend, BTreeSet<String>)> {
+        let Some(block) = BackendBlock::read(self.working)? else {
+            return Ok((Backend::implicit(self.working), BTreeSet::new()));
+        };
+        let (mut inputs, kind) = (self.inputs.clone(), block.kind().to_owned());
+        let files = self.init.values("var-file").into_iter();
+        inputs
+            .files
+            .extend(files.map(|file| self.working.join(file)));
+        inputs.files.extend(self.var_files(declared));
+        for assignment in self.init.values("var") {
+            let (name, value) = assignment.split_once('=').unwrap_or_default();
+            inputs.values.push((name.to_owned(), value.to_owned()));
+        }
+        let overrides = [
+            self.init.values("backend-config"),
+            declared.backend_config.clone(),
+        ];
+        let evaluated = block.evaluate(self.working, self.context, &inputs, &overrides.concat())?;
+        let backend = Backend::new(&kind, evaluated.settings, self.working);
+        Ok((backend, evaluated.variables))
+    }
+
+    pub(crate) fn var_files(&self, declared: &Declaration) -> Vec<PathBuf> {
+        let files = declared.var_files.iter();
+        files.map(|file| self.source.join(file)).collect()
+    }
+}
+
+impl Site {
+    pub(crate) fn of(lookup: &Lookup, caller: &Caller) -> Result<Self> {
+        let (origin, working) = (lookup.origin(caller), caller.directory());
+        let saved = Backend::saved(working, &caller.data_directory());
+        let mut site = Self {
+            backend: saved.unwrap_or_else(|| Backend::implicit(working)),
+            working: working.to_owned(),
+            origin,
+            next_backend: None,
+            variables: StateVariables::default(),
+        };
+        let module = Module {
+            source: site.source(),
+            working,
+            context: &Context::default(),
+            inputs: &lookup.environment.inputs(),
+            init: &CommandLine::default(),
+        };
+        let is_init = caller.command.words().first() == Some(&"init");
+        let next = is_init.then(|| {
+            let init = &caller.command;
+            Module { init, ..module }.backend(&Declaration::default())
+        });
+        let next = next.and_then(Result::ok).map(|(backend, _)| backend);
+        // Without options, `tofu init` keeps the values of an earlier `-backend-config`.
+        let keeps_backend = !is_init
+            || [
+                "backend-config",
+                "reconfigure",
+                "migrate-state",
+                "force-copy",
+            ]
+            .iter()
+            .all(|name| !caller.command.has(name))
+                && caller
+                    .data_directory()
+                    .join(super::backend::STATE_FILE)
+                    .exists();
+        let backend = if keeps_backend {
+            Some(&site.backend)
+        } else {
+            next.as_ref()
+        };
+        let declared = lookup.declared(site.source())?.locations;
+        site.variables = StateVariables::of(&module, &declared, backend)?;
+        site.next_backend = next.filter(|_| !keeps_backend);
+        Ok(site)
+    }
+
+    /// The module or unit, or the working directory if that is not known.
+    pub(crate) fn source(&self) -> &Path {
+        match &self.origin {
+            Origin::Source(source) => source,
+            Origin::UnknownUnit | Origin::Dependency => &self.working,
+        }
+    }
+
+    /// The workspace whose state the caller's command reads and writes.
+    pub(crate) fn workspace<'a>(&self, caller: &'a Caller) -> &'a str {
+        let (command, backend) = (&caller.command, &self.backend);
+        // The local backend creates only a directory, which needs no key of the new workspace.
+        match command.words()[..] {
+            ["workspace", "new", .., name] if !backend.is_local() || command.has("state") => name,
+            ["workspace", "select", .., name]
+                if !backend.is_local() && command.flag("or-create") == Some(true) =>
+            {
+                name
+            }
+            ["workspace", "delete", .., name]
+                if !backend.is_local() || backend.has_local_state(name) =>
+            {
+                name
+            }
+            _ => caller.workspace(),
+        }
+    }
+
+    /// Whether the caller's `tofu init` may copy the state of a workspace other than its own.
+    pub(crate) fn may_copy_other_workspaces(&self, caller: &Caller) -> bool {
+        let command = &caller.command;
+        if command.words().first() != Some(&"init") {
+            return false;
+        }
+        let migrates = ["migrate-state", "force-copy"].map(|name| command.flag(name));
+        // Without those options, `tofu` offers to copy only the states beside the module.
+        let source = match migrates.contains(&Some(true)) {
+            true => self.backend.clone(),
+            false if self.next_backend.is_some() => Backend::implicit(&self.working),
+            false => return false,
+        };
+        if (self.next_backend.as_ref()).is_some_and(|next| next.covers(&source)) {
+            return false;
+        }
+        let is_other = |name: &String| name != caller.workspace() && source.has_local_state(name);
+        match source.kind.as_str() {
+            "http" => false,
+            "local" => source.local_workspaces().iter().any(is_other),
+            _ => true,
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! The resolver's rules for a process that loads one configuration, without an agent.
+
+use std::path::{self, Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::{Config, Context, lookup};
+
+use super::caller::Caller;
+use super::enclosing::Enclosing;
+use super::environment::Environment;
+use super::error::UnitError;
+use super::lookup::{Lookup, Origin};
+use super::resolver::{check_migration, prepare};
+use super::site::Site;
+use crate::error::Result;
+
+/// The nearest configuration of the module or Terragrunt unit that `directory` stands for.
+///
+/// # Errors
+/// If it belongs to another user, or the directory is a copy of a unit that cannot be found.
+pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
+    let environment = Environment::current();
+    let (caller, start) = (Caller::new(&environment, directory), enclosing_config());
+    let lookup = Lookup::new(environment, start.as_deref(), true);
+    let source = match lookup.origin(&caller) {
+        Origin::Source(source) => source,
+        Origin::Dependency => return Ok(None),
+        Origin::UnknownUnit => {
+            return Err(UnitError::UnknownUnit(caller.directory().to_owned()).into());
+        }
+    };
+    let own = directory.join(lookup::FILE_NAME);
+    if source == caller.directory() && own.symlink_metadata().is_ok() {
+        return Ok(Some(own));
+    }
+    lookup.candidates(&source).into_iter().next().transpose()
+}
+
+/// The configuration that the enclosing `keyhost exec` started with.
+pub fn enclosing_config() -> Option<PathBuf> {
+    Enclosing::of(&Environment::current()).map(|enclosing| enclosing.config)
+}
+
+/// Whether the enclosing `keyhost exec` has read exactly these variables files, or there are none.
+pub fn has_enclosing_files(files: &[PathBuf]) -> bool {
+    let absolute = files.iter().filter_map(|path| path::absolute(path).ok());
+    files.is_empty()
+        || Enclosing::of(&Environment::current()).is_some_and(|it| absolute.eq(it.var_files))
+}
+
+/// Loads a configuration for the module in the working directory. `is_found` says that it came
+/// from [`find_config`].
+///
+/// # Errors
+/// [`Error::Config`](crate::Error::Config) if it is invalid.
+pub fn load_config(
+    path: &Path,
+    is_found: bool,
+    inputs: &Inputs,
+    workspace: &str,
+) -> Result<Config> {
+    let environment = Environment::current();
+    let caller = Caller::new(&environment, Path::new("")).in_workspace(workspace);
+    load(
+        Lookup::new(environment, Some(path), is_found),
+        path,
+        inputs,
+        &caller,
+    )
+}
+
+/// Like [`load_config`], for the state that the parent process, `tofu`, works on.
+///
+/// # Errors
+/// Also [`Error::Unit`](crate::Error::Unit) if that is not one state.
+pub fn load_config_for_tofu(path: &Path, is_found: bool, inputs: &Inputs) -> Result<Config> {
+    let environment = Environment::current();
+    let caller = Caller::started_by_tofu(&environment);
+    load(
+        Lookup::new(environment, Some(path), is_found),
+        path,
+        inputs,
+        &caller,
+    )
+}
+
+fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result<Config> {
+    let (site, enclosing) = (
+        Site::of(&lookup, caller)?,
+        Enclosing::of(&lookup.environment),
+    );
+    let context = Context::default().workspace(site.workspace(caller));
+    let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
+    let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;
+    check_migration(&config, &site, caller)?;
+    Ok(config)
+}

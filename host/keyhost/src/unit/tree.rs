@@ -1,0 +1,138 @@
+//! Lists the directories of a repository.
+
+use std::collections::VecDeque;
+use std::fs::{self, DirEntry};
+use std::io;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup;
+use keyhost_config::module::{GUARD_FILE, is_module_file};
+use keyhost_secrets::file;
+
+use super::download::MARKER;
+
+pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json"];
+pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
+pub(crate) const STACK_DIRECTORY: &str = ".terragrunt-stack";
+
+/// Directories that hold only what a tool downloaded.
+const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
+
+/// A [`Tree`] is listed on the way to a key, so it stops after this many directory entries.
+const MAXIMUM_ENTRIES: usize = 100_000;
+
+/// The names in one directory, sorted.
+#[derive(Clone, Default)]
+pub(crate) struct Listing {
+    pub(crate) path: PathBuf,
+    pub(crate) files: Vec<String>,
+    pub(crate) directories: Vec<PathBuf>,
+    /// Symbolic links to directories.
+    pub(crate) links: Vec<PathBuf>,
+    pub(crate) is_repository: bool,
+}
+
+impl Listing {
+    pub(crate) fn read(path: &Path) -> io::Result<Self> {
+        let mut listing = Self {
+            path: path.to_owned(),
+            ..Self::default()
+        };
+        let mut entries = fs::read_dir(path.join("."))?.collect::<io::Result<Vec<_>>>()?;
+        entries.sort_by_key(DirEntry::file_name);
+        for entry in entries {
+            let (name, kind) = (entry.file_name(), entry.file_type()?);
+            let (path, name) = (path.join(&name), name.to_string_lossy());
+            listing.is_repository |= name == ".git";
+            match &*name {
+                name if DOWNLOADS.contains(&name) => {}
+                _ if kind.is_dir() => listing.directories.push(path),
+                _ if kind.is_symlink() && path.is_dir() => listing.links.push(path),
+                _ => listing.files.push(name.into_owned()),
+            }
+        }
+        Ok(listing)
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.files.iter().any(|file| file == name)
+    }
+
+    pub(crate) fn is_module(&self) -> bool {
+        let mut names = self.files.iter();
+        names.any(|name| is_module_file(name) && name != GUARD_FILE && !name.starts_with('.'))
+    }
+
+    pub(crate) fn is_unit(&self) -> bool {
+        UNIT_FILES.iter().any(|name| self.has(name))
+    }
+
+    pub(crate) fn is_stack(&self) -> bool {
+        self.has(STACK_FILE)
+    }
+
+    /// Whether Terragrunt or `tofu init` put copies of modules here.
+    pub(crate) fn is_download(&self) -> bool {
+        // `TF_DATA_DIR` gives `.terraform` any name.
+        let is_manifest = || {
+            let text = file::read(&self.path.join("modules.json"), 4 << 20);
+            text.is_ok_and(|text| text.starts_with(br#"{"Modules":["#))
+        };
+        self.has(MARKER)
+            || self.path.ends_with(".terragrunt-cache")
+            || self.has("modules.json") && is_manifest()
+    }
+}
+
+/// The directories that can affect a command, nearest to the top first.
+pub(crate) struct Tree {
+    pub(crate) listings: Vec<Listing>,
+    /// Every `keyhost.hcl` that is not a copy.
+    pub(crate) configs: Vec<PathBuf>,
+    /// Every Terragrunt unit that is not a copy.
+    pub(crate) units: Vec<PathBuf>,
+    pub(crate) is_complete: bool,
+}
+
+impl Tree {
+    /// Skips links, unreadable directories, and hidden ones except Terragrunt's.
+    pub(crate) fn read(top: &Path) -> Self {
+        let mut tree = Self {
+            listings: Vec::new(),
+            configs: Vec::new(),
+            units: Vec::new(),
+            is_complete: true,
+        };
+        let (mut queue, mut entries) = (VecDeque::from([(top.to_owned(), false)]), 0);
+        while let Some((path, is_copy)) = queue.pop_front() {
+            if entries > MAXIMUM_ENTRIES {
+                tree.is_complete = false;
+                break;
+            }
+            let Ok(listing) = Listing::read(&path) else {
+                continue;
+            };
+            entries += listing.files.len() + listing.directories.len();
+            let is_copy = is_copy || listing.is_download();
+            if !is_copy && listing.has(lookup::FILE_NAME) {
+                tree.configs.push(path.join(lookup::FILE_NAME));
+            }
+            if !is_copy && listing.is_unit() {
+                tree.units.push(path);
+            }
+            let children = listing.directories.iter().filter(|child| {
+                let name = child.file_name().unwrap_or_default().as_encoded_bytes();
+                !name.starts_with(b".") || name.starts_with(b".terragrunt-")
+            });
+            queue.extend(children.map(|child| (child.clone(), is_copy)));
+            tree.listings.push(listing);
+        }
+        tree
+    }
+}
+
+/// The root of the Git repository that contains an absolute path.
+pub(crate) fn repository(directory: &Path) -> Option<&Path> {
+    let mut parents = directory.ancestors();
+    parents.find(|parent| parent.join(".git").exists())
+}
