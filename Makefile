@@ -5,6 +5,7 @@
 # make guests         build the guests of every language into target/guests
 # make components     rebuild the bundled components
 # make secrecy        run a million random programs that look for a secret
+# make sequences      check 200 generated repositories and command sequences against a model
 # make endurance      run the tests that take hours
 # make bench          measure the release build and write docs/benchmarks.md; see also bench-smoke
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
@@ -37,7 +38,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance fuzz test transcripts guests components bindings secrecy bench bench-smoke setup tools keyhost clean
+.PHONY: demo endurance sequences fuzz test transcripts guests components bindings secrecy bench bench-smoke setup tools keyhost clean
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components compat
 
 secrecy: guests
@@ -46,6 +47,12 @@ secrecy: guests
 endurance: guests fuzz
 	KEYHOST_CALLS=100000 $(CARGO) test --locked --workspace --test many_calls
 	$(CARGO) test --locked --workspace --test program -- --ignored
+	$(MAKE) sequences
+
+# Generated repositories and command sequences, checked against a model.
+SEQUENCES ?= 200
+sequences: tools
+	KEYHOST_SEQUENCES=$(SEQUENCES) $(CARGO) test --locked --workspace --test model -- --nocapture
 
 # Seconds per fuzz target. Failing inputs are saved in host/fuzz/artifacts.
 FUZZ_SECONDS ?= 600

@@ -1,0 +1,251 @@
+//! A generated case: a repository, and what its team does with it.
+//!
+//! The first variant of each enum is the simplest, because shrinking moves towards it.
+
+/// The directories that can have a configuration. The first is the root of the repository.
+pub(crate) const ZONES: [&str; 3] = ["", "live/prod", "live/lab"];
+pub(crate) const ROOT: usize = 0;
+pub(crate) const ENVIRONMENTS: [&str; 2] = ["dev", "prod"];
+pub(crate) const WORKSPACES: [&str; 2] = ["default", "staging"];
+
+#[derive(Clone, Debug)]
+pub(crate) struct Case {
+    pub(crate) repository: Repository,
+    /// The first applies, so that most steps have a state to act on.
+    pub(crate) setup: Vec<Apply>,
+    pub(crate) steps: Vec<Step>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Repository {
+    /// One for each of [`ZONES`].
+    pub(crate) configs: [Config; 3],
+    pub(crate) input: Input,
+    pub(crate) modules: Vec<Module>,
+    /// The source of the Terragrunt units has a `keyhost.hcl`, which must never apply.
+    pub(crate) decoy: bool,
+    /// That source has an empty backend block. Otherwise Terragrunt generates the block.
+    pub(crate) source_has_backend: bool,
+    /// An example with a partial backend exists, and the root configuration excludes it.
+    pub(crate) example: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Config {
+    pub(crate) exists: bool,
+    pub(crate) selector: Selector,
+    pub(crate) enforced: bool,
+    /// The label of the `age` block. A block only finds the metadata stored under its own label.
+    pub(crate) provider: &'static str,
+    /// The file itself names one more recipient, so that an edit can change the readers.
+    pub(crate) auditor: bool,
+}
+
+/// What chooses a configuration's recipients file.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Selector {
+    Fixed,
+    Variable,
+    Workspace,
+}
+
+/// How the team sets the variable of [`Selector::Variable`].
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Input {
+    Default,
+    Environment,
+    Flag,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Module {
+    /// Steps refer to this number, so that they keep their module while shrinking removes others.
+    pub(crate) slot: usize,
+    pub(crate) zone: usize,
+    pub(crate) kind: Kind,
+    pub(crate) has_workspaces: bool,
+    pub(crate) has_child: bool,
+    pub(crate) protection: Protection,
+    /// Which [`ENVIRONMENTS`] of a partial backend are in a `states` block.
+    pub(crate) declared: [bool; 2],
+    /// The index of the unit whose output this unit reads.
+    pub(crate) dependency: Option<usize>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Kind {
+    NoBackend,
+    CompleteBackend,
+    PartialBackend,
+    Unit,
+    Stack,
+}
+
+/// The committed files that keep plain `tofu` from writing plaintext.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Protection {
+    Guard,
+    Block,
+    GuardAndBlock,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Step {
+    Apply(Apply),
+    /// Changes the recipients file of a module's workspace.
+    AddReader {
+        slot: usize,
+        workspace: usize,
+    },
+    RemoveReader {
+        slot: usize,
+        workspace: usize,
+    },
+    Rekey {
+        in_exec: bool,
+        download: Download,
+    },
+    Edit {
+        slot: usize,
+        edit: Edit,
+    },
+    /// Declares one more environment of a partial backend.
+    Declare {
+        environment: usize,
+    },
+    /// Gives a directory that used the root configuration one of its own.
+    Nest,
+    FreshClone,
+}
+
+/// Choices that do not fit the module are ignored.
+#[derive(Clone, Debug)]
+pub(crate) struct Apply {
+    pub(crate) slot: usize,
+    pub(crate) environment: usize,
+    pub(crate) workspace: usize,
+    /// Uses `tofu workspace select` instead of `TF_WORKSPACE`.
+    pub(crate) selects: bool,
+    pub(crate) start: Start,
+    /// Uses the committed block instead of `exec`.
+    pub(crate) plain: bool,
+    /// Applies every Terragrunt unit with one command.
+    pub(crate) all: bool,
+    pub(crate) download: Download,
+    /// Happens after `exec` has started, and before `tofu` does.
+    pub(crate) edit: Option<Edit>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Start {
+    InModule,
+    /// With `-chdir`, or Terragrunt's `--working-dir`.
+    FromRoot,
+    Script,
+    /// `exec` in the root starts `exec` in the module, and both get the variable.
+    Nested,
+    /// As `Nested`, but only the outer `exec` gets the variable.
+    NestedInheriting,
+}
+
+/// The value of `TG_DOWNLOAD_DIR`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Download {
+    Unset,
+    OutsideCheckout,
+    InsideCheckout,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Edit {
+    /// Updates the time of every `keyhost.hcl`.
+    Touch,
+    /// Adds or removes the auditor in the module's configuration.
+    Change,
+}
+
+impl Repository {
+    /// The index of the module in `slot`, or of the first one if that slot is empty.
+    pub(crate) fn module_in(&self, slot: usize) -> usize {
+        let position = self.modules.iter().position(|module| module.slot == slot);
+        position.unwrap_or(0)
+    }
+
+    /// The zone of the nearest configuration.
+    pub(crate) fn zone_of(&self, module: usize) -> usize {
+        let zone = self.modules[module].zone;
+        if self.configs[zone].exists {
+            zone
+        } else {
+            ROOT
+        }
+    }
+
+    pub(crate) fn config_of(&self, module: usize) -> &Config {
+        &self.configs[self.zone_of(module)]
+    }
+
+    /// Whether the configuration declares a variable that commands are given.
+    pub(crate) fn takes_input(&self, zone: usize) -> bool {
+        let config = &self.configs[zone];
+        config.exists && config.selector == Selector::Variable && self.input != Input::Default
+    }
+
+    pub(crate) fn zones(&self) -> impl Iterator<Item = usize> {
+        (0..ZONES.len()).filter(|zone| self.configs[*zone].exists)
+    }
+
+    pub(crate) fn has(&self, kind: Kind) -> bool {
+        self.modules.iter().any(|module| module.kind == kind)
+    }
+
+    pub(crate) fn uses_terragrunt(&self) -> bool {
+        self.modules.iter().any(Module::is_terragrunt)
+    }
+}
+
+impl Module {
+    pub(crate) fn name(&self) -> String {
+        let prefix = match self.kind {
+            Kind::Unit => "unit",
+            Kind::Stack => "stack",
+            _ => "app",
+        };
+        format!("{prefix}{}", self.slot)
+    }
+
+    pub(crate) fn directory(&self) -> String {
+        match self.zone {
+            ROOT => format!("live/{}", self.name()),
+            zone => format!("{}/{}", ZONES[zone], self.name()),
+        }
+    }
+
+    pub(crate) fn is_terragrunt(&self) -> bool {
+        matches!(self.kind, Kind::Unit | Kind::Stack)
+    }
+
+    pub(crate) fn has_block(&self) -> bool {
+        self.protection != Protection::Guard
+    }
+
+    pub(crate) fn is_undeclared(&self) -> bool {
+        self.kind == Kind::PartialBackend && !self.declared.contains(&true)
+    }
+
+    /// A partial backend has a location per environment, and a stack has a unit per environment.
+    pub(crate) fn environments(&self) -> usize {
+        match self.kind {
+            Kind::PartialBackend | Kind::Stack => ENVIRONMENTS.len(),
+            _ => 1,
+        }
+    }
+
+    pub(crate) fn workspaces(&self) -> usize {
+        if self.has_workspaces {
+            WORKSPACES.len()
+        } else {
+            1
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! Names the situations that a plan reaches. This needs only the model.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::case::{Download, Edit, Kind, ROOT, Start};
+use crate::model::Model;
+use crate::plan::{Action, Launch, Refusal, Rekey, Stage};
+
+pub(crate) const DOWNLOAD_NESTED: &str =
+    "apply: TG_DOWNLOAD_DIR, nested configuration, from the root";
+pub(crate) const DOWNLOAD_DECOY: &str = "apply: TG_DOWNLOAD_DIR, decoy in the source";
+pub(crate) const DOWNLOAD_DEPENDENCY: &str =
+    "apply: TG_DOWNLOAD_DIR, dependency with other readers";
+pub(crate) const TOUCH_WITH_INPUT: &str =
+    "apply: touch during exec, readers depend on its variable";
+pub(crate) const CHANGE_REFUSED: &str = "apply: refused, change during exec";
+pub(crate) const PARENT_KEY_REFUSED: &str = "apply: refused, parent's key";
+pub(crate) const PLAIN: &str = "apply: committed block";
+pub(crate) const WORKSPACE_READERS: &str = "apply: readers of a second workspace";
+pub(crate) const UNKNOWN_BESIDE_UNIT: &str = "status: fails only for a state unknown beside a unit";
+pub(crate) const CLONED_STACK: &str = "status: applied stack in a fresh clone";
+pub(crate) const REKEY_DECLARED: &str = "rekey: stale state of a declared environment";
+pub(crate) const REKEY_BLOCK: &str = "rekey: state with a committed block";
+pub(crate) const REKEY_PARENT_KEY: &str = "rekey: state with the parent's key";
+pub(crate) const MIGRATION: &str = "rekey: --migrate-from parent";
+
+pub(crate) type Situations = BTreeSet<&'static str>;
+
+pub(crate) fn situations(stages: &[Stage]) -> Situations {
+    let mut found = Situations::new();
+    for (before, Stage { action, model }) in stages.iter().zip(&stages[1..]) {
+        let conditions = match action {
+            Action::Apply(launch) => apply(&before.model, model, launch),
+            Action::Rekey(options) => rekey(&before.model, *options),
+            Action::Status(_) => status(model, before.action == Action::FreshClone),
+            _ => Vec::new(),
+        };
+        found.extend(
+            conditions
+                .into_iter()
+                .filter_map(|(name, holds)| holds.then_some(name)),
+        );
+    }
+    found
+}
+
+/// A table of how many of the sequences reached each situation.
+pub(crate) fn summary(sequences: &[Situations]) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for situation in sequences.iter().flatten() {
+        *counts.entry(situation).or_default() += 1;
+    }
+    counts
+        .iter()
+        .map(|(situation, count)| format!("{count:6}  {situation}\n"))
+        .collect()
+}
+
+type Conditions = Vec<(&'static str, bool)>;
+
+fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
+    match launch.refusal {
+        Some(Refusal::ChangedConfiguration) => return vec![(CHANGE_REFUSED, true)],
+        Some(Refusal::ParentKey) => return vec![(PARENT_KEY_REFUSED, true)],
+        None => {}
+    }
+    let (repository, id, start) = (&model.repository, launch.state, launch.start);
+    let (module, zone) = (
+        &repository.modules[id.module],
+        repository.zone_of(id.module),
+    );
+    let (downloads, has_input) = (
+        launch.download != Download::Unset,
+        repository.takes_input(zone),
+    );
+    let from_root = matches!(start, Start::FromRoot | Start::Script);
+    let upstream_zone = module.dependency.map(|unit| repository.zone_of(unit));
+    let inherits = start == Start::NestedInheriting;
+    vec![
+        (DOWNLOAD_NESTED, downloads && zone != ROOT && from_root),
+        (DOWNLOAD_DECOY, downloads && repository.decoy),
+        (
+            DOWNLOAD_DEPENDENCY,
+            downloads && upstream_zone.is_some_and(|other| other != zone),
+        ),
+        (
+            TOUCH_WITH_INPUT,
+            launch.edit == Some(Edit::Touch) && has_input && !inherits,
+        ),
+        (PLAIN, launch.plain),
+        (
+            WORKSPACE_READERS,
+            model.list_of(id.module, id.workspace) != model.list_of(id.module, 0),
+        ),
+        (
+            "apply: change during exec takes effect",
+            launch.edit == Some(Edit::Change),
+        ),
+        (
+            "apply: in the module",
+            start == Start::InModule && !launch.plain,
+        ),
+        (
+            "apply: -chdir",
+            start == Start::FromRoot && !module.is_terragrunt(),
+        ),
+        ("apply: script", start == Start::Script),
+        ("apply: nested exec", start == Start::Nested || inherits),
+        (
+            "apply: nested exec inherits the variable",
+            inherits && has_input,
+        ),
+        ("apply: Terragrunt unit", module.kind == Kind::Unit),
+        (
+            "apply: Terragrunt unit with a dependency",
+            module.dependency.is_some(),
+        ),
+        ("apply: Terragrunt stack", module.kind == Kind::Stack),
+        ("apply: Terragrunt run --all", launch.all),
+        ("apply: stale state", before.is_stale(id)),
+        (
+            "apply: state with the parent's key",
+            before.has_parent_key(id),
+        ),
+    ]
+}
+
+fn rekey(before: &Model, options: Rekey) -> Conditions {
+    let (modules, stale, covered) = (&before.repository.modules, before.stale(), before.covered());
+    let has_input = |module| {
+        before
+            .repository
+            .takes_input(before.repository.zone_of(module))
+    };
+    let moves = |id| before.has_parent_key(id) && !before.needs_migration(id);
+    vec![
+        (
+            REKEY_DECLARED,
+            stale
+                .iter()
+                .any(|id| modules[id.module].declared[id.environment]),
+        ),
+        (
+            REKEY_BLOCK,
+            covered.iter().any(|id| modules[id.module].has_block()),
+        ),
+        (MIGRATION, options.migrates),
+        ("rekey: stale state", !stale.is_empty()),
+        (
+            "rekey: stale state in a clone",
+            !stale.is_empty() && before.clones > 0,
+        ),
+        (REKEY_PARENT_KEY, covered.iter().any(|id| moves(*id))),
+        ("rekey: unknown directory", !before.unknown().is_empty()),
+        (
+            "rekey: inside exec, inherits the variable",
+            options.in_exec && covered.iter().any(|id| has_input(id.module)),
+        ),
+    ]
+}
+
+fn status(model: &Model, is_fresh: bool) -> Conditions {
+    let (repository, stale, unknown) = (&model.repository, model.stale(), model.unknown());
+    let states = || {
+        model
+            .states
+            .keys()
+            .map(|id| (id.module, &repository.modules[id.module]))
+    };
+    let has_unknown_state = states().any(|(index, _)| unknown.contains(&index));
+    vec![
+        (
+            UNKNOWN_BESIDE_UNIT,
+            has_unknown_state && stale.is_empty() && repository.has(Kind::Unit),
+        ),
+        (
+            CLONED_STACK,
+            is_fresh && states().any(|(_, module)| module.kind == Kind::Stack),
+        ),
+        ("status: passes", stale.is_empty() && unknown.is_empty()),
+        ("status: fails for a stale state", !stale.is_empty()),
+        (
+            "status: fails for an unknown directory",
+            !unknown.is_empty(),
+        ),
+        ("status: fresh clone", is_fresh),
+        (
+            "status: warns that only one location is covered",
+            states().any(|(index, module)| module.is_undeclared() && !unknown.contains(&index)),
+        ),
+    ]
+}

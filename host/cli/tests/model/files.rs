@@ -1,0 +1,240 @@
+//! The files of a generated repository, and the paths of its states.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::case::{ENVIRONMENTS, Kind, Module, ROOT, Repository, Selector, WORKSPACES, ZONES};
+use crate::identities::Identities;
+use crate::model::{AUDITOR, DECOY, List, Model, OPERATOR, StateId};
+
+/// The module that every Terragrunt unit uses.
+pub(crate) const SOURCE: &str = "modules/service";
+/// The unit that every stack copies.
+pub(crate) const CATALOG: &str = "catalog/service";
+pub(crate) const CHILD: &str = "modules/network";
+pub(crate) const EXAMPLE: &str = "examples/basic";
+
+const IGNORED: &str = ".terraform\n.terragrunt-cache\n.terragrunt-stack\n.downloads\n*.backup\n";
+const EMPTY_BACKEND: &str = "terraform {\n  backend \"local\" {}\n}\n";
+const MAIN: &str = r#"variable "revision" { default = "0" }
+resource "terraform_data" "main" { input = var.revision }
+output "revision" { value = var.revision }
+"#;
+const UNIT: &str = r#"include "root" { path = find_in_parent_folders("root.hcl") }
+terraform { source = "${get_repo_root()}/modules/service" }
+"#;
+
+/// Contents by path in the checkout.
+pub(crate) type Files = BTreeMap<PathBuf, String>;
+
+pub(crate) fn config_path(zone: usize) -> PathBuf {
+    Path::new(ZONES[zone]).join("keyhost.hcl")
+}
+
+pub(crate) fn list_path((zone, name): List) -> PathBuf {
+    Path::new(ZONES[zone]).join(format!("readers/{name}.txt"))
+}
+
+pub(crate) fn backend_file(environment: usize) -> String {
+    format!("env/{}.tfbackend", ENVIRONMENTS[environment])
+}
+
+/// Relative to the checkout for a module without a backend, which keeps its states in Git.
+pub(crate) fn state_path(repository: &Repository, backend: &Path, id: StateId) -> PathBuf {
+    let module = &repository.modules[id.module];
+    let base = match module.kind {
+        Kind::NoBackend => PathBuf::from(module.directory()),
+        _ => backend.join(location_name(module, id.environment)),
+    };
+    match id.workspace {
+        0 => base.join("terraform.tfstate"),
+        other => base.join(format!(
+            "terraform.tfstate.d/{}/terraform.tfstate",
+            WORKSPACES[other]
+        )),
+    }
+}
+
+fn location_name(module: &Module, environment: usize) -> String {
+    match module.environments() {
+        1 => module.name(),
+        _ => format!("{}-{}", module.name(), ENVIRONMENTS[environment]),
+    }
+}
+
+/// Everything but the guards and committed blocks, which keyhost prints.
+pub(crate) fn render(model: &Model, backend: &Path, identities: &Identities) -> Files {
+    let repository = &model.repository;
+    let mut files = Files::from([(".gitignore".into(), IGNORED.to_owned())]);
+    for (list, readers) in &model.lists {
+        let line = |name: &String| format!("{} {name}\n", identities.recipient(name));
+        files.insert(list_path(*list), readers.iter().map(line).collect());
+    }
+    for zone in repository.zones() {
+        files.insert(config_path(zone), config(repository, zone, identities));
+    }
+    for module in &repository.modules {
+        add_module(&mut files, repository, module, backend);
+    }
+    if repository.uses_terragrunt() {
+        add_terragrunt(&mut files, repository, backend, identities);
+    }
+    if repository.example {
+        files.insert(
+            Path::new(EXAMPLE).join("main.tf"),
+            format!("{EMPTY_BACKEND}{MAIN}"),
+        );
+    }
+    files
+}
+
+fn config(repository: &Repository, zone: usize, identities: &Identities) -> String {
+    let config = &repository.configs[zone];
+    let (variable, list) = match config.selector {
+        Selector::Fixed => ("", "team"),
+        Selector::Variable => ("variable \"env\" { default = \"dev\" }\n", "${var.env}"),
+        Selector::Workspace => ("", "${terraform.workspace}"),
+    };
+    let mut recipients = format!("recipients_file = \"readers/{list}.txt\"");
+    if config.auditor {
+        recipients += &format!("\n    recipients = [\"{}\"]", identities.recipient(AUDITOR));
+    }
+    let encryption = encryption(config.provider, &recipients, config.enforced);
+    format!("{variable}{encryption}{}", declarations(repository, zone))
+}
+
+fn encryption(provider: &str, recipients: &str, enforced: bool) -> String {
+    format!(
+        r#"encryption {{
+  key_provider "age" "{provider}" {{
+    {recipients}
+  }}
+  method "aes_gcm" "main" {{ keys = key_provider.age.{provider} }}
+  state {{
+    method   = method.aes_gcm.main
+    enforced = {enforced}
+  }}
+  plan {{ method = method.aes_gcm.main }}
+}}
+"#
+    )
+}
+
+fn declarations(repository: &Repository, zone: usize) -> String {
+    let mut body = String::new();
+    if zone == ROOT && repository.example {
+        body += "  exclude = [\"examples/**\"]\n";
+    }
+    for (index, module) in repository.modules.iter().enumerate() {
+        // Any configuration above a module may declare it, so half of them use the root's.
+        let home = [repository.zone_of(index), ROOT][module.slot % 2];
+        let directory = module.directory();
+        let label = directory
+            .trim_start_matches(ZONES[home])
+            .trim_start_matches('/');
+        for environment in (0..ENVIRONMENTS.len()).filter(|n| home == zone && module.declared[*n]) {
+            let file = backend_file(environment);
+            body += &format!("  module \"{label}\" {{ backend_config = [\"{file}\"] }}\n");
+        }
+    }
+    match body.is_empty() {
+        true => body,
+        false => format!("states {{\n{body}}}\n"),
+    }
+}
+
+fn add_module(files: &mut Files, repository: &Repository, module: &Module, backend: &Path) {
+    let directory = PathBuf::from(module.directory());
+    let settings = |environment| {
+        let base = backend.join(location_name(module, environment));
+        let base = base.display();
+        format!(
+            "path = \"{base}/terraform.tfstate\"\nworkspace_dir = \"{base}/terraform.tfstate.d\"\n"
+        )
+    };
+    let root = "../".repeat(directory.components().count());
+    let mut add = |name: &str, text: String| files.insert(directory.join(name), text);
+    match module.kind {
+        Kind::NoBackend => {}
+        Kind::CompleteBackend => {
+            let block = format!(
+                "terraform {{\nbackend \"local\" {{\n{}}}\n}}\n",
+                settings(0)
+            );
+            add("backend.tf", block);
+        }
+        Kind::PartialBackend => {
+            add("backend.tf", EMPTY_BACKEND.to_owned());
+            for environment in 0..ENVIRONMENTS.len() {
+                add(&backend_file(environment), settings(environment));
+            }
+        }
+        Kind::Unit => {
+            let path = |unit: usize| format!("{root}{}", repository.modules[unit].directory());
+            let dependency = module.dependency.map(|unit| dependency(&path(unit)));
+            add(
+                "terragrunt.hcl",
+                format!("{UNIT}{}", dependency.unwrap_or_default()),
+            );
+        }
+        Kind::Stack => {
+            let units = (0..ENVIRONMENTS.len()).map(|environment| {
+                let name = location_name(module, environment);
+                format!(
+                    "unit \"{name}\" {{\n  source = \"{root}{CATALOG}\"\n  path = \"{name}\"\n}}\n"
+                )
+            });
+            add("terragrunt.stack.hcl", units.collect());
+        }
+    }
+    if !module.is_terragrunt() {
+        add("main.tf", MAIN.to_owned());
+    }
+    if module.has_child {
+        add(
+            "network.tf",
+            format!("module \"network\" {{ source = \"{root}{CHILD}\" }}\n"),
+        );
+        files.insert(Path::new(CHILD).join("main.tf"), MAIN.to_owned());
+    }
+}
+
+fn dependency(path: &str) -> String {
+    format!(
+        r#"dependency "upstream" {{
+  config_path  = "{path}"
+  mock_outputs = {{ revision = "0" }}
+  mock_outputs_allowed_terraform_commands = ["init", "validate", "plan"]
+}}
+inputs = {{ upstream = dependency.upstream.outputs.revision }}
+"#
+    )
+}
+
+fn add_terragrunt(files: &mut Files, repository: &Repository, backend: &Path, keys: &Identities) {
+    let source = Path::new(SOURCE);
+    files.insert(source.join("main.tf"), MAIN.to_owned());
+    let mut root = "remote_state {\n  backend = \"local\"\n".to_owned();
+    if repository.source_has_backend {
+        files.insert(source.join("backend.tf"), EMPTY_BACKEND.to_owned());
+    } else {
+        root += "  generate = { path = \"backend.tf\", if_exists = \"overwrite\" }\n";
+    }
+    let path = backend.join("${basename(get_terragrunt_dir())}/terraform.tfstate");
+    root += &format!("  config = {{ path = \"{}\" }}\n}}\n", path.display());
+    files.insert("root.hcl".into(), root);
+    if repository.has(Kind::Stack) {
+        files.insert(Path::new(CATALOG).join("terragrunt.hcl"), UNIT.to_owned());
+    }
+    if repository.decoy {
+        // The operator can use this key, so choosing it would succeed without an error.
+        let recipients = format!(
+            "recipients = {:?}",
+            [OPERATOR, DECOY].map(|n| keys.recipient(n))
+        );
+        files.insert(
+            source.join("keyhost.hcl"),
+            encryption("team", &recipients, false),
+        );
+    }
+}

@@ -1,0 +1,130 @@
+//! Finds out who can read a state, with the `age` program and AES-GCM but without keyhost.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::fs;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use aes_gcm::aead::Aead;
+use aes_gcm::{Aes256Gcm, KeyInit};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
+
+use crate::model::Readers;
+
+const NONCE_LENGTH: usize = 12;
+
+pub(crate) struct Identities {
+    directory: PathBuf,
+    recipients: BTreeMap<String, String>,
+    /// The data key that each identity unwraps, by armored age file.
+    unwrapped: HashMap<String, Vec<(String, Vec<u8>)>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Decrypted {
+    pub(crate) readers: Readers,
+    pub(crate) revision: Option<usize>,
+}
+
+impl Identities {
+    pub(crate) fn generate(directory: &Path, names: Readers) -> Self {
+        let recipients = names.into_iter().map(|name| {
+            let output = Command::new("age-keygen")
+                .output()
+                .expect("age-keygen is installed");
+            let identity = String::from_utf8_lossy(&output.stdout);
+            let recipient = identity
+                .lines()
+                .find_map(|line| line.strip_prefix("# public key: "));
+            fs::write(directory.join(&name), &output.stdout).expect("write an identity");
+            (
+                name,
+                recipient
+                    .expect("age-keygen prints the public key")
+                    .to_owned(),
+            )
+        });
+        Self {
+            directory: directory.to_owned(),
+            recipients: recipients.collect(),
+            unwrapped: HashMap::new(),
+        }
+    }
+
+    pub(crate) fn recipient(&self, name: &str) -> &str {
+        &self.recipients[name]
+    }
+
+    /// Tries every identity on every wrapped key. Returns `None` for a state in plaintext.
+    pub(crate) fn decrypt(&mut self, state: &[u8]) -> Option<Decrypted> {
+        let envelope: Value = serde_json::from_slice(state).ok()?;
+        let payload = STANDARD.decode(envelope["encrypted_data"].as_str()?).ok()?;
+        let mut wrapped_keys = BTreeSet::new();
+        find_wrapped_keys(&envelope["meta"], &mut wrapped_keys);
+        let mut decrypted = Decrypted::default();
+        for wrapped in wrapped_keys {
+            let keys = self.unwrapped.entry(wrapped).or_insert_with_key(|wrapped| {
+                let names = self.recipients.keys();
+                let key = |name| unwrap_key(&self.directory.join(name), wrapped);
+                names
+                    .filter_map(|name| Some((name.clone(), key(name)?)))
+                    .collect()
+            });
+            for (name, key) in keys {
+                if let Some(state) = decrypt_payload(key, &payload) {
+                    let revision = state["outputs"]["revision"]["value"].as_str();
+                    decrypted.revision = revision.and_then(|number| number.parse().ok());
+                    decrypted.readers.insert(name.clone());
+                }
+            }
+        }
+        Some(decrypted)
+    }
+}
+
+/// Searches all layers of JSON and base64, because a forgotten copy of a key also grants access.
+fn find_wrapped_keys(value: &Value, found: &mut BTreeSet<String>) {
+    match value {
+        Value::Object(fields) => fields
+            .values()
+            .for_each(|field| find_wrapped_keys(field, found)),
+        Value::Array(items) => items.iter().for_each(|item| find_wrapped_keys(item, found)),
+        Value::String(text) if text.starts_with("-----BEGIN AGE") => {
+            found.insert(text.clone());
+        }
+        Value::String(text) => {
+            let bytes = STANDARD
+                .decode(text)
+                .unwrap_or_else(|_| text.clone().into());
+            if let Ok(inner) = serde_json::from_slice(&bytes) {
+                find_wrapped_keys(&inner, found);
+            }
+        }
+        _ => {}
+    }
+}
+
+fn unwrap_key(identity: &Path, wrapped: &str) -> Option<Vec<u8>> {
+    let mut age = Command::new("age")
+        .args(["--decrypt", "--identity"])
+        .arg(identity)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .expect("age is installed");
+    let input = age.stdin.as_mut().expect("a pipe");
+    input.write_all(wrapped.as_bytes()).expect("write to age");
+    let output = age.wait_with_output().expect("wait for age");
+    output.status.success().then_some(output.stdout)
+}
+
+fn decrypt_payload(key: &[u8], payload: &[u8]) -> Option<Value> {
+    let (nonce, ciphertext) = payload.split_first_chunk::<NONCE_LENGTH>()?;
+    let cipher = Aes256Gcm::new_from_slice(key).ok()?;
+    let plaintext = cipher.decrypt(nonce.into(), ciphertext).ok()?;
+    serde_json::from_slice(&plaintext).ok()
+}

@@ -1,0 +1,110 @@
+//! A model-based test of who can read each state.
+//!
+//! A seed generates a repository and a sequence of steps, which run with the real `tofu` and
+//! Terragrunt. After each step, the test decrypts the states without keyhost and checks that:
+//!
+//! 1. The readers of a state do not depend on how `tofu` was started.
+//! 2. If `status --check` passes, every listed state has exactly the configured readers, and every
+//!    other module is accounted for. `rekey` reaches the same states.
+//! 3. No command that succeeds leaves a state unreadable for its configuration or committed block.
+//!
+//! A command may fail only where the model expects a refusal.
+//!
+//! | Variable | Effect |
+//! |---|---|
+//! | `KEYHOST_SEQUENCES` | Runs this many seeds on all cores, instead of the fixed ones |
+//! | `KEYHOST_FIRST_SEED` | The first of those seeds (default 0) |
+//! | `KEYHOST_SHRINK_RUNS` | The most sequences to run while shrinking a failure |
+//! | `KEYHOST_PROGRAM` | The keyhost program to test |
+
+mod case;
+mod commands;
+mod coverage;
+mod describe;
+mod failure;
+mod files;
+mod generate;
+mod identities;
+mod model;
+mod plan;
+mod runner;
+mod sandbox;
+mod world;
+
+use std::thread;
+
+/// Runs each seed, after checking that it still reaches the situation that it was chosen for.
+fn run_fixed(seeds: &[(u64, &str)]) {
+    if runner::setting("KEYHOST_SEQUENCES").is_some() {
+        return;
+    }
+    for (seed, situation) in seeds {
+        let reaches = |seed: &u64| runner::situations(*seed).contains(situation);
+        assert!(
+            reaches(seed),
+            "seed {seed} no longer reaches \"{situation}\"\nhelp: use one of {:?}",
+            (0..1000).filter(reaches).take(5).collect::<Vec<_>>()
+        );
+    }
+    let mut seeds: Vec<_> = seeds.iter().map(|(seed, _)| *seed).collect();
+    seeds.dedup();
+    runner::run(&seeds, 1);
+}
+
+#[test]
+fn generated_sequences_keep_the_invariants() {
+    let Some(count) = runner::setting("KEYHOST_SEQUENCES") else {
+        return;
+    };
+    let first = runner::setting("KEYHOST_FIRST_SEED").unwrap_or(0);
+    let seeds: Vec<_> = (first..first + count).collect();
+    runner::run(
+        &seeds,
+        thread::available_parallelism().map_or(1, usize::from),
+    );
+}
+
+#[test]
+fn the_download_directory_does_not_change_the_readers() {
+    run_fixed(&[
+        (2, coverage::DOWNLOAD_DECOY),
+        (12, coverage::DOWNLOAD_NESTED),
+        (17, coverage::DOWNLOAD_DEPENDENCY),
+    ]);
+}
+
+#[test]
+fn an_edit_during_exec_does_not_lose_its_variables() {
+    run_fixed(&[
+        (4, coverage::TOUCH_WITH_INPUT),
+        (7, coverage::CHANGE_REFUSED),
+        (9, coverage::TOUCH_WITH_INPUT),
+    ]);
+}
+
+#[test]
+fn status_and_rekey_account_for_every_module() {
+    run_fixed(&[
+        (6, coverage::UNKNOWN_BESIDE_UNIT),
+        (6, coverage::CLONED_STACK),
+        (11, coverage::REKEY_DECLARED),
+    ]);
+}
+
+#[test]
+fn committed_blocks_and_workspaces_keep_their_readers() {
+    run_fixed(&[
+        (8, coverage::PLAIN),
+        (8, coverage::REKEY_BLOCK),
+        (8, coverage::WORKSPACE_READERS),
+    ]);
+}
+
+#[test]
+fn states_move_to_a_new_nested_configuration() {
+    run_fixed(&[
+        (24, coverage::REKEY_PARENT_KEY),
+        (38, coverage::PARENT_KEY_REFUSED),
+        (38, coverage::MIGRATION),
+    ]);
+}

@@ -1,0 +1,173 @@
+//! What the repository and its states should be at one moment. Nothing here runs a program.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::case::{ENVIRONMENTS, Input, Kind, Repository, Selector, WORKSPACES};
+
+/// Runs every command, and is therefore in every list.
+pub(crate) const OPERATOR: &str = "operator";
+/// The people who join and leave.
+pub(crate) const MEMBERS: [&str; 3] = ["alice", "bob", "carol"];
+pub(crate) const AUDITOR: &str = "auditor";
+/// The recipient of the configuration in the units' source.
+pub(crate) const DECOY: &str = "decoy";
+
+pub(crate) type Readers = BTreeSet<String>;
+
+/// A recipients file: its zone and its name.
+pub(crate) type List = (usize, &'static str);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct StateId {
+    pub(crate) module: usize,
+    pub(crate) environment: usize,
+    pub(crate) workspace: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct State {
+    pub(crate) readers: Readers,
+    pub(crate) provider: &'static str,
+    /// The number of the apply that wrote it, which the state holds as an output.
+    pub(crate) revision: usize,
+}
+
+/// What a module's `.terraform` directory records.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct DataDirectory {
+    pub(crate) environment: Option<usize>,
+    pub(crate) workspace: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Model {
+    pub(crate) repository: Repository,
+    pub(crate) lists: BTreeMap<List, Readers>,
+    pub(crate) states: BTreeMap<StateId, State>,
+    /// By module.
+    pub(crate) data: Vec<DataDirectory>,
+    pub(crate) applies: usize,
+    pub(crate) clones: usize,
+}
+
+impl Model {
+    pub(crate) fn new(repository: &Repository) -> Self {
+        let mut model = Self {
+            repository: repository.clone(),
+            lists: BTreeMap::new(),
+            states: BTreeMap::new(),
+            data: vec![DataDirectory::default(); repository.modules.len()],
+            applies: 0,
+            clones: 0,
+        };
+        repository.zones().for_each(|zone| model.create_lists(zone));
+        model
+    }
+
+    /// Each list has a reader that no other has, so the wrong list never gives the right readers.
+    pub(crate) fn create_lists(&mut self, zone: usize) {
+        let names: &[&str] = match self.repository.configs[zone].selector {
+            Selector::Fixed => &["team"],
+            Selector::Variable => &ENVIRONMENTS,
+            Selector::Workspace => &WORKSPACES,
+        };
+        for name in names {
+            let owner = format!("{}-{name}-owner", ["root", "prod", "lab"][zone]);
+            let readers = [OPERATOR, MEMBERS[0], MEMBERS[1], &owner].map(str::to_owned);
+            self.lists.insert((zone, name), readers.into());
+        }
+    }
+
+    pub(crate) fn list_of(&self, module: usize, workspace: usize) -> List {
+        let name = match self.repository.config_of(module).selector {
+            Selector::Fixed => "team",
+            Selector::Variable if self.repository.input == Input::Default => ENVIRONMENTS[0],
+            Selector::Variable => ENVIRONMENTS[1],
+            Selector::Workspace => WORKSPACES[workspace],
+        };
+        (self.repository.zone_of(module), name)
+    }
+
+    /// The first invariant: nothing about a command is an argument of this function.
+    pub(crate) fn configured_readers(&self, id: StateId) -> Readers {
+        let mut readers = self.lists[&self.list_of(id.module, id.workspace)].clone();
+        if self.repository.config_of(id.module).auditor {
+            readers.insert(AUDITOR.to_owned());
+        }
+        readers
+    }
+
+    pub(crate) fn write(&mut self, id: StateId, revision: usize) {
+        let state = State {
+            readers: self.configured_readers(id),
+            provider: self.repository.config_of(id.module).provider,
+            revision,
+        };
+        self.states.insert(id, state);
+    }
+
+    /// Every place where a state can be, whether or not one exists.
+    pub(crate) fn locations(&self) -> Vec<StateId> {
+        let mut locations = Vec::new();
+        for (module, details) in self.repository.modules.iter().enumerate() {
+            for environment in 0..details.environments() {
+                locations.extend((0..details.workspaces()).map(|workspace| StateId {
+                    module,
+                    environment,
+                    workspace,
+                }));
+            }
+        }
+        locations
+    }
+
+    pub(crate) fn is_stale(&self, id: StateId) -> bool {
+        let state = self.states.get(&id);
+        state.is_some_and(|state| state.readers != self.configured_readers(id))
+    }
+
+    /// Whether only the parent's key provider decrypts the state.
+    pub(crate) fn has_parent_key(&self, id: StateId) -> bool {
+        let provider = self.repository.config_of(id.module).provider;
+        let state = self.states.get(&id);
+        state.is_some_and(|state| state.provider != provider)
+    }
+
+    /// Whether every command but `rekey --migrate-from parent` must refuse the state.
+    pub(crate) fn needs_migration(&self, id: StateId) -> bool {
+        self.has_parent_key(id) && self.repository.config_of(id.module).enforced
+    }
+
+    /// Whether the module, or a unit that it reads, has a state that needs a migration.
+    pub(crate) fn is_blocked(&self, module: usize) -> bool {
+        let mut states = self.states.keys();
+        let dependency = self.repository.modules[module].dependency;
+        states.any(|id| id.module == module && self.needs_migration(*id))
+            || dependency.is_some_and(|unit| self.is_blocked(unit))
+    }
+
+    /// The existing states that `status` and `rekey` must reach.
+    pub(crate) fn covered(&self) -> Vec<StateId> {
+        let is_covered = |id: &StateId| {
+            let module = &self.repository.modules[id.module];
+            module.kind != Kind::PartialBackend
+                || module.declared[id.environment]
+                || self.data[id.module].environment == Some(id.environment)
+        };
+        self.states.keys().copied().filter(is_covered).collect()
+    }
+
+    pub(crate) fn stale(&self) -> Vec<StateId> {
+        let covered = self.covered().into_iter();
+        covered.filter(|id| self.is_stale(*id)).collect()
+    }
+
+    /// The modules whose states cannot be located.
+    pub(crate) fn unknown(&self) -> Vec<usize> {
+        let is_unknown = |module: &usize| {
+            self.repository.modules[*module].is_undeclared()
+                && self.data[*module].environment.is_none()
+        };
+        (0..self.data.len()).filter(is_unknown).collect()
+    }
+}

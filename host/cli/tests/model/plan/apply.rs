@@ -1,0 +1,140 @@
+//! Plans an apply: which states it writes, what has to run before it, and whether it is refused.
+
+use super::{Action, Planner};
+use crate::case::{Apply, Download, Edit, Kind, Start};
+use crate::model::StateId;
+
+/// An apply whose choices all fit its module.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Launch {
+    pub(crate) state: StateId,
+    pub(crate) start: Start,
+    pub(crate) plain: bool,
+    pub(crate) all: bool,
+    pub(crate) download: Download,
+    pub(crate) edit: Option<Edit>,
+    pub(crate) runs_init: bool,
+    pub(crate) runs_select: bool,
+    pub(crate) sets_workspace: bool,
+    pub(crate) refusal: Option<Refusal>,
+}
+
+/// The only reasons for which an apply may fail.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Refusal {
+    /// Changed contents must not receive the inputs of the running `exec`.
+    ChangedConfiguration,
+    /// An `enforced` configuration does not accept its parent's key.
+    ParentKey,
+}
+
+impl Planner {
+    pub(super) fn apply(&mut self, apply: &Apply) {
+        let index = self.model.repository.module_in(apply.slot);
+        let module = self.model.repository.modules[index].clone();
+        let mut launch = match module.is_terragrunt() {
+            true => self.terragrunt_launch(index, apply),
+            false => self.tofu_launch(index, apply),
+        };
+        // Mock outputs are not allowed in an apply, so a new dependency goes first.
+        if let Some(unit) = module.dependency.filter(|_| !launch.all)
+            && !self.model.states.keys().any(|id| id.module == unit)
+        {
+            self.apply(&Apply {
+                slot: self.model.repository.modules[unit].slot,
+                all: false,
+                edit: None,
+                ..apply.clone()
+            });
+        }
+        if launch.edit == Some(Edit::Change) {
+            let zone = self.model.repository.zone_of(index);
+            self.model.repository.configs[zone].auditor ^= true;
+            if self.model.repository.takes_input(zone) {
+                launch.refusal = Some(Refusal::ChangedConfiguration);
+            }
+        }
+        self.model.applies += 1;
+        if launch.refusal.is_some() {
+            self.push(Action::Apply(launch));
+            // How far `init` got before the refusal is not specified.
+            if !module.is_terragrunt() {
+                self.deinitialize(index);
+            }
+            return;
+        }
+        for id in self.model.locations() {
+            let is_terragrunt = self.model.repository.modules[id.module].is_terragrunt();
+            if id == launch.state || is_terragrunt && (launch.all || id.module == index) {
+                self.model.write(id, self.model.applies);
+            }
+        }
+        if launch.runs_init {
+            self.model.data[index].environment = Some(launch.state.environment);
+        }
+        if launch.runs_select {
+            self.model.data[index].workspace = launch.state.workspace;
+        }
+        self.push(Action::Apply(launch));
+    }
+
+    fn tofu_launch(&self, index: usize, apply: &Apply) -> Launch {
+        let (module, data) = (
+            &self.model.repository.modules[index],
+            self.model.data[index],
+        );
+        let wanted = StateId {
+            module: index,
+            environment: apply.environment % module.environments(),
+            workspace: apply.workspace % module.workspaces(),
+        };
+        // `init` may read another workspace, so only an apply to the refused state itself has a
+        // certain outcome.
+        let refused = self.model.states.keys().copied().find(|id| {
+            (id.module, id.environment) == (index, wanted.environment)
+                && self.model.needs_migration(*id)
+        });
+        let state = refused.unwrap_or(wanted);
+        let plain = apply.plain && module.has_block();
+        // `init` fails if the selected workspace does not exist in the next environment.
+        let selects = apply.selects && module.kind != Kind::PartialBackend;
+        Launch {
+            state,
+            start: if plain { Start::InModule } else { apply.start },
+            plain,
+            all: false,
+            download: Download::Unset,
+            edit: apply.edit.filter(|_| !plain),
+            runs_init: (module.kind != Kind::NoBackend || module.has_child)
+                && data.environment != Some(state.environment),
+            runs_select: selects && data.workspace != state.workspace,
+            sets_workspace: !selects && module.has_workspaces,
+            refusal: refused.map(|_| Refusal::ParentKey),
+        }
+    }
+
+    fn terragrunt_launch(&mut self, index: usize, apply: &Apply) -> Launch {
+        self.download = apply.download;
+        let model = &self.model;
+        // A refusal of only some units would leave the outcome for the others to their order.
+        let all = apply.all
+            && apply.edit != Some(Edit::Change)
+            && !(0..model.data.len()).any(|module| model.is_blocked(module));
+        Launch {
+            state: StateId {
+                module: index,
+                environment: 0,
+                workspace: 0,
+            },
+            start: if all { Start::FromRoot } else { apply.start },
+            plain: false,
+            all,
+            download: apply.download,
+            edit: apply.edit,
+            runs_init: false,
+            runs_select: false,
+            sets_workspace: false,
+            refusal: model.is_blocked(index).then_some(Refusal::ParentKey),
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Performs the actions of a plan with the real programs, and compares each result with the model.
+
+mod report;
+mod states;
+
+use std::fs;
+
+use crate::case::{Download, Edit, Protection};
+use crate::commands;
+use crate::failure::{Checked, Failure, ensure};
+use crate::files::{self, Files};
+use crate::identities::Identities;
+use crate::model::{AUDITOR, DECOY, MEMBERS, Model, Readers};
+use crate::plan::{Action, Launch, Rekey, Stage};
+use crate::sandbox::{Output, Sandbox};
+
+/// A plan that failed.
+pub(crate) struct Counterexample {
+    /// The stages up to and including the one that failed.
+    pub(crate) stages: Vec<Stage>,
+    pub(crate) failure: Failure,
+    pub(crate) transcript: Vec<String>,
+    pub(crate) last_output: String,
+}
+
+struct World {
+    sandbox: Sandbox,
+    identities: Identities,
+    transcript: Vec<String>,
+    last_output: String,
+}
+
+pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample> {
+    let sandbox = Sandbox::new();
+    let lists = stages.iter().flat_map(|stage| stage.model.lists.values());
+    let mut names: Readers = lists.flatten().cloned().collect();
+    names.extend(
+        MEMBERS
+            .into_iter()
+            .chain([AUDITOR, DECOY])
+            .map(str::to_owned),
+    );
+    let mut world = World {
+        identities: Identities::generate(&sandbox.identities(), names),
+        sandbox,
+        transcript: Vec::new(),
+        last_output: String::new(),
+    };
+    for (index, stage) in stages.iter().enumerate() {
+        if let Err(failure) = world.perform(stage) {
+            return Err(Counterexample {
+                stages: stages[..=index].to_vec(),
+                failure,
+                transcript: world.transcript,
+                last_output: world.last_output,
+            });
+        }
+    }
+    Ok(())
+}
+
+impl World {
+    fn perform(&mut self, Stage { action, model }: &Stage) -> Checked {
+        match action {
+            Action::Create => self.create(model)?,
+            Action::Write(change) => {
+                self.transcript.push(format!("# {change}"));
+                self.sandbox.write(&self.files(model));
+            }
+            Action::Touch => self.succeed(&commands::touch(&model.repository))?,
+            Action::FreshClone => {
+                self.transcript
+                    .push("# commit, and continue in a fresh clone".to_owned());
+                self.sandbox.clone_checkout(model.clones);
+            }
+            Action::Deinitialize(module) => {
+                let directory = model.repository.modules[*module].directory();
+                self.succeed(&format!("rm -rf {directory}/.terraform"))?;
+            }
+            Action::Apply(launch) => return self.apply(model, launch),
+            Action::Rekey(rekey) => return self.rekey(model, *rekey),
+            Action::Status(download) => self.status(model, *download)?,
+        }
+        self.check_states(model, &model.locations())
+    }
+
+    fn files(&self, model: &Model) -> Files {
+        files::render(model, &self.sandbox.backend(), &self.identities)
+    }
+
+    fn shell(&mut self, command: &str) -> Output {
+        let output = self.sandbox.run(command);
+        let note = if output.succeeded { "" } else { "  # failed" };
+        self.transcript.push(format!("$ {command}{note}"));
+        self.last_output = format!("{}{}", output.stdout, output.stderr);
+        output
+    }
+
+    fn succeed(&mut self, command: &str) -> Checked {
+        ensure!(
+            self.shell(command).succeeded,
+            UnexpectedFailure,
+            "the command failed"
+        );
+        Ok(())
+    }
+
+    fn create(&mut self, model: &Model) -> Checked {
+        let repository = &model.repository;
+        self.sandbox.prepare("git init -q");
+        self.sandbox.write(&self.files(model));
+        for (index, module) in repository.modules.iter().enumerate() {
+            if !module.is_terragrunt() && module.protection != Protection::Block {
+                self.succeed(&commands::print(
+                    repository,
+                    index,
+                    "guard",
+                    "keyhost_override.tofu",
+                ))?;
+            }
+            if module.has_block() {
+                self.succeed(&commands::print(repository, index, "hcl", "encryption.tf"))?;
+            }
+        }
+        self.transcript.clear();
+        Ok(())
+    }
+
+    fn apply(&mut self, model: &Model, launch: &Launch) -> Checked {
+        let files = self.files(model);
+        if launch.edit == Some(Edit::Change) {
+            let path = files::config_path(model.repository.zone_of(launch.state.module));
+            let edited = self.sandbox.root.join(commands::EDITED);
+            fs::write(edited, &files[&path]).expect("write the edited configuration");
+        }
+        let before = self.state_files(model);
+        let commands = commands::apply(model, launch);
+        let succeeded = commands.iter().all(|command| self.shell(command).succeeded);
+        let Some(refusal) = launch.refusal else {
+            ensure!(succeeded, UnexpectedFailure, "the apply failed");
+            self.check_states(model, &model.locations())?;
+            // An apply with the block itself shows nothing new about the block.
+            return match launch.plain {
+                true => Ok(()),
+                false => self.check_blocks(model, &[launch.state]),
+            };
+        };
+        ensure!(
+            !succeeded,
+            MissingRefusal,
+            "the apply must be refused: {refusal:?}"
+        );
+        ensure!(
+            self.state_files(model) == before,
+            SideEffect,
+            "a refused apply changed a state"
+        );
+        let is_late = self.last_output.contains(" complete after ");
+        ensure!(
+            !is_late,
+            SideEffect,
+            "the refusal came after a resource had changed"
+        );
+        // A refusal of `init` ends a script before its edit.
+        self.sandbox.write(&files);
+        Ok(())
+    }
+
+    fn rekey(&mut self, model: &Model, rekey: Rekey) -> Checked {
+        let (states, data) = (self.state_files(model), self.data_files(model));
+        let output = self.shell(&commands::rekey(&model.repository, rekey));
+        let covered = model.covered();
+        let refused: Vec<_> = covered
+            .iter()
+            .filter(|id| model.needs_migration(**id))
+            .collect();
+        let must_fail = !refused.is_empty() || !model.unknown().is_empty();
+        ensure!(
+            output.succeeded || must_fail,
+            UnexpectedFailure,
+            "rekey failed"
+        );
+        ensure!(
+            refused.is_empty() || !output.succeeded,
+            MissingRefusal,
+            "rekey accepted a parent's key"
+        );
+        report::check_unknown(model, &output)?;
+        let after = self.state_files(model);
+        let is_intact = refused.iter().all(|id| states.get(id) == after.get(id));
+        ensure!(
+            is_intact,
+            SideEffect,
+            "rekey changed a state that it must refuse"
+        );
+        // A unit may fail with its dependency. The migration that follows checks both.
+        let mut locations = model.locations();
+        locations.retain(|id| refused.is_empty() || !model.is_blocked(id.module));
+        self.check_states(model, &locations)?;
+        report::check_warnings(model, &output)?;
+        ensure!(
+            self.data_files(model) == data,
+            SideEffect,
+            "rekey changed a .terraform directory"
+        );
+        self.check_blocks(model, &covered)
+    }
+
+    fn status(&mut self, model: &Model, download: Download) -> Checked {
+        let (states, data) = (self.state_files(model), self.data_files(model));
+        let output = self.shell(&commands::status(&model.repository, download));
+        report::check_status(model, &self.sandbox, &output)?;
+        ensure!(
+            self.state_files(model) == states,
+            SideEffect,
+            "status changed a state"
+        );
+        ensure!(
+            self.data_files(model) == data,
+            SideEffect,
+            "status changed a .terraform directory"
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,178 @@
+//! The second invariant: what `status` and `rekey` say, and what they leave out.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use crate::case::Kind;
+use crate::failure::{Checked, ensure};
+use crate::model::Model;
+use crate::sandbox::{Output, Sandbox};
+use crate::{describe, files};
+
+pub(super) fn check_status(model: &Model, sandbox: &Sandbox, output: &Output) -> Checked {
+    let stale = model.stale().into_iter();
+    let stale: Vec<_> = stale
+        .map(|id| describe::state(&model.repository, id))
+        .collect();
+    let must_fail = !stale.is_empty() || !model.unknown().is_empty();
+    ensure!(
+        stale.is_empty() || !output.succeeded,
+        FalsePass,
+        "status passed despite {stale:?}"
+    );
+    ensure!(
+        output.succeeded || must_fail,
+        UnexpectedFailure,
+        "status failed"
+    );
+    check_unknown(model, output)?;
+    let entries = serde_json::from_str::<Vec<Value>>(&output.stdout);
+    ensure!(entries.is_ok(), WrongReport, "status printed no JSON array");
+    let entries = entries.unwrap_or_default();
+    check_entries(model, sandbox, &entries)?;
+    check_directories(model, sandbox, &entries, output)?;
+    check_warnings(model, output)
+}
+
+pub(super) fn check_unknown(model: &Model, output: &Output) -> Checked {
+    for module in model.unknown() {
+        let directory = model.repository.modules[module].directory();
+        ensure!(
+            !output.succeeded,
+            FalsePass,
+            "exit code 0, but the states of {directory} are unknown"
+        );
+        let is_named = output.stderr.contains(&directory) || output.stdout.contains(&directory);
+        ensure!(
+            is_named && !is_skipped(output, &directory),
+            WrongReport,
+            "{directory} is not reported as unknown"
+        );
+    }
+    Ok(())
+}
+
+/// A partial backend without a declaration may have more states than the initialized one.
+pub(super) fn check_warnings(model: &Model, output: &Output) -> Checked {
+    for (module, data) in model.repository.modules.iter().zip(&model.data) {
+        if module.is_undeclared() && data.environment.is_some() {
+            let directory = module.directory();
+            let mut warnings = output.stderr.split("warning:").skip(1);
+            ensure!(
+                warnings.any(|warning| warning.contains(&directory) && warning.contains("only")),
+                WrongReport,
+                "no warning says that only one location of {directory} is covered"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Each covered state has one correct entry, and no other entry claims that a state exists.
+fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked {
+    let mut entries: Vec<_> = entries.iter().collect();
+    for id in model.covered() {
+        let name = describe::state(&model.repository, id);
+        let path = files::state_path(&model.repository, &sandbox.backend(), id);
+        let path = resolve(sandbox, path);
+        let is_own = |entry: &mut &Value| location(sandbox, entry) == path;
+        let own: Vec<_> = entries.extract_if(.., is_own).collect();
+        if model.is_blocked(id.module) {
+            // An error need not have a location, but a refused state must never match.
+            let matches = own.iter().any(|entry| entry["matches"] == true);
+            ensure!(
+                !(matches && model.is_stale(id)),
+                WrongReport,
+                "{name} is said to match"
+            );
+            continue;
+        }
+        ensure!(
+            own.len() == 1,
+            WrongReport,
+            "{} entries have the location of {name}",
+            own.len()
+        );
+        let (entry, matches) = (own[0], !model.is_stale(id));
+        ensure!(
+            entry["error"].is_null(),
+            Unreadable,
+            "status cannot read {name}"
+        );
+        ensure!(
+            entry["exists"] == true && entry["matches"] == matches,
+            WrongReport,
+            "{name} exists and `matches` must be {matches}, but its entry is {entry}"
+        );
+    }
+    let extra = entries.iter().find(|entry| entry["exists"] == true);
+    ensure!(
+        extra.is_none(),
+        WrongReport,
+        "an entry has no covered state: {extra:?}"
+    );
+    Ok(())
+}
+
+/// Every directory with a module is either listed or named as skipped.
+fn check_directories(
+    model: &Model,
+    sandbox: &Sandbox,
+    entries: &[Value],
+    output: &Output,
+) -> Checked {
+    let repository = &model.repository;
+    let is_listed = |directory: &str| {
+        let mut paths = entries
+            .iter()
+            .filter_map(|entry| entry["directory"].as_str());
+        let directory = sandbox.checkout.join(directory);
+        paths.any(|path| sandbox.checkout.join(path).starts_with(&directory))
+    };
+    let unknown = model.unknown();
+    for (index, module) in repository.modules.iter().enumerate() {
+        let directory = module.directory();
+        ensure!(
+            unknown.contains(&index) || is_listed(&directory),
+            WrongReport,
+            "{directory} has no entry"
+        );
+    }
+    let stateless = [
+        (files::SOURCE, repository.uses_terragrunt()),
+        (
+            files::CHILD,
+            repository.modules.iter().any(|module| module.has_child),
+        ),
+        (files::EXAMPLE, repository.example),
+    ];
+    for (directory, exists) in stateless {
+        ensure!(
+            !exists || is_skipped(output, directory),
+            WrongReport,
+            "{directory} is not named as skipped"
+        );
+    }
+    // The unit that a stack copies is a source, but also a valid unit that was never applied.
+    let catalog = files::CATALOG;
+    ensure!(
+        !repository.has(Kind::Stack) || is_listed(catalog) || is_skipped(output, catalog),
+        WrongReport,
+        "{catalog} is neither listed nor named as skipped"
+    );
+    Ok(())
+}
+
+fn is_skipped(output: &Output, directory: &str) -> bool {
+    output.stderr.contains(&format!("{directory}: skipped ("))
+}
+
+fn location(sandbox: &Sandbox, entry: &Value) -> Option<PathBuf> {
+    resolve(sandbox, entry["location"].as_str()?.strip_prefix("local ")?)
+}
+
+fn resolve(sandbox: &Sandbox, path: impl AsRef<Path>) -> Option<PathBuf> {
+    fs::canonicalize(sandbox.checkout.join(path)).ok()
+}
