@@ -68,6 +68,9 @@ for vector in json.loads((vectors / "envelopes.json").read_text()):
         for text in json.loads(vector["envelope"])["meta"].values():
             seed("metadata", base64.b64decode(text))
             seed("external_request", json.dumps({"external_data": {"key_provider.a.b": text}}))
+seed("configuration", 'states {\n  exclude = ["a/**", "[b-c]*"]\n  module "d" { workspaces = ["e"] }\n}\n')
+seed("backend", 'terraform {\n  backend "s3" {\n    key = "a${1}"\n    assume_role { b = 2 }\n  }\n}\n\0{a=["b"]}')
+seed("backend", '{"terraform": [{"backend": {"http": {"address": "a"}}}, {"cloud": {}}]}\0b')
 for component in (root / "host/components").glob("*.wasm"):
     seed("component", without_code(component.read_bytes()))
 for cases in root.glob("guest-providers/*/*.compliance.toml"):

@@ -14,6 +14,8 @@ use keyhost::{
     read_external_answer,
 };
 use keyhost_compliance::case::Cases;
+use keyhost_config::Context;
+use keyhost_config::backend::BackendBlock;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_policy::descriptor::{self, Descriptor};
@@ -125,11 +127,37 @@ pub fn tf_encryption(data: &[u8]) {
     }
 }
 
+/// Whether a text may run, read or compute without a bound, as configurations are trusted to.
+fn is_trusted(text: &str) -> bool {
+    let words = ["command", "file", "(", "for", "\\u"];
+    words.iter().any(|word| text.contains(word))
+}
+
+/// A module file with a backend, and after a NUL a value of `-backend-config`.
+pub fn backend(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    let (file, value) = text.split_once('\0').unwrap_or((&text, ""));
+    let syntax = match file.trim_start().starts_with('{') {
+        true => Syntax::Json,
+        false => Syntax::Hcl,
+    };
+    let source = Source::new("fuzz".to_owned(), file.to_owned());
+    if let Ok(Some(block)) = BackendBlock::parse(source, syntax)
+        && !is_trusted(&text)
+    {
+        let (context, overrides) = (Context::default(), [format!("name={value}")]);
+        let result = block.evaluate(
+            "/nonexistent".as_ref(),
+            &context,
+            &Inputs::default(),
+            &overrides,
+        );
+        assert!(result.map_or(true, |evaluated| evaluated.settings.contains_key("name")));
+    }
+}
+
 /// Reads a configuration, and every target of it.
 fn read(text: &str, syntax: Syntax, encryption: Option<&str>) {
-    // They run, read or compute without a bound: configurations are trusted.
-    const TRUSTED: [&str; 5] = ["command", "file", "(", "for", "\\u"];
-    let is_trusted = |text: &str| TRUSTED.iter().any(|word| text.contains(word));
     if is_trusted(text) || encryption.is_some_and(is_trusted) {
         return;
     }

@@ -16,7 +16,9 @@ mod decrypt;
 mod event;
 mod options;
 mod provide;
+mod scope;
 mod secrets;
+mod unlock;
 
 pub use client::Client;
 pub use event::{Event, EventKind};

@@ -4,9 +4,11 @@
 
 mod locate;
 mod scan;
+mod verdicts;
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::Context;
 use keyhost_config::inputs::Inputs;
 
 use crate::agent::{Agent, Options, Server};
@@ -21,7 +23,11 @@ use crate::unit::location;
 pub struct Inventory<'a> {
     encryption: Encryption,
     migration: Migration,
+    /// For the configurations.
     inputs: Inputs,
+    backend_inputs: Inputs,
+    /// Holds the files that were read, because a pipe can be read only once.
+    context: Context,
     options: Box<Factory<'a>>,
     /// Modules that start with the same configuration share one, so each secret is read once.
     servers: Vec<Server>,
@@ -82,7 +88,9 @@ impl<'a> Inventory<'a> {
         Self {
             encryption,
             migration,
+            backend_inputs: inputs.clone(),
             inputs,
+            context: Context::default(),
             options: Box::new(options),
             servers: Vec::new(),
         }
@@ -116,7 +124,9 @@ impl<'a> Inventory<'a> {
         if let Some(position) = servers.position(|it| it.agent().root().identity() == config) {
             return Ok(position);
         }
-        self.servers.push(Server::start(Agent::new(options)?)?);
+        self.servers.push(Server::start(Agent::new(
+            options.context(self.context.fork()),
+        )?)?);
         Ok(self.servers.len() - 1)
     }
 }

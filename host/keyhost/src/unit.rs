@@ -10,6 +10,7 @@ pub(crate) mod discovery;
 pub(crate) mod download;
 pub(crate) mod enclosing;
 pub(crate) mod environment;
+pub(crate) mod loader;
 pub(crate) mod local_state;
 pub(crate) mod location;
 pub(crate) mod lookup;

@@ -11,9 +11,10 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 18] = [
+const TARGETS: [(&str, Target); 19] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
+    ("backend", fuzz::backend),
     ("cases", fuzz::cases),
     ("component", fuzz::component),
     ("configuration", fuzz::configuration),

@@ -17,6 +17,7 @@ mod fuzzed;
 mod interrupted;
 mod key_services;
 mod languages;
+mod modules;
 mod output;
 mod sensitive;
 mod state;

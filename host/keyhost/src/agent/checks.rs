@@ -13,7 +13,8 @@ use crate::error::Result;
 use crate::key_provider::cache::lock;
 use crate::unit::UnitError;
 use crate::unit::caller::{canonical, directory_of};
-use crate::unit::resolver::{Loaded, Unit};
+use crate::unit::loader::Loaded;
+use crate::unit::resolver::Unit;
 
 impl Agent {
     /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
@@ -126,7 +127,7 @@ pub(crate) fn check_own_block(
         Some(_) if written_keys.is_none_or(|keys| keys.contains(&own.metadata_key)) => {
             return Ok(());
         }
-        Some(_) => "the block did not exist when `keyhost exec` started".to_owned(),
+        Some(_) => "it or the configuration changed after `keyhost exec` started".to_owned(),
         // In any other backend, keyhost cannot read such a state without a migration.
         None => match unit.site.backend.local_metadata(&unit.workspace) {
             Some(stored) if stored.contains_key(&own.metadata_key) => {

@@ -112,8 +112,8 @@ pub(crate) enum Role {
     Write {
         aad: Vec<u8>,
         decryption: Decryption,
-        /// The names under which a state gets the metadata. Empty if the command writes none, or
-        /// migrates it.
+        /// The names under which a state gets the metadata: this provider's, then those of the
+        /// copies. Empty if the command writes no state, or migrates it.
         #[serde(default)]
         written_keys: Vec<String>,
     },

@@ -1,7 +1,5 @@
 //! Answers the external key providers of the generated `TF_ENCRYPTION`.
 
-use std::path::Path;
-
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -30,45 +28,6 @@ use crate::unit::resolver::Unit;
 const MAXIMUM_STORED: usize = 64;
 
 impl Agent {
-    /// Prepares the keys that `tofu` will request for the module in `directory`. Call this before
-    /// starting `tofu`, which prints over prompts and kills a key provider after 60 seconds.
-    ///
-    /// # Errors
-    /// If there is no key for new data, or this user could not decrypt that data.
-    pub fn unlock(&self, directory: &Path) -> Result<()> {
-        self.unlock_unit(&self.resolve(&self.caller(directory))?)
-    }
-
-    pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
-        let session = self.session(&unit.loaded);
-        *lock(&self.named) = Some(session.identity().to_owned());
-        let config = session.config();
-        let new_keys = || {
-            for name in [TargetName::State, TargetName::Plan] {
-                if config.has_target(&name)
-                    && let Some(address) = config.target(&name)?.methods[0].method.key_provider()
-                {
-                    self.encryption_key(&session, address)?;
-                }
-            }
-            Ok(())
-        };
-        // A failure here is reported when `tofu` reads the state.
-        let stored_key = || {
-            let stored = local_metadata(unit)?;
-            let methods = config.target(&TargetName::State).ok()?.methods;
-            let mut addresses = methods
-                .iter()
-                .filter_map(|named| named.method.key_provider());
-            addresses.find_map(|address| self.stored_key_or_defer(&session, address, &stored))
-        };
-        let (local_key, result) = side_by_side(stored_key, new_keys);
-        if result.is_ok() {
-            unlock_identities(&session, local_key.is_some());
-        }
-        result
-    }
-
     /// The key of everything that this command writes with a provider.
     pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
         self.check_given_secrets(session, address)?;
@@ -85,6 +44,7 @@ impl Agent {
             call, caller, unit, ..
         } = resolved;
         let session = &*self.session(&unit.loaded);
+        let is_serving = self.socket.get().is_some();
         if let Role::Write {
             aad, written_keys, ..
         } = &call.role
@@ -92,12 +52,13 @@ impl Agent {
             let address = writer(session, &call.target, Some(aad))?;
             self.check_backend(unit)?;
             self.check_given_secrets(session, &address)?;
-            if !written_keys.is_empty() {
-                check_own_block(unit, &address, Some(written_keys))?;
+            if let Some((own, _)) = written_keys.split_at_checked(1) {
+                // Only a server can make the copies.
+                let keys = if is_serving { written_keys } else { own };
+                check_own_block(unit, &address, Some(keys))?;
             }
         }
         self.remember(caller, call, stored.as_ref());
-        let is_serving = self.socket.get().is_some();
         let decryption_key = |address: &Address, decryption| match (&stored, decryption) {
             (None, _) | (_, Decryption::Never) => Ok(None),
             (Some(stored), Decryption::Optional) if is_serving => {
@@ -192,7 +153,7 @@ impl Agent {
     }
 
     /// An error from a key provider would stop `tofu` from trying its fallbacks.
-    fn stored_key_or_defer(
+    pub(super) fn stored_key_or_defer(
         &self,
         session: &Session,
         address: &Address,
@@ -221,29 +182,6 @@ impl Agent {
             Some((metadata, error)) if metadata == *stored => Err(error),
             _ if is_shared => providers.shared_decryption_key(address, stored),
             _ => providers.decryption_key(address, stored),
-        }
-    }
-}
-
-/// Unlocks the age identities of methods that only decrypt. Their data is not at hand yet, but
-/// the round trip of a new key prompts in the same way and contacts no service.
-fn unlock_identities(session: &Session, has_state_key: bool) {
-    let config = session.config();
-    let names = config.targets().filter(|name| match name {
-        TargetName::State => !has_state_key,
-        other => matches!(other, TargetName::Remote(_)),
-    });
-    for named in names
-        .filter_map(|name| config.target(&name).ok())
-        .flat_map(|target| target.methods)
-    {
-        if let Some(address) = named
-            .method
-            .key_provider()
-            .filter(|address| address.kind() == "age")
-        {
-            // The method may never be needed. If it is, `tofu` reports the error.
-            let _ = session.providers().session_key(address);
         }
     }
 }

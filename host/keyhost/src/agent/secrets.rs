@@ -41,7 +41,7 @@ impl Agent {
     /// Like [`remove_secrets`], for every configuration that the agent has loaded. Call it after
     /// generating `TF_ENCRYPTION`, which loads those that the command can reach.
     pub fn remove_secrets(&self, child: &mut Command) {
-        let loaded = self.resolver.loaded();
+        let loaded = self.resolver.loader.loaded();
         let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
         let names = self.environment().iter().map(|(name, _)| name);
         remove(names, &configs, child);
@@ -51,8 +51,8 @@ impl Agent {
     pub(super) fn enclosing(&self) -> Enclosing {
         let (resolver, root) = (&self.resolver, self.root());
         let (inputs, outer) = (
-            &resolver.inputs,
-            resolver.enclosing.clone().unwrap_or_default(),
+            &resolver.loader.inputs,
+            resolver.loader.enclosing.clone().unwrap_or_default(),
         );
         let name = |(name, _): &(String, String)| name.clone();
         let mut variables: BTreeSet<_> = inputs.values.iter().map(name).collect();
@@ -66,7 +66,7 @@ impl Agent {
             );
         }
         if !self.options.shares_environment {
-            let loaded = resolver.loaded();
+            let loaded = resolver.loader.loaded();
             let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
             let of_module = inputs.module_environment.iter().map(name);
             variables.extend(of_module.filter(|name| is_sensitive(&configs, name)));

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use std::{env, io, thread};
 
 use keyhost_secrets::message;
@@ -42,7 +42,7 @@ impl Server {
         };
         let serving = server.agent.socket.set(server.socket());
         serving.map_err(|_| failure("an agent can have only one server"))?;
-        server.agent.resolver.cutoff.get_or_init(SystemTime::now);
+        server.agent.resolver.loader.refuse_later_files();
         // Providers revoke their logins when dropped. If the listening thread owned the agent, the
         // process could exit before that.
         let agent = Arc::downgrade(&server.agent);

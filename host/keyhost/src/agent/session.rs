@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::unit::UnitError;
-use crate::unit::resolver::Loaded;
+use crate::unit::loader::Loaded;
 
 self_cell::self_cell!(
     struct Cell {

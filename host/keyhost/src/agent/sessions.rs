@@ -16,8 +16,9 @@ use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::unit::caller::Caller;
 use crate::unit::environment::Environment;
+use crate::unit::loader::{Loaded, Loader, Variant};
 use crate::unit::lookup::Lookup;
-use crate::unit::resolver::{Loaded, Resolver, Unit, Variant};
+use crate::unit::resolver::{Resolver, Unit};
 use crate::unit::site::StateVariables;
 
 /// Older events are dropped if nobody takes them.
@@ -47,6 +48,8 @@ pub(crate) struct Activity {
     pub(crate) stored: Vec<(TargetName, StoredMetadata)>,
     /// Why decryption last failed.
     pub(crate) failure: Option<String>,
+    /// Whether the agent refused it a key, with an error that names the fix.
+    pub(crate) was_refused: bool,
 }
 
 impl Agent {
@@ -57,10 +60,18 @@ impl Agent {
     pub fn new(options: Options) -> Result<Self> {
         let lookup = Lookup::new(Environment::current(), Some(&options.path), options.lookup);
         let (inputs, context) = (options.inputs.clone(), options.context.clone());
-        let resolver = Resolver::new(lookup, &options.path, inputs, context)?;
-        let root = Arc::new(new_session(&options, &resolver, &resolver.root, None));
+        let loader = Loader::new(&lookup, &options.path, inputs, context)?;
+        let resolver = Resolver::new(lookup, loader);
+        let root = Arc::new(new_session(
+            &options,
+            &resolver,
+            &resolver.loader.root,
+            None,
+        ));
         Ok(Self {
-            sessions: Mutex::new([(resolver.root.variant.clone(), Arc::clone(&root))].into()),
+            sessions: Mutex::new(
+                [(resolver.loader.root.variant.clone(), Arc::clone(&root))].into(),
+            ),
             options,
             resolver,
             root,

@@ -6,11 +6,11 @@ use keyhost_config::inputs::Inputs;
 
 use crate::agent::Server;
 use crate::error::Result;
+use crate::tofu::dependency::Outputs;
 use crate::tofu::runner::{Launch, Runner};
-use crate::tofu::terragrunt::{Outputs, Rendered, Terragrunt};
+use crate::tofu::terragrunt::{Rendered, Terragrunt};
 use crate::tofu::{Encryption, Migration, Module};
 use crate::unit::UnitError;
-use crate::unit::backend::Backend;
 use crate::unit::caller::canonical;
 use crate::unit::command_line::CommandLine;
 use crate::unit::discovery::Candidate;
@@ -49,7 +49,7 @@ pub(super) fn unit(
     outputs: &mut Outputs,
 ) -> Result<Located> {
     let (working, launch) =
-        Terragrunt::new(runner, &candidate.source, outputs).prepare(rendered)?;
+        Terragrunt::new(runner, &candidate.source).prepare(rendered, outputs)?;
     let evidence = Evidence {
         module: site::Module {
             source: &candidate.source,
@@ -63,16 +63,7 @@ pub(super) fn unit(
         backend_files: &[],
         is_unit: true,
     };
-    let mut locations = evidence.locations()?;
-    // Terragrunt ran no `init` because the saved backend is current, and that has the options.
-    let current = Backend::current(&launch.environment, &working);
-    if launch.init.is_none() && candidate.declared.locations.is_empty() {
-        locations.retain(|location| location.site.backend.covers(&current));
-        locations
-            .iter_mut()
-            .for_each(|location| location.warning = None);
-    }
-    Ok((locations, launch))
+    Ok((evidence.locations()?, launch))
 }
 
 impl<'a> Module<'a> {
@@ -102,8 +93,8 @@ impl<'a> Module<'a> {
             source,
         };
         let (locations, launch) = if candidate.listing.is_unit() {
-            let outputs = &mut Outputs::new();
-            let rendered = Terragrunt::new(&runner, &candidate.source, outputs).render()?;
+            let outputs = &mut Outputs::default();
+            let rendered = Terragrunt::new(&runner, &candidate.source).render(outputs)?;
             unit(
                 &runner,
                 &candidate,
@@ -111,7 +102,7 @@ impl<'a> Module<'a> {
                 outputs,
             )?
         } else {
-            module(&runner, &candidate, &resolver.inputs)?
+            module(&runner, &candidate, &resolver.loader.inputs)?
         };
         let [location] = locations
             .try_into()

@@ -64,6 +64,7 @@ impl Callback {
         let _ = read_payload(data);
         let _ = protocol::read::<protocol::Request>(data);
         let _ = protocol::read::<Response>(data);
+        let _ = protocol::read::<super::relay::Message>(data);
     }
 
     /// The call of the [stand-in](super::relay) for `tofu`.

@@ -136,7 +136,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             .any(|(target, _)| *target == TargetName::State);
         if let Some(reason) = activity.failure {
             findings.push(Finding::Unreadable(reason));
-        } else if succeeded {
+        } else if succeeded || activity.was_refused {
             continue;
         } else if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
             findings.push(Finding::ErroredState(directory));

@@ -21,7 +21,7 @@ use crate::error::Result;
 use crate::key_provider::cache::lock;
 use crate::unit::UnitError;
 use crate::unit::backend::Backend;
-use crate::unit::error::shown;
+use crate::unit::error::module_name;
 use crate::unit::location::Location;
 use crate::unit::resolver::Unit;
 
@@ -129,7 +129,7 @@ impl<'a> Module<'a> {
         {
             self.runner.agent().warn_once(&format!(
                 "{} may have other workspaces; keyhost covers only the default and the selected one\n  the credentials may not list the bucket\nhelp: grant s3:ListBucket, or list them as `workspaces` in the `states` block",
-                shown(self.location.site.source())
+                module_name(self.location.site.source())
             ));
         }
         for name in self.unlisted_workspaces() {

@@ -47,7 +47,7 @@ pub(super) struct Call {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Message {
+pub(super) struct Message {
     directory: OsString,
     environment: Vec<(OsString, OsString)>,
 }

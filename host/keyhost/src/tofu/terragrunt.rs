@@ -4,44 +4,46 @@
 //! each time, and select the unit's workspace in those dependencies too.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use keyhost_config::Context;
-use keyhost_config::states::Declaration;
 use keyhost_secrets::file;
 use keyhost_secrets::shown_text::fit;
 use memchr::memmem;
 use serde_json::Value;
 
+use super::dependency::Outputs;
 use super::error::TofuError;
 use super::messages::{self, NO_OUTPUTS, NO_VALUES};
 use super::migration::Access;
-use super::module::Module;
 use super::process::{self, Finished};
-use super::relay::{Call, FINAL_CALL, PROGRAM, Relay};
+use super::relay::{FINAL_CALL, PROGRAM, Relay};
 use super::runner::{Launch, Runner};
 use crate::agent::protocol::Payload;
 use crate::error::{Error, Result, failure};
-use crate::unit::caller::{Caller, canonical};
+use crate::unit::caller::canonical;
 use crate::unit::download::as_in_shell;
-use crate::unit::location::Location;
-use crate::unit::site::{self, Site, StateVariables};
 use crate::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
 
 /// Terragrunt removes this file after it has initialized a unit whose source changed.
 const INIT_REQUIRED: &str = ".terragrunt-init-required";
 
-/// The outputs of dependencies, by their backend and workspace.
-pub(crate) type Outputs = BTreeMap<String, Payload>;
+/// Variables that would choose other units, hide the `init` call, or change the backend.
+const IGNORED_SETTINGS: [&str; 6] = [
+    "ALL",
+    "BACKEND_BOOTSTRAP",
+    "FILTER",
+    "NO_AUTO_INIT",
+    "PROVIDER_CACHE",
+    "WORKING_DIR",
+];
 
 /// Terragrunt, for one directory.
 pub(crate) struct Terragrunt<'a> {
     runner: &'a Runner<'a>,
     directory: &'a Path,
-    outputs: &'a mut Outputs,
 }
 
 /// What a unit's configuration says.
@@ -51,17 +53,18 @@ pub(crate) struct Rendered {
     program: OsString,
 }
 
+/// The result of running Terragrunt with the stand-in.
+struct Relayed {
+    finished: Finished,
+    /// The directory and the launch of the final call.
+    prepared: Option<(PathBuf, Launch)>,
+    /// Why the outputs of a dependency could not be read.
+    cause: Option<Error>,
+}
+
 impl<'a> Terragrunt<'a> {
-    pub(crate) fn new(
-        runner: &'a Runner<'a>,
-        directory: &'a Path,
-        outputs: &'a mut Outputs,
-    ) -> Self {
-        Self {
-            runner,
-            directory,
-            outputs,
-        }
+    pub(crate) fn new(runner: &'a Runner<'a>, directory: &'a Path) -> Self {
+        Self { runner, directory }
     }
 
     /// Generates the units of a stack. Returns `false` if it is a template.
@@ -94,13 +97,15 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Evaluates a unit. Returns `None` if it is a template.
-    pub(crate) fn render(&mut self) -> Result<Option<Rendered>> {
+    pub(crate) fn render(&self, outputs: &mut Outputs) -> Result<Option<Rendered>> {
         let environment = self.runner.agent().environment();
         let named = environment
             .get("TG_TF_PATH")
             .or(environment.get("TERRAGRUNT_TFPATH"));
         let program = named.unwrap_or("tofu".as_ref()).to_owned();
-        let (finished, _, cause) = self.relayed(&["render", "--json"], &[], &program, false)?;
+        let Relayed {
+            finished, cause, ..
+        } = self.relayed("render", &["--json"], &program, outputs)?;
         if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
             // Unlike `render`, this skips dependencies, on which a template can crash Terragrunt.
             let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
@@ -137,44 +142,45 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Has Terragrunt prepare a unit. Returns its working directory, and how `tofu` runs there.
-    pub(crate) fn prepare(&mut self, rendered: &Rendered) -> Result<(PathBuf, Launch)> {
-        let program = &rendered.program;
-        let mut result = self.relayed(&["run"], &["--", "init", FINAL_CALL], program, true)?;
+    pub(crate) fn prepare(
+        &self,
+        rendered: &Rendered,
+        outputs: &mut Outputs,
+    ) -> Result<(PathBuf, Launch)> {
+        let mut run =
+            |name| self.relayed("run", &["--", name, FINAL_CALL], &rendered.program, outputs);
+        let mut result = run("init")?;
         // Mock outputs are often allowed only for planning.
-        if result.1.is_none() && result.0.failed_with(NO_OUTPUTS) {
-            result = self.relayed(&["run"], &["--", "plan", FINAL_CALL], program, true)?;
+        if result.prepared.is_none() && result.finished.failed_with(NO_OUTPUTS) {
+            result = run("plan")?;
         }
-        match result {
-            (_, Some(prepared), _) => Ok(prepared),
-            (_, None, Some(cause)) => Err(cause),
-            (finished, ..) => Err(self.error(&finished, "Terragrunt failed to prepare the unit")),
+        match (result.prepared, result.cause) {
+            (Some(prepared), _) => Ok(prepared),
+            (None, Some(cause)) => Err(cause),
+            (None, None) => {
+                Err(self.error(&result.finished, "Terragrunt failed to prepare the unit"))
+            }
         }
     }
 
-    /// Runs Terragrunt with the stand-in for `tofu`. Also returns the final call, and why the
-    /// outputs of a dependency could not be read.
-    #[allow(clippy::type_complexity)]
+    /// Runs Terragrunt with the stand-in for `tofu`.
     fn relayed(
-        &mut self,
-        subcommand: &[&str],
+        &self,
+        subcommand: &str,
         arguments: &[&str],
-        program: &OsString,
-        is_known: bool,
-    ) -> Result<(Finished, Option<(PathBuf, Launch)>, Option<Error>)> {
+        program: &OsStr,
+        outputs: &mut Outputs,
+    ) -> Result<Relayed> {
         let relay = Relay::new(&self.runner.encryption)?;
-        let mut command = self.command(subcommand)?;
+        let mut command = self.command(&[subcommand])?;
         command
             .arg("--tf-path")
             .arg(relay.program())
             .args(arguments);
-        command.env(
-            PROGRAM,
-            if is_known {
-                program.as_os_str()
-            } else {
-                "".as_ref()
-            },
-        );
+        // Only `render` tells which program the unit uses.
+        if subcommand != "render" {
+            command.env(PROGRAM, program);
+        }
         let (mut inits, mut markers) = (BTreeMap::new(), Vec::new());
         let (mut prepared, mut cause) = (None, None);
         let finished = relay.run(&mut command, |call| {
@@ -184,15 +190,15 @@ impl<'a> Terragrunt<'a> {
                     .extend(Some(call.directory.join(INIT_REQUIRED)).filter(|path| path.exists()));
             }
             let launch = Launch {
-                program: program.clone(),
+                program: program.to_owned(),
                 environment: call.environment.clone(),
                 init: inits.get(&call.directory).cloned(),
             };
             if call.is_final {
                 prepared = Some((call.directory, launch));
             } else if call.command.words().first() == Some(&"output") {
-                return self
-                    .dependency(&call, launch)
+                return outputs
+                    .read(self.runner, &call, launch)
                     .map_err(|error| failure(cause.insert(error)));
             }
             Ok(Payload::default())
@@ -201,46 +207,11 @@ impl<'a> Terragrunt<'a> {
         for path in markers {
             fs::write(path, "").map_err(TofuError::temporary)?;
         }
-        Ok((finished?, prepared, cause))
-    }
-
-    fn dependency(&mut self, call: &Call, launch: Launch) -> Result<Payload> {
-        let lookup = &self.runner.agent().resolver.lookup;
-        let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
-        let mut site = Site::of(lookup, &caller)?;
-        if let Some(init) = &launch.init {
-            let module = site::Module {
-                source: site.source(),
-                working: &site.working,
-                context: &Context::default(),
-                inputs: &call.environment.inputs(),
-                init,
-            };
-            let (backend, _) = module.backend(&Declaration::default())?;
-            let declared = lookup.declared(site.source())?.locations;
-            site.variables = StateVariables::of(&module, &declared, Some(&backend))?;
-            site.backend = backend;
-        }
-        let backend = &site.backend;
-        let key = format!(
-            "{} {} {:?}",
-            backend.kind,
-            caller.workspace(),
-            backend.settings
-        );
-        // The environment completes a partial backend, and can differ between units.
-        if let Some(outputs) = self.outputs.get(&key).filter(|_| backend.missing.is_none()) {
-            return Ok(outputs.clone());
-        }
-        let location = Location {
-            site,
-            workspaces: Vec::new(),
-            warning: None,
-        };
-        let outputs =
-            Module::at(self.runner.clone(), location, launch)?.outputs(caller.workspace())?;
-        self.outputs.insert(key, outputs.clone());
-        Ok(outputs)
+        Ok(Relayed {
+            finished: finished?,
+            prepared,
+            cause,
+        })
     }
 
     fn command(&self, subcommand: &[&str]) -> Result<Command> {
@@ -248,21 +219,11 @@ impl<'a> Terragrunt<'a> {
         let unit = agent.resolve(&agent.caller(self.directory))?;
         let encryption = runner.encryption.clone().access(Access::ReadOnly);
         let encryption = encryption.migration(runner.migration.clone());
-        // These would choose other units, start a provider cache, or read states without `tofu`.
         let is_unwanted = |name: &str| {
             let name = name
                 .strip_prefix("TG_")
                 .or(name.strip_prefix("TERRAGRUNT_"));
-            name.is_some_and(|name| {
-                [
-                    "ALL",
-                    "FILTER",
-                    "WORKING_DIR",
-                    "PROVIDER_CACHE",
-                    "BACKEND_BOOTSTRAP",
-                ]
-                .contains(&name)
-            })
+            name.is_some_and(|name| IGNORED_SETTINGS.contains(&name))
         };
         let environment = agent.environment().iter();
         let environment = environment.filter(|(name, _)| !name.to_str().is_some_and(is_unwanted));

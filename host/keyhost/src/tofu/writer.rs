@@ -17,7 +17,7 @@ use super::targets::{AesGcm, Target};
 use crate::agent::protocol::{Call, Decryption, Keys, Plaintext, Role};
 use crate::agent::sessions::Agent;
 use crate::error::{Result, failure};
-use crate::unit::resolver::Loaded;
+use crate::unit::loader::Loaded;
 
 pub(super) struct Writer<'a> {
     pub(super) encryption: &'a Encryption,
@@ -83,7 +83,7 @@ impl Writer<'_> {
                         true => Role::Write {
                             aad: method.aad.clone(),
                             decryption,
-                            written_keys: (copies.iter().cloned().chain([key]))
+                            written_keys: ([key].into_iter().chain(copies.iter().cloned()))
                                 .filter(|_| is_checked)
                                 .collect(),
                         },

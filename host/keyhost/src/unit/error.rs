@@ -115,7 +115,7 @@ pub enum UnitError {
     #[error(
         "the `encryption` block in {} could not decrypt the state after this command\n  {cause}\n\
          help: delete that block or regenerate it with `keyhost init --print hcl`, or pass `--migrate-from {}` to stop using it",
-        shown(module),
+        module_name(module),
         fit(method)
     )]
     #[non_exhaustive]
@@ -184,5 +184,13 @@ pub(crate) fn shown(path: &Path) -> String {
     match relative(path) {
         here if here.as_os_str().is_empty() => ".".to_owned(),
         there => shown_text::path(&there),
+    }
+}
+
+/// Like [`shown`], for the subject of a sentence.
+pub(crate) fn module_name(directory: &Path) -> String {
+    match shown(directory) {
+        here if here == "." => "the working directory".to_owned(),
+        there => there,
     }
 }

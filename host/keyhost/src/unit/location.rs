@@ -11,7 +11,7 @@ use keyhost_secrets::shown_text::fit;
 
 use super::backend::Backend;
 use super::environment::Environment;
-use super::error::{UnitError, shown};
+use super::error::{UnitError, module_name, shown};
 use super::lookup::{Declared, Origin};
 use super::site::{Module, Site, StateVariables};
 use crate::error::Result;
@@ -24,6 +24,16 @@ pub(crate) struct Location {
     pub(crate) workspaces: Vec<String>,
     /// Says that the module may have states elsewhere too.
     pub(crate) warning: Option<String>,
+}
+
+impl Location {
+    pub(crate) fn new(site: Site) -> Self {
+        Self {
+            site,
+            workspaces: Vec::new(),
+            warning: None,
+        }
+    }
 }
 
 /// What is known about a module.
@@ -80,6 +90,13 @@ impl Evidence<'_> {
 
     /// The location that the `backend` block names, and why there may be others.
     fn undeclared(&self, is_initialized: bool) -> Result<(Option<Backend>, Option<String>)> {
+        // Terragrunt ran no `init`, because the saved backend is current.
+        if self.is_unit && is_initialized && self.module.init.arguments().is_empty() {
+            return Ok((
+                Some(Backend::current(self.environment, self.module.working)),
+                None,
+            ));
+        }
         let (backend, variables) = match self.module.backend(&Declaration::default()) {
             Ok(evaluated) => evaluated,
             Err(error) if self.is_unit && !is_initialized => return Err(error),
@@ -125,17 +142,13 @@ impl Evidence<'_> {
     }
 
     fn location(&self, backend: Backend, variables: StateVariables) -> Location {
-        Location {
-            site: Site {
-                origin: Origin::Source(self.module.source.to_owned()),
-                working: self.module.working.to_owned(),
-                backend,
-                next_backend: None,
-                variables,
-            },
-            workspaces: Vec::new(),
-            warning: None,
-        }
+        Location::new(Site {
+            origin: Origin::Source(self.module.source.to_owned()),
+            working: self.module.working.to_owned(),
+            backend,
+            next_backend: None,
+            variables,
+        })
     }
 
     fn warning(&self, locations: &[Location], cause: &str) -> String {
@@ -144,7 +157,7 @@ impl Evidence<'_> {
         let (config, _, declaration) = self.example();
         format!(
             "{} may have other states; keyhost covers only {}\n  {cause}\nhelp: declare each location in {}: `states {{ {declaration} }}`",
-            shown(self.module.source),
+            module_name(self.module.source),
             covered.join(" and "),
             shown(config),
         )

@@ -9,8 +9,9 @@ use super::caller::Caller;
 use super::enclosing::Enclosing;
 use super::environment::Environment;
 use super::error::UnitError;
+use super::loader::prepare;
 use super::lookup::{Lookup, Origin};
-use super::resolver::{check_migration, prepare};
+use super::resolver::check_migration;
 use super::site::Site;
 use crate::error::Result;
 
