@@ -11,6 +11,8 @@ use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
 use crate::key_provider::cache::lock;
+use crate::key_provider::metadata::StoredMetadata;
+use crate::readers::Readers;
 use crate::unit::UnitError;
 use crate::unit::caller::{canonical, directory_of};
 use crate::unit::loader::Loaded;
@@ -106,6 +108,24 @@ impl Agent {
         let is_start = session.identity() == self.root().identity();
         lock(&self.named).as_deref() == Some(session.identity())
             || is_start && canonical("".as_ref()).starts_with(directory_of(session.identity()))
+    }
+}
+
+/// Refuses a saved plan unless it, and the state that it is for, have the readers of the `new` key.
+pub(super) fn check_saved_plan(
+    unit: &Unit,
+    stored: Option<&StoredMetadata>,
+    new: &StoredMetadata,
+) -> Result<()> {
+    if !unit.loaded.config.has_target(&TargetName::Plan) {
+        let cause = "the configuration has no `plan` block, so the plan has no key to compare";
+        return Err(UnitError::SavedPlan(cause.to_owned()).into());
+    }
+    match stored.is_some_and(|stored| Readers::of(stored).differs_from(&Readers::of(new))) {
+        true => {
+            Err(UnitError::SavedPlan("the plan or its state has other readers".to_owned()).into())
+        }
+        false => Ok(()),
     }
 }
 

@@ -106,7 +106,10 @@ impl Agent {
             && call.keys != Keys::WithParents
             && !is_dependency;
         let mut has_skipped = false;
-        for other in self.resolver.predecessors(lookup, unit) {
+        let mut others = self.resolver.predecessors(lookup, unit);
+        // Only the location's own key shows that a saved plan belongs to it.
+        others.retain(|_| !unit.site.may_use_other_location(caller));
+        for other in others {
             let other = self.session(&other);
             if is_strict && other.identity() != session.identity() {
                 has_skipped |= other.has_targets();

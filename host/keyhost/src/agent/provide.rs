@@ -8,7 +8,7 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_secrets::threads::side_by_side;
 
-use super::checks::check_own_block;
+use super::checks::{check_own_block, check_saved_plan};
 use super::dispatch::Resolved;
 use super::event::EventKind;
 use super::protocol::{Call, Decryption, HexKey, Response, Role};
@@ -85,6 +85,9 @@ impl Agent {
                     || decryption_key(&address, *decryption),
                 );
                 let (old, new) = (old?, new?);
+                if unit.site.may_use_other_location(caller) {
+                    check_saved_plan(unit, stored.as_ref(), &new.metadata)?;
+                }
                 if let (Some(stored), TargetName::State) = (&stored, &call.target)
                     && !matches!(decryption, Decryption::Never)
                 {

@@ -32,7 +32,7 @@ pub(super) fn module(
             working: &candidate.source,
             context: runner.agent().root().config().context(),
             inputs,
-            init: &CommandLine::default(),
+            init: &CommandLine::new(vec!["init".to_owned()], &launch.environment),
         },
         declared: &candidate.declared,
         environment: &launch.environment,
@@ -48,8 +48,7 @@ pub(super) fn unit(
     rendered: &Rendered,
     outputs: &mut Outputs,
 ) -> Result<Located> {
-    let (working, launch) =
-        Terragrunt::new(runner, &candidate.source).prepare(rendered, outputs)?;
+    let (working, launch) = Terragrunt::new(runner, candidate).prepare(rendered, outputs)?;
     let evidence = Evidence {
         module: site::Module {
             source: &candidate.source,
@@ -94,7 +93,7 @@ impl<'a> Module<'a> {
         };
         let (locations, launch) = if candidate.listing.is_unit() {
             let outputs = &mut Outputs::default();
-            let rendered = Terragrunt::new(&runner, &candidate.source).render(outputs)?;
+            let rendered = Terragrunt::new(&runner, &candidate).render(outputs)?;
             unit(
                 &runner,
                 &candidate,

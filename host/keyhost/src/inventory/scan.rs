@@ -88,8 +88,7 @@ impl Inventory<'_> {
                 continue;
             };
             let server = self.server(path);
-            match server
-                .and_then(|server| Terragrunt::new(&self.runner(server), &stack.source).generate())
+            match server.and_then(|server| Terragrunt::new(&self.runner(server), stack).generate())
             {
                 Ok(true) => generated.push(path),
                 Ok(false) => others.push((path.clone(), Found::Skipped(Skipped::Template))),

@@ -40,11 +40,15 @@ impl Inventory<'_> {
         let skipped = |reason| Ok(vec![Verdict::Skipped(reason)]);
         // The units say which modules are only their sources, so they come first.
         for (path, found) in units.into_iter().chain(others) {
-            let source = found.candidate().map(|it| it.source.clone());
+            let identify = |it: &Candidate| match it.listing.is_unit() {
+                true => it.spelled(&lookup.environment),
+                false => it.source.clone(),
+            };
+            let source = found.candidate().map(identify);
             let result = match found {
                 Found::Skipped(reason) => skipped(reason),
                 Found::Failed(error) => Err(error),
-                Found::Directory(it) if progress.listed.contains(&it.source) => Ok(Vec::new()),
+                Found::Directory(it) if progress.listed.contains(&identify(&it)) => Ok(Vec::new()),
                 Found::Directory(it) if it.listing.is_unit() => {
                     self.unit(&path, &it, parents.contains(&path), progress)
                 }
@@ -93,7 +97,7 @@ impl Inventory<'_> {
     ) -> Result<Vec<Verdict>> {
         let server = self.server(path)?;
         let runner = self.runner(server);
-        let terragrunt = Terragrunt::new(&runner, &candidate.source);
+        let terragrunt = Terragrunt::new(&runner, candidate);
         let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
         if has_units_below && !is_own_unit && terragrunt.is_included()? {
             return Ok(vec![Verdict::Skipped(Skipped::Included)]);

@@ -28,6 +28,20 @@ pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
 /// Terragrunt: the configuration is a template for stacks.
 pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
 
+/// `tofu` stops for this after it has configured the backend.
+pub(super) const NO_PROVIDERS: [&str; 2] = [
+    "Required plugins are not installed",
+    "Inconsistent dependency lock file",
+];
+
+/// The file of a [scratch module](super::scratch). It has the backend's credentials.
+pub(super) const BACKEND_FILE: &str = "backend.tf.json";
+
+/// Whether a line of a diagnostic locates or quotes the backend of a scratch module.
+pub(super) fn is_source_snippet(line: &str) -> bool {
+    line.contains(BACKEND_FILE) || line.contains(r#"{"terraform":{"backend":"#)
+}
+
 /// The names in the output of `tofu workspace list`.
 pub(super) fn workspaces(output: &str) -> Vec<String> {
     let lines = output.lines();

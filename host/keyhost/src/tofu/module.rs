@@ -12,7 +12,7 @@ use memchr::memmem;
 
 use super::encryption::Encryption;
 use super::error::TofuError;
-use super::messages::{self, LISTING_DENIED, NO_WORKSPACES};
+use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::migration::{Access, Migration, OtherMethod};
 use super::process;
 use super::runner::{Launch, Runner};
@@ -58,6 +58,9 @@ impl<'a> Module<'a> {
         };
         let sites = &module.runner.agent().resolver.scratch;
         lock(sites).insert(module.directory(), module.location.site.clone());
+        if module.location.may_be_stale {
+            module.confirm_saved_backend()?;
+        }
         module.initialize()?;
         Ok(module)
     }
@@ -68,6 +71,27 @@ impl<'a> Module<'a> {
     pub fn lock_timeout(mut self, timeout: Duration) -> Self {
         self.lock_timeout = timeout;
         self
+    }
+
+    /// Only `tofu` can tell whether the `backend` block has changed since `tofu init`.
+    fn confirm_saved_backend(&self) -> Result<()> {
+        let (site, workspace) = (&self.location.site, workspace::DEFAULT);
+        let mut command = self.command_in(None, workspace, &self.read_only())?;
+        let list = process::run(
+            command.args(["workspace", "list", "-no-color"]),
+            Stdio::null(),
+        )?;
+        let mut later_errors = NO_PROVIDERS.iter().chain([&NO_WORKSPACES]);
+        if list.failed_with(NOT_INITIALIZED) {
+            let location = site.backend.describe(workspace, &self.launch.environment);
+            return Err(UnitError::StaleBackend { location }.into());
+        }
+        match list.succeeded || later_errors.any(|phrase| list.failed_with(phrase)) {
+            true => Ok(()),
+            false => Err(list
+                .error("tofu failed to confirm the module's backend")
+                .into()),
+        }
     }
 
     fn initialize(&self) -> Result<()> {
@@ -199,8 +223,18 @@ impl<'a> Module<'a> {
     }
 
     pub(super) fn command(&self, workspace: &str, encryption: &Encryption) -> Result<Command> {
-        let (unit, directory) = (self.unit(workspace)?, self.directory());
+        self.command_in(self.scratch.as_ref(), workspace, encryption)
+    }
+
+    fn command_in(
+        &self,
+        scratch: Option<&Scratch>,
+        workspace: &str,
+        encryption: &Encryption,
+    ) -> Result<Command> {
+        let unit = self.unit(workspace)?;
         let working: &Path = &unit.site.working;
+        let directory = scratch.map_or_else(|| working.to_owned(), Scratch::module);
         // Extra arguments could turn off locking or name a real resource.
         let environment = (self.launch.environment.iter())
             .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
@@ -210,7 +244,7 @@ impl<'a> Module<'a> {
             self.runner
                 .command(program, environment, encryption, &unit, &directory)?;
         // It still starts in the module, where a version manager looks for its settings.
-        if self.scratch.is_some() {
+        if scratch.is_some() {
             let mut option = std::ffi::OsString::from("-chdir=");
             option.push(directory);
             command.arg(option).env_remove("TF_DATA_DIR");

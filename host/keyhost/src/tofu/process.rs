@@ -8,7 +8,7 @@ use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
 use super::error::TofuError;
-use super::messages::{LOCK_ADVICE, LOCKED_ON_OPENING, NOT_INITIALIZED, UNENCRYPTED};
+use super::messages::{LOCK_ADVICE, LOCKED_ON_OPENING, UNENCRYPTED, is_source_snippet};
 
 const MAXIMUM_STDERR: u64 = 1 << 20;
 
@@ -93,13 +93,12 @@ impl Finished {
         if self.failed_with(UNENCRYPTED) {
             return TofuError::Unencrypted(summary);
         }
-        if self.failed_with(NOT_INITIALIZED) {
-            return TofuError::NotInitialized;
-        }
         let before_advice = self.stderr.split_once(LOCK_ADVICE).map(|(text, _)| text);
         let text = before_advice.unwrap_or(&self.stderr);
         let lines = text[text.find("\nError: ").unwrap_or(0)..].lines();
-        let lines = lines.map(str::trim).filter(|line| !line.is_empty());
+        let lines = lines
+            .map(str::trim)
+            .filter(|line| !line.is_empty() && !is_source_snippet(line));
         let diagnostic =
             Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::fit)).join("\n  ");
         match before_advice.is_some() || self.was_locked_on_opening() {

@@ -58,7 +58,8 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn new(encryption: &Encryption) -> Result<Self> {
+    /// With `only_final`, the other calls go to the real program.
+    pub(super) fn new(encryption: &Encryption, only_final: bool) -> Result<Self> {
         let (directory, listener) = listen().map_err(TofuError::temporary)?;
         let relay = Self {
             directory,
@@ -73,8 +74,12 @@ case $1 in
     [ -n "${PROGRAM}" ] || exec echo OpenTofu v1.10.0
     exec "${PROGRAM}" "$@" ;;
 esac
+case " $* " in
+*" {FINAL_CALL} "*) is_final=true ;;
+*) is_final=false; ! {only_final} || exec "${PROGRAM}" "$@" ;;
+esac
 {ARGUMENTS}=$(printf '%s\037' "$@") {} </dev/null || exit
-case " $* " in *" {FINAL_CALL} "*) kill -KILL $PPID ;; esac
+! $is_final || kill -KILL $PPID
 "#,
             shell_words::join(words)
         );

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
+use super::messages::BACKEND_FILE;
 use crate::unit::backend::{Backend, STATE_FILE};
 use crate::unit::caller::canonical;
 use crate::unit::site::Site;
@@ -33,7 +34,7 @@ impl Scratch {
         let settings = literal(Value::Object(settings.clone()));
         let text =
             Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
-        fs::write(module.join("backend.tf.json"), text)?;
+        fs::write(module.join(BACKEND_FILE), text)?;
         // A backend can name files in ways that keyhost does not know, as in a connection string.
         for entry in fs::read_dir(&site.working)? {
             let name = entry?.file_name();

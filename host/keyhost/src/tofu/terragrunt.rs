@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::dependency::Outputs;
 use super::error::TofuError;
-use super::messages::{self, NO_OUTPUTS, NO_VALUES};
+use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED};
 use super::migration::Access;
 use super::process::{self, Finished};
 use super::relay::{FINAL_CALL, PROGRAM, Relay};
@@ -24,7 +24,7 @@ use super::runner::{Launch, Runner};
 use crate::agent::protocol::Payload;
 use crate::error::{Error, Result, failure};
 use crate::unit::caller::canonical;
-use crate::unit::download::as_in_shell;
+use crate::unit::discovery::Candidate;
 use crate::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
 
 /// Terragrunt removes this file after it has initialized a unit whose source changed.
@@ -43,7 +43,8 @@ const IGNORED_SETTINGS: [&str; 6] = [
 /// Terragrunt, for one directory.
 pub(crate) struct Terragrunt<'a> {
     runner: &'a Runner<'a>,
-    directory: &'a Path,
+    /// With the links that Terragrunt is to see.
+    directory: PathBuf,
 }
 
 /// What a unit's configuration says.
@@ -51,6 +52,19 @@ pub(crate) struct Rendered {
     /// Its `source`, if that is a local directory.
     pub(crate) source: Option<PathBuf>,
     program: OsString,
+}
+
+/// How Terragrunt is run with the stand-in.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum How {
+    Render,
+    Init,
+    /// For a unit whose mock outputs are allowed only for planning.
+    Plan,
+    /// For a dependency whose hooks run `tofu` themselves, and need a real `init`.
+    InitWithDependencies,
+    /// For a unit that `run` excludes.
+    Exec,
 }
 
 /// The result of running Terragrunt with the stand-in.
@@ -63,7 +77,8 @@ struct Relayed {
 }
 
 impl<'a> Terragrunt<'a> {
-    pub(crate) fn new(runner: &'a Runner<'a>, directory: &'a Path) -> Self {
+    pub(crate) fn new(runner: &'a Runner<'a>, candidate: &Candidate) -> Self {
+        let directory = candidate.spelled(runner.agent().environment());
         Self { runner, directory }
     }
 
@@ -92,7 +107,7 @@ impl<'a> Terragrunt<'a> {
         Ok(paths.any(|path| {
             let path = self.directory.join(path);
             UNIT_FILES.iter().any(|name| path.ends_with(name))
-                && path.parent().map(canonical) == Some(canonical(self.directory))
+                && path.parent().map(canonical) == Some(canonical(&self.directory))
         }))
     }
 
@@ -105,7 +120,7 @@ impl<'a> Terragrunt<'a> {
         let program = named.unwrap_or("tofu".as_ref()).to_owned();
         let Relayed {
             finished, cause, ..
-        } = self.relayed("render", &["--json"], &program, outputs)?;
+        } = self.relayed(How::Render, &program, outputs)?;
         if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
             // Unlike `render`, this skips dependencies, on which a template can crash Terragrunt.
             let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
@@ -125,7 +140,7 @@ impl<'a> Terragrunt<'a> {
         let own = own.filter(|name| !name.is_empty() && named.is_none());
         let program = own.map_or(program, OsString::from);
         let program = match Path::new(&program).components().count() > 1 {
-            true => canonical(self.directory).join(program).into(),
+            true => canonical(&self.directory).join(program).into(),
             false => program,
         };
         Ok(Some(Rendered { source, program }))
@@ -147,12 +162,17 @@ impl<'a> Terragrunt<'a> {
         rendered: &Rendered,
         outputs: &mut Outputs,
     ) -> Result<(PathBuf, Launch)> {
-        let mut run =
-            |name| self.relayed("run", &["--", name, FINAL_CALL], &rendered.program, outputs);
-        let mut result = run("init")?;
-        // Mock outputs are often allowed only for planning.
-        if result.prepared.is_none() && result.finished.failed_with(NO_OUTPUTS) {
-            result = run("plan")?;
+        let mut run = |how| self.relayed(how, &rendered.program, outputs);
+        let mut result = run(How::Init)?;
+        let finished = &result.finished;
+        let retry = match &result.prepared {
+            Some(_) => None,
+            None if finished.failed_with(NO_OUTPUTS) => Some(How::Plan),
+            None if finished.failed_with(NOT_INITIALIZED) => Some(How::InitWithDependencies),
+            None => finished.succeeded.then_some(How::Exec),
+        };
+        if let Some(how) = retry {
+            result = run(how)?;
         }
         match (result.prepared, result.cause) {
             (Some(prepared), _) => Ok(prepared),
@@ -164,21 +184,29 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Runs Terragrunt with the stand-in for `tofu`.
-    fn relayed(
-        &self,
-        subcommand: &str,
-        arguments: &[&str],
-        program: &OsStr,
-        outputs: &mut Outputs,
-    ) -> Result<Relayed> {
-        let relay = Relay::new(&self.runner.encryption)?;
+    fn relayed(&self, how: How, program: &OsStr, outputs: &mut Outputs) -> Result<Relayed> {
+        let relay = Relay::new(&self.runner.encryption, how == How::InitWithDependencies)?;
+        let stand_in = relay.program();
+        let (subcommand, arguments): (_, &[&OsStr]) = match how {
+            How::Render => ("render", &["--json".as_ref()]),
+            How::Init | How::InitWithDependencies => {
+                ("run", &["--", "init", FINAL_CALL].map(OsStr::new))
+            }
+            How::Plan => ("run", &["--", "plan", FINAL_CALL].map(OsStr::new)),
+            How::Exec => (
+                "exec",
+                &[
+                    "--in-download-dir".as_ref(),
+                    "--".as_ref(),
+                    stand_in.as_ref(),
+                    FINAL_CALL.as_ref(),
+                ],
+            ),
+        };
         let mut command = self.command(&[subcommand])?;
-        command
-            .arg("--tf-path")
-            .arg(relay.program())
-            .args(arguments);
+        command.arg("--tf-path").arg(&stand_in).args(arguments);
         // Only `render` tells which program the unit uses.
-        if subcommand != "render" {
+        if how != How::Render {
             command.env(PROGRAM, program);
         }
         let (mut inits, mut markers) = (BTreeMap::new(), Vec::new());
@@ -216,7 +244,7 @@ impl<'a> Terragrunt<'a> {
 
     fn command(&self, subcommand: &[&str]) -> Result<Command> {
         let (runner, agent) = (self.runner, self.runner.agent());
-        let unit = agent.resolve(&agent.caller(self.directory))?;
+        let unit = agent.resolve(&agent.caller(&self.directory))?;
         let encryption = runner.encryption.clone().access(Access::ReadOnly);
         let encryption = encryption.migration(runner.migration.clone());
         let is_unwanted = |name: &str| {
@@ -232,10 +260,12 @@ impl<'a> Terragrunt<'a> {
             environment,
             &encryption,
             &unit,
-            self.directory,
+            &self.directory,
         )?;
-        // Terragrunt names its download directory after this path, as a shell spells it.
-        command.env("PWD", as_in_shell(&unit.site.working, agent.environment()));
+        command
+            .current_dir(&self.directory)
+            .env("PWD", &self.directory);
+        command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
         command
             .args(subcommand)
             .args(["--non-interactive", "--no-color"]);

@@ -136,11 +136,25 @@ impl Backend {
     /// Whether `other` has the same states. A connection string may be left out here, because it
     /// has a password and often comes from the environment.
     pub(crate) fn covers(&self, other: &Self) -> bool {
+        self.compare(other, |name| {
+            name == "conn_str" && !self.settings.contains_key(name)
+        })
+    }
+
+    /// Whether `-backend-config` could have completed this backend to `other`.
+    pub(crate) fn agrees_with(&self, other: &Self) -> bool {
+        match self.missing {
+            None => self.covers(other),
+            Some(missing) => self.compare(other, |name| {
+                name == missing || !self.settings.contains_key(name)
+            }),
+        }
+    }
+
+    fn compare(&self, other: &Self, is_ignored: impl Fn(&str) -> bool) -> bool {
         let (required, optional) = location_settings(&self.kind);
-        let is_same = |name: &&str| match self.settings.get(*name) {
-            None if *name == "conn_str" => true,
-            value => value == other.settings.get(*name),
-        };
+        let is_same =
+            |name: &&str| is_ignored(name) || self.settings.get(*name) == other.settings.get(*name);
         self.kind == other.kind && required.iter().chain(optional).all(is_same)
     }
 

@@ -1,7 +1,7 @@
 //! Finds the directories that have a module or a Terragrunt configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::lookup::FILE_NAME;
@@ -11,6 +11,7 @@ use memchr::memmem;
 
 use super::backend::Backend;
 use super::caller::{canonical, directory_of};
+use super::download::as_in_shell;
 use super::environment::Environment;
 use super::error::UnitError;
 use super::lookup::{Declared, Lookup};
@@ -71,6 +72,19 @@ impl Found {
 }
 
 impl Candidate {
+    /// The absolute path as a shell would spell it. Terragrunt derives the state's location and
+    /// its download directory from that.
+    pub(crate) fn spelled(&self, environment: &Environment) -> PathBuf {
+        let path = &self.listing.path;
+        match path.components().any(|part| part == Component::ParentDir) {
+            true => as_in_shell(&self.source, environment),
+            false => as_in_shell(&canonical("".as_ref()), environment)
+                .join(path)
+                .components()
+                .collect(),
+        }
+    }
+
     /// The module's variables that its backend depends on.
     pub(crate) fn backend_variables(&self) -> BTreeSet<String> {
         let block = BackendBlock::read(&self.source).ok().flatten();
@@ -104,6 +118,7 @@ pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
         top: canonical(top),
         configs: Vec::from_iter(lookup.candidates(&canonical(top)).into_iter().flatten()),
         found: BTreeMap::new(),
+        is_in_link: false,
     };
     search.visit(top, None);
     search.check_declarations(top);
@@ -115,6 +130,7 @@ struct Search<'a> {
     top: PathBuf,
     configs: Vec<PathBuf>,
     found: BTreeMap<PathBuf, Found>,
+    is_in_link: bool,
 }
 
 impl Search<'_> {
@@ -141,7 +157,8 @@ impl Search<'_> {
         if listing.has(FILE_NAME) && self.lookup.is_enabled {
             self.configs.push(path.join(FILE_NAME));
         }
-        let is_candidate = listing.is_module() || listing.is_unit() || listing.is_stack();
+        let is_candidate =
+            listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
         if is_candidate {
             let declared = self.lookup.declared(&source)?;
             if declared.is_excluded {
@@ -149,7 +166,7 @@ impl Search<'_> {
             }
             let candidate = Candidate {
                 listing: listing.clone(),
-                source,
+                source: source.clone(),
                 declared,
                 backend_files: Vec::new(),
             };
@@ -169,8 +186,17 @@ impl Search<'_> {
             candidate.backend_files.extend(paths);
         }
         for link in &listing.links {
-            if !canonical(link).starts_with(&self.top) {
+            let target = canonical(link);
+            let own = source.join(link.file_name().unwrap_or_default());
+            if !target.starts_with(&self.top) {
                 self.skip(link, Skipped::Link)?;
+            } else if self.lookup.declared(&own)?.is_excluded {
+                self.skip(link, Skipped::Excluded)?;
+            } else if !self.is_in_link && !source.starts_with(&target) {
+                // Terragrunt keeps the link's path, so a unit can have another state there.
+                self.is_in_link = true;
+                self.visit(link, None);
+                self.is_in_link = false;
             }
         }
         for child in &listing.directories {

@@ -46,6 +46,16 @@ pub enum UnitError {
         /// An example of the `module` block.
         declaration: String,
     },
+    /// A module was initialized with a location that its `backend` block no longer names.
+    #[error(
+        "the module is initialized with another backend than it has now\n  {location}\n\
+         help: run `tofu init -reconfigure`, or `tofu init -migrate-state` to move the states; if both locations are in use, declare them in the `states` block"
+    )]
+    #[non_exhaustive]
+    StaleBackend {
+        /// The location that it was initialized with.
+        location: String,
+    },
     /// The `states` block declares a directory that is not a module.
     #[error(
         "{place}: the declared directory is not a module or Terragrunt unit\nhelp: correct the label, or remove the block"
@@ -87,6 +97,17 @@ pub enum UnitError {
     /// The nearest configuration is a `keyhost.json`, which has to be named.
     #[error("the nearest configuration is {0}, which is never looked up\nhelp: pass --config {0}")]
     JsonConfiguration(String),
+    /// The nearest configuration is one that a Terragrunt stack copied from a unit's source.
+    #[error(
+        "{} came with the source of a stack's unit, so it may not choose the key\nhelp: remove it from the source, and put the configuration beside terragrunt.stack.hcl; or name one with --config",
+        shown(.0)
+    )]
+    CopiedConfiguration(PathBuf),
+    /// A saved plan has its own backend, which need not be the one that chose the key.
+    #[error(
+        "cannot confirm that the plan belongs to the location that the module is initialized with\n  {0}\nhelp: run `tofu init` with the plan's backend configuration; if it is the same, run `keyhost rekey` and plan again"
+    )]
+    SavedPlan(String),
     /// `tofu init` would copy the states of several workspaces with one workspace's key.
     #[error(
         "the key depends on the workspace, but `tofu init` copies all workspaces with one key\n\
@@ -173,6 +194,7 @@ impl UnitError {
             | Self::UnknownConfiguration(_)
             | Self::UnknownUnit(_)
             | Self::JsonConfiguration(_)
+            | Self::CopiedConfiguration(_)
             | Self::AmbiguousVariable { .. } => Blame::Configuration,
             _ => Blame::Other,
         }

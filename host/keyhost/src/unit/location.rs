@@ -6,6 +6,7 @@ use std::path::Path;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_config::states::Declaration;
+use keyhost_config::workspace;
 use keyhost_secrets::message;
 use keyhost_secrets::shown_text::fit;
 
@@ -24,6 +25,8 @@ pub(crate) struct Location {
     pub(crate) workspaces: Vec<String>,
     /// Says that the module may have states elsewhere too.
     pub(crate) warning: Option<String>,
+    /// Whether only `.terraform` names it, so that `tofu` has to confirm it.
+    pub(crate) may_be_stale: bool,
 }
 
 impl Location {
@@ -32,6 +35,7 @@ impl Location {
             site,
             workspaces: Vec::new(),
             warning: None,
+            may_be_stale: false,
         }
     }
 }
@@ -45,6 +49,17 @@ pub(crate) struct Evidence<'a> {
     pub(crate) backend_files: &'a [String],
     /// Whether Terragrunt supplied the arguments of `tofu init`, so that none are missing.
     pub(crate) is_unit: bool,
+}
+
+/// What the `backend` block says about a module without declarations.
+#[derive(Default)]
+struct Inferred {
+    /// The location, if the block names one.
+    backend: Option<Backend>,
+    /// Why there may be others.
+    doubt: Option<String>,
+    /// The settings, if Terragrunt or this command's inputs chose them.
+    chosen: Option<Backend>,
 }
 
 impl Evidence<'_> {
@@ -63,65 +78,109 @@ impl Evidence<'_> {
             location.workspaces.clone_from(&declaration.workspaces);
             locations.push(location);
         }
-        let mut doubt = None;
+        let mut inferred = Inferred::default();
         if declared.is_empty() {
-            let (backend, cause) = self.undeclared(saved.is_some())?;
-            locations
-                .extend(backend.map(|backend| self.location(backend, StateVariables::default())));
-            doubt = cause;
+            inferred = self.infer(saved.as_ref())?;
+            let backend = inferred.backend.take();
+            locations.extend(backend.map(|it| self.location(it, StateVariables::default())));
         }
+        let is_initialized = saved.is_some();
         let is_covered = |saved: &Backend| locations.iter().any(|it| it.site.backend.covers(saved));
         if let Some(saved) = saved.filter(|saved| !is_covered(saved)) {
+            // It may be left from another environment, branch or module, which has another key.
+            if inferred
+                .chosen
+                .is_some_and(|chosen| !chosen.agrees_with(&saved))
+            {
+                let location = saved.describe(workspace::DEFAULT, self.environment);
+                return Err(UnitError::StaleBackend { location }.into());
+            }
             let variables = StateVariables::of(module, declared, Some(&saved))?;
-            locations.push(self.location(saved, variables));
-            doubt.get_or_insert_with(|| {
-                "it is initialized with a location that is not declared".to_owned()
+            locations.push(Location {
+                may_be_stale: true,
+                ..self.location(saved, variables)
             });
+            let cause = "it is initialized with a location that is not declared";
+            inferred.doubt.get_or_insert_with(|| cause.to_owned());
         }
-        if let Some(cause) = doubt {
+        if let Some(cause) = inferred.doubt {
             let warning = self.warning(&locations, &cause);
-            locations
-                .first_mut()
-                .ok_or_else(|| self.unknown(cause))?
-                .warning = Some(warning);
+            let first = locations.first_mut().ok_or_else(|| self.unknown(cause))?;
+            first.warning = Some(warning);
         }
+        locations.extend(self.unmigrated(&locations, is_initialized)?);
         Ok(locations)
     }
 
-    /// The location that the `backend` block names, and why there may be others.
-    fn undeclared(&self, is_initialized: bool) -> Result<(Option<Backend>, Option<String>)> {
+    /// The local states beside the module, if `tofu init` has yet to move them to its backend, or
+    /// Terragrunt copies them into each new working directory.
+    fn unmigrated(&self, locations: &[Location], is_initialized: bool) -> Result<Option<Location>> {
+        let (module, local) = (&self.module, Backend::implicit(self.module.source));
+        let has = |backend: &Backend| {
+            let path = backend.state_path(workspace::DEFAULT);
+            let mut paths = locations
+                .iter()
+                .map(|it| it.site.backend.state_path(workspace::DEFAULT));
+            paths.any(|other| other == path)
+        };
+        let is_live = match self.is_unit {
+            true => has(&Backend::implicit(module.working)),
+            false => !is_initialized,
+        };
+        let has_state = local
+            .local_workspaces()
+            .iter()
+            .any(|name| local.has_local_state(name));
+        if !is_live || !has_state || has(&local) {
+            return Ok(None);
+        }
+        let variables = StateVariables::of(module, &self.declared.locations, Some(&local))?;
+        Ok(Some(self.location(local, variables)))
+    }
+
+    fn infer(&self, saved: Option<&Backend>) -> Result<Inferred> {
+        let init = self.module.init;
+        let only = |backend: Option<&Backend>, doubt| Inferred {
+            backend: backend.cloned(),
+            doubt,
+            chosen: None,
+        };
         // Terragrunt ran no `init`, because the saved backend is current.
-        if self.is_unit && is_initialized && self.module.init.arguments().is_empty() {
-            return Ok((
-                Some(Backend::current(self.environment, self.module.working)),
-                None,
-            ));
+        if self.is_unit && saved.is_some() && init.arguments().is_empty() {
+            return Ok(only(saved, None));
         }
         let (backend, variables) = match self.module.backend(&Declaration::default()) {
             Ok(evaluated) => evaluated,
-            Err(error) if self.is_unit && !is_initialized => return Err(error),
+            Err(error) if self.is_unit && saved.is_none() => return Err(error),
             Err(error) => {
                 let error = error.to_string();
                 let cause = error.split("\nhelp: ").next().unwrap_or_default();
-                return Ok((None, Some(message::one_line(cause))));
+                return Ok(only(None, Some(message::one_line(cause))));
             }
         };
-        if self.is_unit || backend.receives_plaintext() {
-            return Ok((Some(backend), None));
-        }
-        if let Some(name) = backend.missing {
-            let cause = format!("the {} backend block has no `{name}`", fit(&backend.kind));
-            return Ok((None, Some(cause)));
-        }
-        if let Some(name) = variables.first() {
-            let cause = format!("the backend depends on the variable {}", fit(name));
-            return Ok((self.is_given(&variables).then_some(backend), Some(cause)));
-        }
-        Ok(match self.backend_files.first() {
-            Some(file) if matches!(BackendBlock::read(self.module.working), Ok(Some(_))) => {
-                (None, Some(format!("{} can change the backend", fit(file))))
-            }
-            _ => (Some(backend), None),
+        let has_block = matches!(BackendBlock::read(self.module.working), Ok(Some(_)));
+        let has_options = has_block && init.has("backend-config");
+        let is_chosen = self.is_unit || has_options || self.is_given(&variables);
+        let doubt = if self.is_unit || !has_block || backend.receives_plaintext() {
+            None
+        } else if has_options {
+            Some("TF_CLI_ARGS_init changes the backend".to_owned())
+        } else if let Some(name) = backend.missing {
+            Some(format!(
+                "the {} backend block has no `{name}`",
+                fit(&backend.kind)
+            ))
+        } else if let Some(name) = variables.first() {
+            Some(format!("the backend depends on the variable {}", fit(name)))
+        } else {
+            let file = self.backend_files.first();
+            file.map(|file| format!("{} can change the backend", fit(file)))
+        };
+        let is_known = doubt.is_none() || is_chosen && backend.missing.is_none();
+        Ok(Inferred {
+            backend: is_known.then(|| backend.clone()),
+            doubt,
+            chosen: is_chosen.then_some(backend),
         })
     }
 
@@ -152,7 +211,11 @@ impl Evidence<'_> {
     }
 
     fn warning(&self, locations: &[Location], cause: &str) -> String {
-        let describe = |it: &Location| it.site.backend.describe("default", self.environment);
+        let describe = |it: &Location| {
+            it.site
+                .backend
+                .describe(workspace::DEFAULT, self.environment)
+        };
         let covered: Vec<_> = locations.iter().map(describe).collect();
         let (config, _, declaration) = self.example();
         format!(

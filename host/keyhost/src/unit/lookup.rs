@@ -10,7 +10,7 @@ use super::caller::{Caller, canonical, directory_of, identity};
 use super::download::{Download, is_unnamed_dependency};
 use super::environment::Environment;
 use super::error::{UnitError, shown};
-use super::tree::{Tree, repository};
+use super::tree::{STACK_DIRECTORY, Tree, repository};
 use crate::error::Result;
 use crate::key_provider::cache::lock;
 
@@ -108,7 +108,7 @@ impl Lookup {
         }
         let boundary = self.start().map(directory_of);
         let found = lookup::candidates(source, boundary.as_deref());
-        let mut found: Vec<_> = found.into_iter().map(|path| Ok(path?)).collect();
+        let mut found: Vec<_> = found.into_iter().map(|path| refuse_copy(path?)).collect();
         let nearest = source.ancestors();
         let nearest =
             nearest.take_while(|parent| parent.join(FILE_NAME).symlink_metadata().is_err());
@@ -145,6 +145,16 @@ impl Lookup {
             declared.nearest.get_or_insert((config, path.to_owned()));
         }
         Ok(declared)
+    }
+}
+
+/// A stack copies each unit from its source, which may be another party's repository. Passing over
+/// such a file could give a state more readers than it names.
+pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
+    let absolute = identity(&config);
+    match absolute.iter().any(|part| part == STACK_DIRECTORY) {
+        true => Err(UnitError::CopiedConfiguration(absolute).into()),
+        false => Ok(config),
     }
 }
 

@@ -200,6 +200,20 @@ impl Site {
         }
     }
 
+    /// Whether the caller applies a saved plan, and the key depends on the location. `tofu` then
+    /// writes to the backend in the plan, whatever the module is initialized with.
+    pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
+        let command = &caller.command;
+        let is_plan = |word: &str| {
+            let mut values = ["var-file", "state", "state-out", "backup"]
+                .iter()
+                .flat_map(|name| command.values(name));
+            self.working.join(word).is_file() && values.all(|value| value != word)
+        };
+        !self.variables.files.is_empty()
+            && matches!(command.words()[..], ["apply", .., last] if is_plan(last))
+    }
+
     /// Whether the caller's `tofu init` may copy the state of a workspace other than its own.
     pub(crate) fn may_copy_other_workspaces(&self, caller: &Caller) -> bool {
         let command = &caller.command;

@@ -10,7 +10,7 @@ use super::enclosing::Enclosing;
 use super::environment::Environment;
 use super::error::UnitError;
 use super::loader::prepare;
-use super::lookup::{Lookup, Origin};
+use super::lookup::{Lookup, Origin, refuse_copy};
 use super::resolver::check_migration;
 use super::site::Site;
 use crate::error::Result;
@@ -32,7 +32,7 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     };
     let own = directory.join(lookup::FILE_NAME);
     if source == caller.directory() && own.symlink_metadata().is_ok() {
-        return Ok(Some(own));
+        return refuse_copy(own).map(Some);
     }
     lookup.candidates(&source).into_iter().next().transpose()
 }
