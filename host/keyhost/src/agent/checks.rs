@@ -41,12 +41,11 @@ impl Agent {
             let mut methods = target.methods.iter();
             match methods.position(|named| matches!(named.method, Method::Unencrypted)) {
                 Some(0) => {}
-                _ if allowed.is_migration => {}
                 _ if allowed.writes_states && name == TargetName::State => {
                     return Err(error("encrypts").into());
                 }
-                None => self.warn_once(&error("encrypts").to_string()),
-                Some(_) => {}
+                None if !allowed.is_migration => self.warn_once(&error("encrypts").to_string()),
+                _ => {}
             }
         }
         Ok(())

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
 use zeroize::Zeroizing;
 
 use super::client::Client;
@@ -149,7 +150,8 @@ impl Agent {
         }
         let has_own_block = || {
             let outline = Outline::read(&unit.site.working, &Inputs::default());
-            outline.state_provider.is_some()
+            // A `state` target in `TF_ENCRYPTION` replaces the block's.
+            outline.state_provider.is_some() && !self.root().config().has_target(&TargetName::State)
         };
         if !(matches!(call.role, Role::Probe) && has_own_block()) {
             self.check_plaintext(unit, call.plaintext)?;

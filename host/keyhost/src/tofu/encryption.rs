@@ -20,7 +20,7 @@ use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::survey::Survey;
 use super::targets::{Target, targets};
-use super::writer::Writer;
+use super::writer::{Writer, probe};
 use crate::agent::protocol::{Keys, Plaintext};
 use crate::agent::server::Server;
 use crate::agent::sessions::Agent;
@@ -151,9 +151,12 @@ impl Encryption {
         let (resolver, lookup) = (&agent.resolver, &agent.resolver.lookup);
         let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
             || lookup.is_enabled && !lookup.tree().is_complete;
-        is_needed
-            .then(|| super::writer::probe(self, agent).map(Zeroizing::new))
-            .transpose()
+        if !is_needed {
+            return Ok(None);
+        }
+        let mut blocks = Blocks::default();
+        probe(self, agent, &mut blocks)?;
+        blocks::format(&blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
     }
 
     /// Like [`Encryption::render`], for `tofu state` in `module`, which stands for the unit.
@@ -215,6 +218,11 @@ impl Encryption {
             },
             blocks: Blocks::default(),
         };
+        // `tofu` requests no key for a target whose first method is `unencrypted`.
+        let is_unencrypted = is_unencrypted(&unit.loaded.config, &TargetName::State);
+        if invocation.mode == Mode::Wrapper && plaintext.writes_states && is_unencrypted {
+            probe(self, agent, &mut writer.blocks)?;
+        }
         for target in targets {
             self.check_enforced(&target)?;
             match (&target.name, &self.migration) {

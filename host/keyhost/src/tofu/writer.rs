@@ -210,9 +210,9 @@ fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Express
         .into())
 }
 
-/// Settings for a data source that no module has. `tofu` requests its key at the start anyway.
-pub(super) fn probe(encryption: &Encryption, agent: &Agent) -> Result<String> {
-    let (name, mut blocks) = ("keyhost_probe", Blocks::default());
+/// Adds settings for a data source that no module has. `tofu` requests its key at the start anyway.
+pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks) -> Result<()> {
+    let name = "keyhost_probe";
     let call = Call {
         lookup: agent.options.lookup,
         target: TargetName::Remote(name.to_owned()),
@@ -229,5 +229,5 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent) -> Result<String> {
     let keys = blocks.declare(["key_provider", "external", name], attributes)?;
     let method = blocks.aes_gcm(name, keys, &[])?;
     blocks.target(&call.target, false, vec![method]);
-    blocks::format(&blocks.into_body())
+    Ok(())
 }
