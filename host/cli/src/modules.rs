@@ -1,11 +1,12 @@
 //! Visits every state of the modules on the command line.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
-use keyhost::inventory::{Entry, Inventory, Verdict};
+use keyhost::inventory::{Inventory, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::fit;
@@ -67,31 +68,22 @@ pub(crate) fn visit<T>(
             .uses_enclosing_agent(global.has_no_own_inputs()))
     });
     let mut entries = inventory.scan(&arguments.directories);
-    entries.retain(
-        |Entry {
-             directory, verdict, ..
-         }| match verdict {
-            Verdict::Skipped(reason) => {
-                stderr::note(&format!("{}: skipped ({reason})", files::shown(directory)));
-                false
-            }
-            _ => true,
-        },
-    );
+    entries.retain(|entry| {
+        let Verdict::Skipped(reason) = &entry.verdict else {
+            return true;
+        };
+        let directory = files::shown(&entry.directory);
+        stderr::note(&format!("{directory}: skipped ({reason})"));
+        false
+    });
     let check_interrupt = defer_interrupts()?;
-    let directories: Vec<_> = entries
-        .iter()
-        .map(|entry| entry.directory.clone())
-        .collect();
-    for (
-        number,
-        Entry {
-            directory, verdict, ..
-        },
-    ) in (1..).zip(entries)
-    {
-        let mut described = None;
-        let opened = match verdict {
+    let (total, mut locations) = (entries.len(), BTreeMap::<_, usize>::new());
+    for entry in &entries {
+        *locations.entry(entry.directory.clone()).or_default() += 1;
+    }
+    for (number, entry) in (1..).zip(entries) {
+        let (directory, mut described) = (entry.directory, None);
+        let opened = match entry.verdict {
             Verdict::Covered(location) => {
                 location.warning().into_iter().for_each(stderr::warning);
                 described = Some(location.describe());
@@ -106,16 +98,11 @@ pub(crate) fn visit<T>(
                 module.lock_timeout(arguments.lock_timeout),
             ))
         });
-        let has_several = directories
-            .iter()
-            .filter(|other| **other == directory)
-            .count()
-            > 1;
         let place = Place {
             directory: &directory,
             workspace: None,
-            location: described.as_deref().filter(|_| has_several),
-            progress: (number, directories.len()),
+            location: described.as_deref().filter(|_| locations[&directory] > 1),
+            progress: (number, total),
         };
         check_interrupt()?;
         match opened {

@@ -4,7 +4,8 @@ use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
 use crate::cli::{Global, Rekey};
-use crate::{error, files, modules, stderr};
+use crate::modules::{self, Place};
+use crate::{error, files, stderr};
 
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
@@ -20,48 +21,47 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             return module.preview_rekey(workspace);
         }
         let result = module.rekey(workspace, command.modules.lock_timeout)?;
-        if result
-            .as_ref()
-            .is_none_or(|result| result.migrated_to.is_none())
-            && command.migrate_to.is_none()
-        {
+        let is_leaving = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
+        if !is_leaving && command.migrate_to.is_none() {
             backups.extend(module.unencrypted_backups());
         }
         Ok(result)
     };
     let would = if command.dry_run { "would be " } else { "" };
+    let report = |place: &Place<'_>, result: anyhow::Result<Option<Rekeyed>>| {
+        let ((number, total), name) = (place.progress, place.name());
+        let progress =
+            |outcome: &str| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
+        match result {
+            Ok(None) => progress("no state"),
+            Ok(Some(result)) => {
+                rekeyed += 1;
+                progress(&format!("{would}{}", outcome(&result)));
+                if result.migrated_to.is_none() {
+                    for change in result.before.changes(&result.after) {
+                        stderr::note(&format!("  {change}"));
+                    }
+                }
+                if command.migrate_to.is_some() && !command.dry_run {
+                    guards.insert(place.directory.join(guard::FILE_NAME));
+                }
+            }
+            Err(error) => {
+                progress("failed");
+                stderr::error(&error);
+                errors.push(error);
+            }
+        }
+        Ok(())
+    };
+    let encryption = global.tofu_encryption()?;
     modules::visit(
         global,
         &command.modules,
-        global.tofu_encryption()?,
+        encryption,
         migration,
         rekey,
-        |place, result| {
-            let ((number, total), name) = (place.progress, place.name());
-            let progress =
-                |outcome: &str| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
-            match result {
-                Ok(None) => progress("no state"),
-                Ok(Some(result)) => {
-                    rekeyed += 1;
-                    progress(&format!("{would}{}", outcome(&result)));
-                    if result.migrated_to.is_none() {
-                        for change in result.before.changes(&result.after) {
-                            stderr::note(&format!("  {change}"));
-                        }
-                    }
-                    if command.migrate_to.is_some() && !command.dry_run {
-                        guards.insert(place.directory.join(guard::FILE_NAME));
-                    }
-                }
-                Err(error) => {
-                    progress("failed");
-                    stderr::error(&error);
-                    errors.push(error);
-                }
-            }
-            Ok(())
-        },
+        report,
     )?;
     let guards = guards.into_iter().filter(|path| path.exists());
     let backups = backups.into_iter().map(Finding::UnencryptedBackup);

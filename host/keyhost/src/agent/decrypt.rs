@@ -108,10 +108,12 @@ impl Agent {
         let mut has_skipped = false;
         let mut others = self.resolver.predecessors(lookup, unit);
         // Only the location's own key shows that a saved plan belongs to it.
-        others.retain(|_| !unit.site.may_use_other_location(caller));
+        others.retain(|_| !unit.may_use_other_location(caller));
         for other in others {
             let other = self.session(&other);
-            if is_strict && other.identity() != session.identity() {
+            let is_own = other.identity() == session.identity()
+                && other.loaded().variant.variables == unit.loaded.variant.variables;
+            if is_strict && !is_own {
                 has_skipped |= other.has_targets();
                 continue;
             }

@@ -85,7 +85,7 @@ impl Agent {
                     || decryption_key(&address, *decryption),
                 );
                 let (old, new) = (old?, new?);
-                if unit.site.may_use_other_location(caller) {
+                if unit.may_use_other_location(caller) {
                     check_saved_plan(unit, stored.as_ref(), &new.metadata)?;
                 }
                 if let (Some(stored), TargetName::State) = (&stored, &call.target)

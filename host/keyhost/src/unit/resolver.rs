@@ -22,6 +22,18 @@ pub(crate) struct Unit {
     pub(crate) loaded: Arc<Loaded>,
 }
 
+impl Unit {
+    /// Whether the caller applies a saved plan, and the key depends on the location. `tofu` then
+    /// writes to the backend in the plan, whatever the module is initialized with.
+    pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
+        let (config, files) = (&self.loaded.config, self.site.variables.files.iter());
+        let mut names = files
+            .flat_map(|path| config.context().variables_in(path))
+            .flatten();
+        self.site.applies_saved_plan(caller) && names.any(|name| config.has_variable(&name))
+    }
+}
+
 /// Resolves the units of one command.
 pub(crate) struct Resolver {
     pub(crate) lookup: Lookup,

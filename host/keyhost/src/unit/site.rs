@@ -127,6 +127,7 @@ impl Site {
     pub(crate) fn of(lookup: &Lookup, caller: &Caller) -> Result<Self> {
         let (origin, working) = (lookup.origin(caller), caller.directory());
         let saved = Backend::saved(working, &caller.data_directory());
+        let is_initialized = saved.is_some();
         let mut site = Self {
             backend: saved.unwrap_or_else(|| Backend::implicit(working)),
             working: working.to_owned(),
@@ -141,34 +142,28 @@ impl Site {
             inputs: &lookup.environment.inputs(),
             init: &CommandLine::default(),
         };
-        let is_init = caller.command.words().first() == Some(&"init");
-        let next = is_init.then(|| {
-            let init = &caller.command;
-            Module { init, ..module }.backend(&Declaration::default())
-        });
-        let next = next.and_then(Result::ok).map(|(backend, _)| backend);
-        // Without options, `tofu init` keeps the values of an earlier `-backend-config`.
-        let keeps_backend = !is_init
-            || [
+        // Without these options, `tofu init` keeps the values of an earlier `-backend-config`.
+        let (init, options) = (
+            &caller.command,
+            [
                 "backend-config",
                 "reconfigure",
                 "migrate-state",
                 "force-copy",
-            ]
-            .iter()
-            .all(|name| !caller.command.has(name))
-                && caller
-                    .data_directory()
-                    .join(super::backend::STATE_FILE)
-                    .exists();
-        let backend = if keeps_backend {
-            Some(&site.backend)
-        } else {
+            ],
+        );
+        let configures = init.words().first() == Some(&"init")
+            && (!is_initialized || options.iter().any(|name| init.has(name)));
+        let next = configures.then(|| Module { init, ..module }.backend(&Declaration::default()));
+        let next = next.and_then(Result::ok).map(|(backend, _)| backend);
+        let backend = if configures {
             next.as_ref()
+        } else {
+            Some(&site.backend)
         };
         let declared = lookup.declared(site.source())?.locations;
         site.variables = StateVariables::of(&module, &declared, backend)?;
-        site.next_backend = next.filter(|_| !keeps_backend);
+        site.next_backend = next;
         Ok(site)
     }
 
@@ -200,9 +195,7 @@ impl Site {
         }
     }
 
-    /// Whether the caller applies a saved plan, and the key depends on the location. `tofu` then
-    /// writes to the backend in the plan, whatever the module is initialized with.
-    pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
+    pub(super) fn applies_saved_plan(&self, caller: &Caller) -> bool {
         let command = &caller.command;
         let is_plan = |word: &str| {
             let mut values = ["var-file", "state", "state-out", "backup"]
@@ -210,8 +203,7 @@ impl Site {
                 .flat_map(|name| command.values(name));
             self.working.join(word).is_file() && values.all(|value| value != word)
         };
-        !self.variables.files.is_empty()
-            && matches!(command.words()[..], ["apply", .., last] if is_plan(last))
+        matches!(command.words()[..], ["apply", .., last] if is_plan(last))
     }
 
     /// Whether the caller's `tofu init` may copy the state of a workspace other than its own.
