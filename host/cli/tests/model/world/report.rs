@@ -134,8 +134,13 @@ fn check_directories(
     let unknown = model.unknown();
     for (index, module) in repository.modules.iter().enumerate() {
         let directory = module.directory();
+        // Until its first apply, it cannot be told from a child module.
+        let may_skip =
+            module.kind == Kind::NoBackend && model.states.keys().all(|id| id.module != index);
         ensure!(
-            unknown.contains(&index) || is_listed(&directory),
+            unknown.contains(&index)
+                || is_listed(&directory)
+                || may_skip && is_skipped(output, &directory),
             WrongReport,
             "{directory} has no entry"
         );
