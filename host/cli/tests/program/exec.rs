@@ -191,9 +191,11 @@ fn variables_are_chosen_and_keyhosts_own_are_kept_away() {
         "KEYHOST_CACHE_DIR",
         "KEYHOST_CONFIG",
         "KEYHOST_RUN",
+        "KEYHOST_RUN_INPUTS",
         "T",
     ];
     assert!(names.iter().all(|name| own.contains(name)), "{names:?}");
+    assert!(!answer.stdout.contains(KEY), "{}", answer.stdout);
     let mut whole = scene.command(&[SESSION, ENV, "--", "env"]);
     whole.envs([
         ("TF_VAR_key", "a"),
