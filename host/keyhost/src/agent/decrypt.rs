@@ -21,6 +21,7 @@ use super::session::Session;
 use super::sessions::Agent;
 use crate::error::{Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::output::DecryptionKey;
 use crate::method;
 use crate::unit::lookup::Origin;
 use crate::unit::resolver::Unit;
@@ -58,10 +59,7 @@ impl Agent {
 
     pub(super) fn decrypt(&self, resolved: &Resolved<'_>, data: &mut Vec<u8>) -> Result<Secret> {
         let Resolved {
-            call,
-            caller,
-            lookup,
-            unit,
+            call, caller, unit, ..
         } = resolved;
         let session = &self.session(&unit.loaded);
         if call.target == TargetName::State {
@@ -98,25 +96,8 @@ impl Agent {
             shown_text::path(session.path()),
         );
         let is_dependency = unit.site.origin == Origin::Dependency;
-        let target = session
-            .config()
-            .target(&session.target_or_state(&call.target));
-        // Anyone who has a parent's key, or only its public keys, could otherwise plant a state.
-        let is_strict = target.is_ok_and(|target| target.enforced)
-            && call.keys != Keys::WithParents
-            && !is_dependency;
-        let mut has_skipped = false;
-        let mut others = self.resolver.predecessors(lookup, unit);
-        // Only the location's own key shows that a saved plan belongs to it.
-        others.retain(|_| !unit.may_use_other_location(caller));
+        let (others, has_skipped) = self.other_sessions(resolved);
         for other in others {
-            let other = self.session(&other);
-            let is_own = other.identity() == session.identity()
-                && other.loaded().variant.variables == unit.loaded.variant.variables;
-            if is_strict && !is_own {
-                has_skipped |= other.has_targets();
-                continue;
-            }
             if let Ok(found) = self.try_methods(&other, call, &candidates, data) {
                 if call.target == TargetName::State && !is_dependency {
                     let owner = match other.identity() == session.identity() {
@@ -140,6 +121,54 @@ impl Agent {
         self.record(caller, |activity| activity.failure = Some(message.clone()));
         self.emit(caller, &call.target, EventKind::Failed(message.clone()));
         Err(failure(message))
+    }
+
+    /// The other configurations whose keys may decrypt a unit's data, and whether `enforced` ruled
+    /// out any.
+    fn other_sessions(&self, resolved: &Resolved<'_>) -> (Vec<Arc<Session>>, bool) {
+        let Resolved {
+            call,
+            caller,
+            lookup,
+            unit,
+        } = resolved;
+        // Only the location's own key shows that a saved plan belongs to it.
+        if unit.may_use_other_location(caller) {
+            return (Vec::new(), false);
+        }
+        let session = self.session(&unit.loaded);
+        let target = session
+            .config()
+            .target(&session.target_or_state(&call.target));
+        // Anyone who has a parent's key, or only its public keys, could otherwise plant a state.
+        let is_strict = target.is_ok_and(|target| target.enforced)
+            && call.keys != Keys::WithParents
+            && unit.site.origin != Origin::Dependency;
+        let own = &unit.loaded.variant;
+        let others = self.resolver.predecessors(lookup, unit).into_iter();
+        let (allowed, skipped): (Vec<_>, Vec<_>) = others.partition(|other| {
+            let other = &other.variant;
+            !is_strict || other.identity == own.identity && other.variables == own.variables
+        });
+        (
+            allowed.iter().map(|other| self.session(other)).collect(),
+            skipped.iter().any(|other| other.has_targets()),
+        )
+    }
+
+    /// The first key that another configuration finds for the metadata. Without a server, the
+    /// process that gets the data has no metadata, so the key provider has to choose.
+    pub(super) fn other_key(
+        &self,
+        resolved: &Resolved<'_>,
+        stored: &StoredMetadata,
+    ) -> Option<DecryptionKey> {
+        let (others, _) = self.other_sessions(resolved);
+        others.iter().find_map(|other| {
+            let methods = methods(other, &resolved.call.target).ok()?;
+            let mut addresses = methods.iter().filter_map(|it| it.method.key_provider());
+            addresses.find_map(|address| self.stored_key(other, address, stored).ok())
+        })
     }
 
     /// AES-GCM authenticates the data, so trying a wrong key is harmless. The error lists why each

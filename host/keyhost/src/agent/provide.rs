@@ -64,7 +64,11 @@ impl Agent {
             (Some(stored), Decryption::Optional) if is_serving => {
                 Ok(self.stored_key_or_defer(session, address, stored))
             }
-            (Some(stored), _) => self
+            (Some(stored), Decryption::Optional) => self
+                .stored_key(session, address, stored)
+                .or_else(|error| self.other_key(resolved, stored).ok_or(error))
+                .map(|found| Some(found.key)),
+            (Some(stored), Decryption::Required) => self
                 .stored_key(session, address, stored)
                 .map(|found| Some(found.key)),
         };
