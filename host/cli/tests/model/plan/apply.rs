@@ -114,7 +114,13 @@ impl Planner {
     }
 
     fn terragrunt_launch(&mut self, index: usize, apply: &Apply) -> Launch {
-        self.download = apply.download;
+        // In a shared download directory, a dependency may be unnamed, so `enforced` does not apply
+        // to its outputs. See the threat model.
+        let dependency = self.model.repository.modules[index].dependency;
+        self.download = match dependency.is_some_and(|unit| self.model.is_blocked(unit)) {
+            true => Download::Unset,
+            false => apply.download,
+        };
         let model = &self.model;
         // A refusal of only some units would leave the outcome for the others to their order.
         let all = apply.all
@@ -129,7 +135,7 @@ impl Planner {
             start: if all { Start::FromRoot } else { apply.start },
             plain: false,
             all,
-            download: apply.download,
+            download: self.download,
             edit: apply.edit,
             runs_init: false,
             runs_select: false,
