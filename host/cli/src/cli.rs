@@ -7,6 +7,7 @@ mod modules;
 #[cfg(feature = "oci")]
 pub(crate) mod oci;
 mod state;
+pub(crate) mod team;
 mod values;
 
 use std::ffi::OsString;
@@ -66,6 +67,9 @@ pub(crate) struct Global {
     #[arg(long, global = true, value_name = "FILE")]
     #[arg(value_parser = PathBufValueParser::new().map(RecoveryIdentity::from_file))]
     pub(crate) recovery_identity: Option<RecoveryIdentity>,
+    /// Also decrypt data from a team key's retired generations, which former members can forge
+    #[arg(long, global = true)]
+    pub(crate) allow_retired: bool,
     /// The lowest level of component messages to show
     #[arg(long, global = true, value_name = "LEVEL", default_value = "warn")]
     pub(crate) log: LogLevel,
@@ -91,6 +95,8 @@ pub(crate) enum LogLevel {
 pub(crate) enum Command {
     /// Set up encryption for the module in the working directory
     Init(Init),
+    /// Create a team key, and manage its members
+    Team(team::Team),
     /// Check the configuration, keys, components and storage
     Doctor,
     /// Run a key provider and print its metadata as JSON
@@ -147,7 +153,7 @@ pub(crate) enum Command {
 pub(crate) struct Init {
     /// Print the settings that make tofu ask keyhost for keys, and write no files: hcl is a
     /// terraform block, env the value of TF_ENCRYPTION, guard the file keyhost_override.tofu
-    #[arg(long, value_name = "FORM", conflicts_with = "command")]
+    #[arg(long, value_name = "FORM", conflicts_with_all = ["command", "no_guard", "all_guards"])]
     pub(crate) print: Option<InitPrint>,
     /// Encrypt to the SSH or age recipients in FILE instead of a passphrase
     #[arg(long, value_name = "FILE", conflicts_with_all = ["command", "print"])]
@@ -155,16 +161,23 @@ pub(crate) struct Init {
     /// The function that derives keys from the passphrase [default: pbkdf2, which OpenTofu also has]
     #[arg(long, conflicts_with_all = ["recipients", "print"])]
     pub(crate) kdf: Option<Kdf>,
-    /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
-    #[arg(long, conflicts_with = "print")]
-    pub(crate) no_guard: bool,
-    /// Also write keyhost_override.tofu in every root module and Terragrunt unit below
-    #[arg(long, conflicts_with_all = ["print", "no_guard"])]
-    pub(crate) all_guards: bool,
+    #[command(flatten)]
+    pub(crate) guards: Guards,
     /// The program that prints the passphrase, and its arguments [default: a new
     /// passphrase in a file]
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<String>,
+}
+
+/// Where the guard file is written.
+#[derive(Args)]
+pub(crate) struct Guards {
+    /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
+    #[arg(long)]
+    pub(crate) no_guard: bool,
+    /// Also write keyhost_override.tofu in every root module and Terragrunt unit below
+    #[arg(long, conflicts_with = "no_guard")]
+    pub(crate) all_guards: bool,
 }
 
 /// A bundled key provider that takes a passphrase.
@@ -207,12 +220,24 @@ pub(crate) struct External {
     /// The key provider: key_provider.TYPE.NAME
     #[arg(required = true, value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
     pub(crate) address: Option<Address>,
+    /// What the key is for. A team key is stricter with plans, and refuse_reader_changes applies
+    /// only to the state
+    #[arg(long = "for", value_name = "DATA", default_value = "state")]
+    pub(crate) data: Data,
     /// Fail with an explanation after this time; tofu stops a key provider after 60s
     #[arg(long, value_name = "TIME", default_value = "55s", value_parser = values::parse_time)]
     pub(crate) time_limit: Duration,
     /// A call from the TF_ENCRYPTION that `keyhost exec` generates
     #[arg(long, hide = true, conflicts_with = "address")]
     pub(crate) keyhost_call: Option<Callback>,
+}
+
+/// What `tofu` encrypts or decrypts with a key.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Data {
+    State,
+    Plan,
+    Remote,
 }
 
 #[derive(Args)]

@@ -23,6 +23,7 @@ mod provide;
 mod rekey;
 mod state;
 mod status;
+mod team;
 mod terraform;
 
 use crate::cli::{Cli, Command};
@@ -34,6 +35,7 @@ pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
     stderr::set_color(global.color);
     match &cli.command {
         Command::Init(command) => init::run(global, command),
+        Command::Team(command) => team::run(global, command),
         Command::Doctor => doctor::run(global),
         Command::Provide(command) => provide::run(global, command),
         Command::External(command) => external::run(global, command),

@@ -18,7 +18,7 @@ use crate::stderr;
 pub(crate) use keyhost::file::Access;
 pub(crate) use names::{are_one, in_shell, is_standard_stream, name, parent, shown};
 pub(crate) use output::{print, print_json, print_with};
-pub(crate) use read::{MAXIMUM_SIZE, read, standard_input};
+pub(crate) use read::{MAXIMUM_SIZE, read, read_up_to, standard_input};
 
 /// Replaces a file in one step. Standard output (`-`) and what is no regular
 /// file, such as a device or a pipe, is written to and left in its place.

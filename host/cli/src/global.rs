@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use anyhow::Context;
 use clap::ValueEnum;
@@ -12,6 +12,7 @@ use keyhost::agent::{Client, Options};
 use keyhost::defaults;
 use keyhost::key_provider::KeyProviders;
 use keyhost::storage;
+use keyhost::team::Unlocked;
 use keyhost::tofu::Encryption;
 use keyhost::unit;
 use keyhost_config::inputs::Inputs;
@@ -30,6 +31,9 @@ use crate::cli::Global;
 use crate::error::UsageError;
 use crate::files;
 use crate::stderr::{self, StderrLog};
+
+/// One process has one user, who unlocks each team key once.
+static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
 
 impl Global {
     /// The path of the configuration.
@@ -171,6 +175,8 @@ impl Global {
     pub(crate) fn key_providers<'a>(&self, config: &'a Config) -> KeyProviders<'a> {
         KeyProviders::new(config, self.cache(), self.log_sink())
             .with_recovery_identity(self.recovery_identity.clone())
+            .allow_retired(self.allow_retired)
+            .with_unlocked(UNLOCKED.clone())
             .with_agent(self.agent_client())
             .with_callbacks(Arc::new(Terminal))
     }
@@ -204,6 +210,7 @@ impl Global {
     pub(crate) fn has_no_own_inputs(&self) -> bool {
         self.var.is_empty()
             && self.recovery_identity.is_none()
+            && !self.allow_retired
             && unit::has_enclosing_files(&self.var_file)
     }
 
@@ -232,10 +239,12 @@ impl Global {
     pub(crate) fn with_providers(&self, options: Options) -> Options {
         let (directory, log) = (self.cache_dir.clone(), self.log_sink());
         let options = options.callbacks(Arc::new(Terminal));
-        let identity = self.recovery_identity.clone();
+        let (identity, allows_retired) = (self.recovery_identity.clone(), self.allow_retired);
         options.providers(move |config| {
             KeyProviders::new(config, cache(directory.clone()), log.clone())
                 .with_recovery_identity(identity.clone())
+                .allow_retired(allows_retired)
+                .with_unlocked(UNLOCKED.clone())
         })
     }
 

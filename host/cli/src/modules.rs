@@ -1,12 +1,12 @@
 //! Visits every state of the modules on the command line.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
-use keyhost::inventory::{Inventory, Verdict};
+use keyhost::inventory::{Entry, Inventory, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::fit;
@@ -44,6 +44,39 @@ impl Place<'_> {
     }
 }
 
+/// Finds the modules in some directories. Those that are skipped are reported, and left out.
+pub(crate) fn scan<'a>(
+    global: &'a Global,
+    directories: &[PathBuf],
+    encryption: Encryption,
+    migration: Migration,
+) -> anyhow::Result<(Inventory<'a>, Vec<Entry>)> {
+    if files::is_standard_stream(&global.config_path()) {
+        return Err(UsageError("tofu needs the configuration in a file".to_owned()).into());
+    }
+    let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
+    if keeps_environment {
+        // An inherited `TF_ENCRYPTION` describes the old method.
+        inputs.encryption = None;
+    }
+    let mut inventory = Inventory::new(encryption, migration, inputs, move |directory, inputs| {
+        let options = global.agent_options_with(directory, inputs)?;
+        Ok(options
+            .shares_environment(keeps_environment)
+            .uses_enclosing_agent(global.has_no_own_inputs()))
+    });
+    let mut entries = inventory.scan(directories);
+    entries.retain(|entry| {
+        let Verdict::Skipped(reason) = &entry.verdict else {
+            return true;
+        };
+        let directory = files::shown(&entry.directory);
+        stderr::note(&format!("{directory}: skipped ({reason})"));
+        false
+    });
+    Ok((inventory, entries))
+}
+
 /// Runs `work` on each state and passes its result to `report`. A failure does not stop the others.
 pub(crate) fn visit<T>(
     global: &Global,
@@ -53,29 +86,7 @@ pub(crate) fn visit<T>(
     mut work: impl FnMut(&Module<'_>, &str) -> keyhost::Result<T>,
     mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    if files::is_standard_stream(&global.config_path()) {
-        return Err(UsageError("tofu needs the configuration in a file".to_owned()).into());
-    }
-    let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
-    if keeps_environment {
-        // An inherited `TF_ENCRYPTION` describes the old method.
-        inputs.encryption = None;
-    }
-    let mut inventory = Inventory::new(encryption, migration, inputs, |directory, inputs| {
-        let options = global.agent_options_with(directory, inputs)?;
-        Ok(options
-            .shares_environment(keeps_environment)
-            .uses_enclosing_agent(global.has_no_own_inputs()))
-    });
-    let mut entries = inventory.scan(&arguments.directories);
-    entries.retain(|entry| {
-        let Verdict::Skipped(reason) = &entry.verdict else {
-            return true;
-        };
-        let directory = files::shown(&entry.directory);
-        stderr::note(&format!("{directory}: skipped ({reason})"));
-        false
-    });
+    let (inventory, entries) = scan(global, &arguments.directories, encryption, migration)?;
     let check_interrupt = defer_interrupts()?;
     let (total, mut locations) = (entries.len(), BTreeMap::<_, usize>::new());
     for entry in &entries {
@@ -134,7 +145,7 @@ impl Modules {
 }
 
 /// The first signal lets `tofu` finish with the current state; a second one ends the process.
-fn defer_interrupts() -> anyhow::Result<impl Fn() -> anyhow::Result<()>> {
+pub(crate) fn defer_interrupts() -> anyhow::Result<impl Fn() -> anyhow::Result<()>> {
     let interrupted = Arc::new(AtomicBool::new(false));
     for signal in [SIGINT, SIGTERM] {
         flag::register_conditional_default(signal, Arc::clone(&interrupted))?;

@@ -54,6 +54,14 @@ pub(crate) fn note(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
+/// Asks a question, and returns the reply in lower case.
+pub(crate) fn ask(question: &str) -> std::io::Result<String> {
+    std::io::stderr().write_all(question.as_bytes())?;
+    let mut reply = String::new();
+    std::io::stdin().read_line(&mut reply)?;
+    Ok(reply.trim().to_lowercase())
+}
+
 fn say(kind: &str, colour: &str, text: &str) {
     // Names of files can hold anything.
     let text = shown_text::lines(text);

@@ -277,12 +277,13 @@ impl Config {
     }
 
     /// Reads every variable, also from programs and files: another process can have them as
-    /// [`Inputs::read`].
+    /// [`Inputs::read`]. Those that only a team key's members need are left out.
     ///
     /// # Errors
     /// [`ConfigError`] where a program or a file does not give its secret.
     pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
-        let variables = self.evaluator().variables(|_| true)?;
+        let is_needed = |name: &str| !self.is_only_for_members(name);
+        let variables = self.evaluator().variables(is_needed)?;
         let json = |(name, value)| Some((name, serde_json::to_value(&value).ok()?));
         Ok(variables.into_iter().filter_map(json).collect())
     }

@@ -218,6 +218,20 @@ impl<'a> Evaluator<'a> {
         self.scope.known.has_variable(&value.expression, name)
     }
 
+    /// Whether evaluating an expression runs a variable's `command`.
+    pub(super) fn runs_command(self, value: &Expression) -> bool {
+        self.scope.known.variables.iter().any(|(name, variable)| {
+            variable.value.is_none()
+                && matches!(variable.source, Some((SecretSource::Command(..), _)))
+                && self.has_variable(value, name)
+        })
+    }
+
+    /// Whether an expression depends on a variable or on the workspace.
+    pub(super) fn varies(self, value: &Expression) -> bool {
+        self.scope.known.varies(&value.expression)
+    }
+
     /// The secrets that have a source, and were read or given.
     pub(super) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {
         let read = self.variables(|_| false)?;

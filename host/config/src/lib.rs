@@ -5,6 +5,8 @@
 pub mod backend;
 pub mod components;
 pub mod decode;
+#[doc(hidden)]
+pub mod encryption_editor;
 pub mod inputs;
 pub mod lookup;
 pub mod method;
@@ -36,6 +38,7 @@ mod graph;
 mod hcl;
 mod heredoc;
 mod json;
+mod key_graph;
 mod key_secrets;
 mod layout;
 mod locals;
@@ -48,6 +51,7 @@ mod plugins;
 mod read;
 mod secret_source;
 mod sources;
+mod spans;
 mod uses;
 mod variable;
 mod variable_type;

@@ -84,6 +84,12 @@ impl Known {
         uses.any(|uses| uses.any_variable || uses.variables.contains(name))
     }
 
+    /// Whether an expression refers to any variable or to the workspace, also through local values.
+    pub(super) fn varies(&self, expression: &Expression) -> bool {
+        let mut uses = self.uses(expression, Uses::of);
+        uses.any(|uses| uses.any_variable || uses.workspace || !uses.variables.is_empty())
+    }
+
     /// What an expression refers to, and each local value that takes part.
     fn uses<'a>(
         &'a self,

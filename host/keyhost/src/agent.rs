@@ -16,6 +16,7 @@ mod decrypt;
 mod event;
 mod options;
 mod provide;
+mod readers;
 mod scope;
 mod secrets;
 mod unlock;

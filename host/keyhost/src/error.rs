@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::envelope::EnvelopeError;
 use crate::ephemeral::given::AttributeError;
 use crate::key_provider::metadata::{MetadataError, listed};
+use crate::key_provider::team::error::TeamError;
 use crate::key_provider::weakness::{KeyError, Weakness};
 use crate::tofu::{RekeyError, TofuError};
 use crate::unit::UnitError;
@@ -232,6 +233,9 @@ pub enum Error {
     /// A state cannot be re-encrypted.
     #[error(transparent)]
     Rekey(#[from] RekeyError),
+    /// A team key cannot be used or changed.
+    #[error(transparent)]
+    Team(#[from] TeamError),
 }
 
 /// An error between the agent and its clients, where only the message travels.
@@ -260,6 +264,7 @@ impl Error {
             Self::Refused { .. } => Blame::Component,
             Self::Run { blame, .. } => *blame,
             Self::Unit(error) => error.blame(),
+            Self::Team(error) => error.blame(),
             Self::StorageKey(cause) | Self::Unrecoverable(cause) | Self::NoKey { cause, .. } => {
                 cause.blame()
             }

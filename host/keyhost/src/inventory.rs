@@ -18,6 +18,7 @@ use crate::tofu::{Encryption, Migration, Module};
 use crate::unit::caller::identity;
 pub use crate::unit::discovery::Skipped;
 use crate::unit::location;
+use crate::unit::resolver::Unit;
 
 /// Finds the states below some directories, and opens them.
 pub struct Inventory<'a> {
@@ -107,6 +108,21 @@ impl<'a> Inventory<'a> {
             server,
         } = location;
         Module::at(self.runner(*server), inner.clone(), launch.clone())
+    }
+
+    /// The default workspace of a location, and the agent that serves it.
+    pub(crate) fn unit_at(&self, location: &Location) -> Result<(&Agent, Unit)> {
+        Ok((
+            self.servers[location.server].agent(),
+            self.resolve(location)?,
+        ))
+    }
+
+    /// The same for a directory whose locations are unknown.
+    pub(crate) fn unit_in(&mut self, directory: &Path) -> Result<(&Agent, Unit)> {
+        let server = self.server(directory)?;
+        let agent = self.servers[server].agent();
+        Ok((agent, agent.resolve(&agent.caller(directory))?))
     }
 
     fn runner(&self, server: usize) -> Runner<'_> {

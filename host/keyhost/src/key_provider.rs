@@ -18,6 +18,7 @@ pub(crate) mod remote;
 pub(crate) mod resolve;
 pub(crate) mod round_trip;
 pub(crate) mod secret_attribute;
+pub(crate) mod team;
 pub(crate) mod texts;
 pub(crate) mod weakness;
 

@@ -37,6 +37,8 @@ pub mod readers;
 pub mod recovery;
 pub mod state;
 pub mod storage;
+#[doc(hidden)]
+pub mod team;
 pub mod tofu;
 pub mod unit;
 
@@ -53,6 +55,7 @@ pub use callbacks::Callbacks;
 pub use compat::run;
 pub use error::{Error, Result};
 pub use key_provider::KeyProviders;
+pub use key_provider::team::error::TeamError;
 pub use keyhost_config::Config;
 pub use keyhost_config::inputs::Inputs;
 pub use keyhost_config::target::TargetName;

@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::envelope::Envelope;
 use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::team::metadata::Stamp;
 
 /// The metadata key under which the data key is wrapped to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
@@ -20,24 +21,30 @@ const MAXIMUM_SIZE: usize = 4 << 20;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Readers {
-    /// The recipients of `age` key providers.
+    /// The recipients of `age` key providers, or the age and SSH members of a team key.
     pub recipients: Vec<Recipient>,
     /// The recipients of the `recovery` block.
     pub recovery: Vec<Recipient>,
+    /// The generation of a team key. Its file decides who else can read.
+    #[serde(skip)]
+    pub(crate) generation: Option<Stamp>,
 }
 
 impl Readers {
     /// Collects the recipients from unwrapped metadata.
     pub fn of(metadata: &StoredMetadata) -> Self {
-        let mut readers = Self::default();
+        let mut readers = Self {
+            generation: Stamp::of(metadata),
+            ..Self::default()
+        };
         let entries = metadata
             .iter()
-            .filter_map(|(key, text)| Some((key, recipients(text)?)));
-        for (key, found) in entries.take(MAXIMUM_ENTRIES) {
-            match key.as_str() {
-                RECOVERY_KEY => readers.recovery.extend(found),
-                _ => readers.recipients.extend(found),
+            .filter_map(|(key, text)| Some((key, parse(text)?)));
+        for (key, (mut found, members)) in entries.take(MAXIMUM_ENTRIES) {
+            if key == RECOVERY_KEY {
+                readers.recovery = found.split_off(members.min(found.len()));
             }
+            readers.recipients.extend(found);
         }
         readers
     }
@@ -60,6 +67,7 @@ impl Readers {
         Self {
             recipients: subtract(&self.recipients, &other.recipients),
             recovery: subtract(&self.recovery, &other.recovery),
+            generation: None,
         }
     }
 
@@ -74,8 +82,11 @@ impl Readers {
     }
 
     /// Whether `new` is known to have other readers. Older metadata gives only the number of its
-    /// age keys.
+    /// age keys. With a team key, only another generation has other readers.
     pub fn differs_from(&self, new: &Self) -> bool {
+        if let (Some(old), Some(new)) = (self.generation, new.generation) {
+            return old != new;
+        }
         let (removed, added) = (self.without(new), new.without(self));
         let may_be_same = removed.recipients.len() == added.recipients.len()
             && removed
@@ -108,21 +119,21 @@ impl Readers {
     }
 }
 
-/// The recipients of one metadata entry, if it is a key wrapped with age.
-#[cfg(feature = "age")]
+/// The recipients of one metadata entry, if it is a key wrapped with age. Always `None` without the
+/// `age` feature.
 pub fn recipients(entry: &str) -> Option<Vec<Recipient>> {
-    if entry.len() > crate::key_provider::metadata::MAXIMUM_NATIVE_SIZE {
-        return None;
-    }
-    Some(
-        keyhost_native::age::WrappedKey::parse(entry)
-            .ok()?
-            .recipients(),
-    )
+    parse(entry).map(|(recipients, _)| recipients)
 }
 
-/// The recipients of one metadata entry; always `None` without the `age` feature.
+/// The recipients, and how many of the first are members of a team key.
+#[cfg(feature = "age")]
+fn parse(entry: &str) -> Option<(Vec<Recipient>, usize)> {
+    crate::recovery::check_size(entry).ok()?;
+    let key = keyhost_native::age::WrappedKey::parse(entry).ok()?;
+    Some((key.recipients(), key.members()))
+}
+
 #[cfg(not(feature = "age"))]
-pub fn recipients(_entry: &str) -> Option<Vec<Recipient>> {
+fn parse(_entry: &str) -> Option<(Vec<Recipient>, usize)> {
     None
 }

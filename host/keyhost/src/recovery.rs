@@ -19,9 +19,12 @@ use unavailable::{Identities, Recipients};
 
 use crate::error::{Error, Result};
 use crate::key_provider::cache::Cache;
-use crate::key_provider::metadata::{MAXIMUM_NATIVE_SIZE, StoredMetadata};
+use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::{DecryptionKey, Output};
 use crate::readers::{RECOVERY_KEY, Recipient};
+
+/// The largest recovery entry, in bytes. It fits a team of 500 RSA keys.
+pub(crate) const MAXIMUM_SIZE: usize = 768 << 10;
 
 /// The private key of a recovery recipient. Clones share the unlocked key.
 #[derive(Clone)]
@@ -89,6 +92,10 @@ pub(crate) fn wrap(config: &Config, output: &mut Output) -> Result<()> {
         .wrap(&output.keys.encryption_key)
         .map_err(invalid)?;
     check_size(&entry).map_err(invalid)?;
+    insert(output, entry)
+}
+
+pub(crate) fn insert(output: &mut Output, entry: String) -> Result<()> {
     match output.metadata.insert(RECOVERY_KEY.to_owned(), entry) {
         None => Ok(()),
         Some(_) => Err(invalid(format!(
@@ -110,16 +117,16 @@ fn load(config: &Config) -> Result<Option<Recipients>> {
     }
 }
 
-fn check_size(entry: &str) -> std::result::Result<(), String> {
-    if entry.len() > MAXIMUM_NATIVE_SIZE {
+pub(crate) fn check_size(entry: &str) -> std::result::Result<(), String> {
+    if entry.len() > MAXIMUM_SIZE {
         return Err(format!(
             "the recovery metadata exceeds {} KiB",
-            MAXIMUM_NATIVE_SIZE >> 10
+            MAXIMUM_SIZE >> 10
         ));
     }
     Ok(())
 }
 
-fn invalid(reason: impl std::fmt::Display) -> Error {
+pub(crate) fn invalid(reason: impl std::fmt::Display) -> Error {
     ConfigError::new(format!("cannot use the recovery block\n  {reason}")).into()
 }

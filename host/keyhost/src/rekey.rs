@@ -17,6 +17,7 @@ use crate::agent::checks::check_own_block;
 use crate::error::{Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::readers::Readers;
+use crate::state::fallbacks;
 use crate::tofu::messages::NO_MATCH;
 use crate::tofu::{Access, Migration, Module, OtherMethod, is_unencrypted};
 
@@ -33,6 +34,10 @@ pub struct Rekeyed {
     pub after: Readers,
     /// The method that the state was moved to, if its key no longer comes from keyhost.
     pub migrated_to: Option<OtherMethod>,
+    /// Whether its team key still accepts an earlier generation.
+    pub needs_retire: bool,
+    /// Whether its team key has a fallback that accepts data from outside the team.
+    pub has_forgeable_fallback: bool,
 }
 
 /// A state cannot be re-encrypted safely.
@@ -59,20 +64,6 @@ enum Goal {
     /// With the key that has this metadata.
     Key(StoredMetadata),
     Other(OtherMethod),
-}
-
-impl Goal {
-    fn result(&self, before: Readers) -> Rekeyed {
-        let (after, migrated_to) = match self {
-            Self::Key(metadata) => (Readers::of(metadata), None),
-            Self::Other(method) => (Readers::default(), Some(method.clone())),
-        };
-        Rekeyed {
-            before,
-            after,
-            migrated_to,
-        }
-    }
 }
 
 impl Module<'_> {
@@ -133,7 +124,7 @@ impl Module<'_> {
                 Goal::Other(_) => read.process.succeeded && read.stored.is_empty(),
             };
             if is_verified {
-                return Ok(Some(goal.result(before.clone())));
+                return self.result(workspace, &goal, before.clone()).map(Some);
             }
         }
         Err(RekeyError::NotVerified.into())
@@ -153,7 +144,7 @@ impl Module<'_> {
         if !read.process.succeeded {
             return Err(read.error("tofu failed to read the state").into());
         }
-        Ok(Some(goal.result(Readers::of(&read.stored))))
+        (self.result(workspace, &goal, Readers::of(&read.stored))).map(Some)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
@@ -163,6 +154,25 @@ impl Module<'_> {
             None => Ok(()),
             Some(setting) => Err(RekeyError::NoLocking(setting).into()),
         }
+    }
+
+    fn result(&self, workspace: &str, goal: &Goal, before: Readers) -> Result<Rekeyed> {
+        let (after, migrated_to) = match goal {
+            Goal::Key(metadata) => (Readers::of(metadata), None),
+            Goal::Other(method) => (Readers::default(), Some(method.clone())),
+        };
+        let session = self.runner.agent().session(&self.unit(workspace)?.loaded);
+        let providers = session.providers();
+        let team = (providers.team_of(&TargetName::State)).filter(|_| migrated_to.is_none());
+        let team = team.map(|address| providers.team(&address)).transpose()?;
+        Ok(Rekeyed {
+            has_forgeable_fallback: team.is_some()
+                && fallbacks::forgeable(providers).is_ok_and(|found| !found.is_empty()),
+            needs_retire: team.is_some_and(|it| it.file.contents.accepted().next().is_some()),
+            before,
+            after,
+            migrated_to,
+        })
     }
 
     /// Creates the key before `tofu` takes the lock, because that may prompt.

@@ -44,6 +44,7 @@ impl<'a> Services<'a> {
 
     /// The key of a key provider, the same at every call.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
+        self.providers.refuse_team(address)?;
         if self.providers.registered(address).is_none() {
             self.config().component(address)?;
         }

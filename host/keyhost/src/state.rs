@@ -2,6 +2,7 @@
 //! method, and for opening also by its fallbacks.
 
 pub(crate) mod drift;
+pub(crate) mod fallbacks;
 pub mod indent;
 pub mod inspection;
 
@@ -138,6 +139,8 @@ impl<'a> StateEncryption<'a> {
         let find = |address: &Address| match self.target.name {
             // It goes on to encrypt.
             TargetName::Storage => self.providers.lasting_key(address, &metadata),
+            TargetName::Plan => (self.providers.check_plan(address, &metadata))
+                .and_then(|()| self.providers.decryption_key(address, &metadata)),
             _ => self.providers.decryption_key(address, &metadata),
         };
         let mut failed = Vec::new();

@@ -9,10 +9,13 @@ use keyhost_secrets::shown_text::fit;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::agent::Session;
 use crate::error::Result;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::team::Team;
 use crate::readers::{RECOVERY_KEY, Readers};
 use crate::state::drift::Drift;
+use crate::state::fallbacks;
 use crate::tofu::messages::UNENCRYPTED;
 use crate::tofu::observed::Observed;
 use crate::tofu::{Access, Migration, Module, is_unencrypted};
@@ -38,6 +41,29 @@ pub struct Status {
     pub location: String,
     /// By key provider, the version of its KMS key, if the metadata names one.
     pub key_versions: BTreeMap<String, String>,
+    /// The team key, if the state has one of the configured file's generations.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamStatus>,
+    /// How many of the last `problems` are in the settings, so that `rekey` does not solve them.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub fallback_problems: usize,
+}
+
+/// The team key of a state. Its age and SSH members are among the state's recipients.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct TeamStatus {
+    /// The key file.
+    pub file: String,
+    /// The state's generation.
+    pub generation: u32,
+    /// The generation that encrypts.
+    pub current: u32,
+    /// The earlier generations that are not retired.
+    pub accepted: Vec<u32>,
+    /// The members that are key providers.
+    pub providers: Vec<String>,
 }
 
 impl Module<'_> {
@@ -48,7 +74,23 @@ impl Module<'_> {
     /// # Errors
     /// If the backend cannot be read or the configuration cannot be used.
     pub fn status(&self, workspace: &str) -> Result<Status> {
-        let session = self.runner.agent().session(&self.unit(workspace)?.loaded);
+        let unit = self.unit(workspace)?;
+        let session = self.runner.agent().session(&unit.loaded);
+        let mut status = self.compare(workspace, &session)?;
+        // A state can be planted where there is none, too.
+        if !self.runner.encryption.is_drill {
+            let providers = session.providers();
+            let forgeable = fallbacks::forgeable(providers)?;
+            let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
+            problems.extend(fallbacks::of_module(providers, &unit.site.working));
+            status.fallback_problems = problems.len();
+            status.problems.extend(problems);
+        }
+        Ok(status)
+    }
+
+    /// The status, apart from fallbacks.
+    pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
         let (mut status, read) = self.examine(workspace)?;
         if !status.exists {
             return Ok(status);
@@ -83,6 +125,9 @@ impl Module<'_> {
             status.problems.extend(skipped.map(|reason| {
                 format!("a configured key cannot read it; replace or remove that key\n  {reason}")
             }));
+            if let Some(team) = providers.team_behind(address) {
+                status.add_team(&*providers.team(&team)?);
+            }
         }
         Ok(status)
     }
@@ -115,8 +160,29 @@ impl Module<'_> {
             problems: Vec::from_iter(read.failure.clone()),
             location,
             key_versions: key_versions(&read.stored),
+            ..Status::default()
         };
         Ok((status, read))
+    }
+}
+
+impl Status {
+    fn add_team(&mut self, team: &Team) {
+        let contents = &team.file.contents;
+        let stamp = self.readers.generation;
+        let Some(stamp) = stamp.filter(|stamp| contents.position(stamp).is_some()) else {
+            return;
+        };
+        // Members who joined after the last write read it through the file.
+        let joined = contents.readers().without(&self.readers).recipients;
+        self.readers.recipients.extend(joined);
+        self.team = Some(TeamStatus {
+            file: team.block.name(),
+            generation: stamp.number,
+            current: contents.current().stamp.number,
+            accepted: contents.accepted().map(|it| it.stamp.number).collect(),
+            providers: (contents.providers().map(|it| it.address.to_string())).collect(),
+        });
     }
 }
 

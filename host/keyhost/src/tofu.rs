@@ -30,7 +30,6 @@ mod prefetch;
 mod relay;
 mod scratch;
 mod standalone;
-mod survey;
 mod targets;
 mod writer;
 
@@ -43,5 +42,5 @@ pub use module::Module;
 pub use standalone::{Form, standalone};
 
 pub use crate::rekey::{RekeyError, Rekeyed};
-pub use crate::status::Status;
+pub use crate::status::{Status, TeamStatus};
 pub use crate::unit::discovery::{find_modules, find_root_modules};

@@ -16,6 +16,7 @@ pub(crate) mod location;
 pub(crate) mod lookup;
 pub(crate) mod resolver;
 pub(crate) mod site;
+pub(crate) mod survey;
 pub(crate) mod tree;
 
 pub(crate) mod error;

@@ -3,6 +3,8 @@
 //! keyhost.
 
 mod identities;
+#[doc(hidden)]
+pub mod members;
 mod public_key;
 mod recipients;
 mod text;
@@ -29,7 +31,7 @@ pub(crate) const NATIVE: Native = Native {
 const KEY_LENGTH: usize = 32;
 
 fn attributes() -> Vec<Attribute> {
-    use AttributeType::{ListOfString, Passphrase, String};
+    use AttributeType::{Bool, ListOfString, Passphrase, String};
     vec![
         optional(
             "recipients",
@@ -50,6 +52,11 @@ fn attributes() -> Vec<Attribute> {
             "identity_file",
             String,
             "A file or pipe with the private key; by default ~/.ssh/id_ed25519 and ~/.ssh/id_rsa.",
+        ),
+        optional(
+            "refuse_reader_changes",
+            Bool,
+            "Refuse an apply that would change a state's recipients; only `keyhost rekey` may.",
         ),
     ]
 }
@@ -109,6 +116,13 @@ impl KeyProvider for Age {
 
     fn skipped_recipients(&self) -> Vec<String> {
         self.recipients.skipped().to_vec()
+    }
+
+    fn service(&self) -> String {
+        let keys = self.recipients.describe().into_iter();
+        let mut fingerprints: Vec<_> = keys.filter_map(|key| key.fingerprint).collect();
+        fingerprints.sort();
+        fingerprints.join(" ")
     }
 
     fn explain(&self) -> String {

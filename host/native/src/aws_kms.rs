@@ -140,6 +140,10 @@ impl KeyProvider for AwsKms {
         self.warnings.clone()
     }
 
+    fn service(&self) -> String {
+        format!("{} {}", self.service.endpoint(), self.key_id)
+    }
+
     fn explain(&self) -> String {
         format!("a data key from AWS KMS, wrapped by {}", self.key_id)
     }

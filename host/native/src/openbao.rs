@@ -233,6 +233,10 @@ impl KeyProvider for OpenBao {
         self.server.warnings.clone()
     }
 
+    fn service(&self) -> String {
+        format!("{} {}/{}", self.server, self.mount, self.key_name)
+    }
+
     fn explain(&self) -> String {
         format!(
             "a data key from {}, wrapped by {}/{}",

@@ -99,6 +99,13 @@ pub trait KeyProvider: Send + Sync {
     fn skipped_recipients(&self) -> Vec<String> {
         Vec::new()
     }
+
+    /// Where new keys come from, on one line and without credentials. A team key file stores and
+    /// compares it, so it must not change between releases.
+    #[doc(hidden)]
+    fn service(&self) -> String {
+        self.explain()
+    }
 }
 
 /// A key that may encrypt new data.

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use keyhost::KeyProviders;
 use keyhost::agent::Agent;
 use keyhost::credentials::Credentials;
 use keyhost::envelope::{Contents, Kind};
 use keyhost::ephemeral::EphemeralResources;
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::state::{Sealed, StateEncryption};
+use keyhost::team::{self, TeamKey};
 use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
@@ -109,6 +111,14 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     let answered = || Ok("provided by the running keyhost exec".to_owned());
     let providers = global.key_providers(config);
     for address in config.addresses(PluginKind::KeyProvider) {
+        // Its passphrase or credentials may be another member's.
+        if providers.is_only_member(address) {
+            report.note(
+                &address.to_string(),
+                "no method uses it; a team key tries it if it is a member",
+            );
+            continue;
+        }
         let made = match is_within {
             true => answered(),
             false => {
@@ -123,6 +133,7 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     if report.exit_code.is_none() {
         check_methods(global, config, report);
     }
+    check_team(global, &providers, report);
     if let Err(error) = check_module(global, config, report) {
         report.add("module", Err(error));
     }
@@ -172,6 +183,34 @@ fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
             // The check of its block reports the error.
             (true, Err(_)) => {}
         }
+    }
+}
+
+/// Suggests a team key, or says what is left to do with one.
+fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report) {
+    let keyhost = global.keyhost();
+    if team::is_convertible(providers) {
+        let message = format!(
+            "anyone with the public keys and write access to the backend can forge a state\nhelp: switch to a team key with `{keyhost} team convert`"
+        );
+        report.note("age", &message);
+    }
+    // The check of its block reports a file that cannot be used.
+    let Ok(key) = TeamKey::find(providers, None) else {
+        return;
+    };
+    for fallback in key.forgeable_fallbacks().unwrap_or_default() {
+        let help =
+            format!("run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`");
+        report.note("team", &format!("{fallback}\nhelp: {help}"));
+    }
+    let generations = key.summary().map(|it| it.generations).unwrap_or_default();
+    if generations.iter().any(|it| it.status == "accepted") {
+        let help = format!("run `{keyhost} rekey`, then `{keyhost} team retire`");
+        report.note(
+            "team",
+            &format!("earlier generations are still accepted\nhelp: {help}"),
+        );
     }
 }
 

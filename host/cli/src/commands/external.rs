@@ -9,7 +9,7 @@ use keyhost::key_provider::metadata::Purpose;
 use keyhost::key_provider::output::Output;
 use keyhost_config::reference::Address;
 
-use crate::cli::{External, Global};
+use crate::cli::{Data, External, Global};
 use crate::{files, stderr, time_limit};
 
 /// Speaks OpenTofu's protocol.
@@ -35,10 +35,20 @@ pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
         .address
         .as_ref()
         .context("no key provider was named")?;
-    files::print(&answer(provide(global, address, &read_request(input?)?)?)?)
+    let purpose = read_request(input?)?;
+    files::print(&answer(provide(global, address, command.data, &purpose)?)?)
 }
 
-fn provide(global: &Global, address: &Address, purpose: &Purpose) -> anyhow::Result<Output> {
+fn provide(
+    global: &Global,
+    address: &Address,
+    data: Data,
+    purpose: &Purpose,
+) -> anyhow::Result<Output> {
+    if let (Data::Plan, Some(stored)) = (data, purpose.stored()) {
+        let config = global.load_config_for_tofu()?;
+        global.key_providers(&config).check_plan(address, stored)?;
+    }
     if let Some(agent) = global.agent_client()
         && let Some(output) = agent.started_by_tofu().provide(address, purpose)?
     {
@@ -46,7 +56,11 @@ fn provide(global: &Global, address: &Address, purpose: &Purpose) -> anyhow::Res
     }
     let config = global.load_config_for_tofu()?;
     let providers = global.key_providers(&config);
-    Ok(providers.confirmed(address, |address| {
+    let output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)
-    })?)
+    })?;
+    if let (Data::State, Some(stored)) = (data, purpose.stored()) {
+        providers.check_readers_for_tofu(address, stored, &output.metadata)?;
+    }
+    Ok(output)
 }

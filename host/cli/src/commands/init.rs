@@ -1,6 +1,6 @@
+pub(super) mod guard;
 pub(super) mod passphrase;
 
-mod guard;
 mod print;
 
 use std::path::{Path, PathBuf};
@@ -32,15 +32,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         return Err(UsageError(message.to_owned()).into());
     }
     let config = own_config(global);
-    let keyhost = match (&global.config, config.file_name()) {
-        (Some(_), Some(name)) => format!("keyhost --config {}", files::in_shell(name.as_ref())),
-        _ => "keyhost".to_owned(),
-    };
-    // There `tofu` has to run, too.
-    let keyhost = match files::parent(&config) {
-        here if here == Path::new(".") => keyhost,
-        there => format!("cd {} && {keyhost}", files::in_shell(there)),
-    };
+    let keyhost = invocation(global, &config);
     let name = files::shown(&config);
     let mut report = String::new();
     let names_no_key =
@@ -131,42 +123,46 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             );
         }
     }
-    let own_method = guard::own_method(&config);
-    if own_method.is_none() && !command.no_guard {
-        report += &guard::install(&config)?;
-    }
-    if command.all_guards {
-        for module in guard::unguarded(&tofu::find_root_modules(files::parent(&config))?) {
-            report += &guard::install(&module.join(tofu::guard::FILE_NAME))?;
-        }
-    } else if own_method.is_none() && !command.no_guard {
-        report += &guard::report_missing(
-            &tofu::find_root_modules(files::parent(&config)).unwrap_or_default(),
-        );
-    }
+    report += &guard::install_chosen(&config, &command.guards)?;
     if command.recipients.is_some() {
         report += &format!("\nTo check your access:\n  {keyhost} doctor\n");
     }
-    if let Some(method) = own_method {
-        report += &format!(
+    files::print(report + &next_steps(&config, &keyhost))
+}
+
+/// What a command to paste begins with.
+pub(super) fn invocation(global: &Global, config: &Path) -> String {
+    let keyhost = match (&global.config, config.file_name()) {
+        (Some(_), Some(name)) => format!("keyhost --config {}", files::in_shell(name.as_ref())),
+        _ => "keyhost".to_owned(),
+    };
+    // There `tofu` has to run, too.
+    match files::parent(config) {
+        here if here == Path::new(".") => keyhost,
+        there => format!("cd {} && {keyhost}", files::in_shell(there)),
+    }
+}
+
+/// Says how to encrypt the module beside `config`.
+pub(super) fn next_steps(config: &Path, keyhost: &str) -> String {
+    match guard::own_method(config) {
+        Some(method) => format!(
             "
 This module has its own `encryption` block. To move its state to keyhost, run once:
   {keyhost} exec --migrate-from {method} -- tofu apply
 Then delete that block, and make tofu fail without `keyhost exec`:
   {keyhost} init
 "
-        );
-        return files::print(report);
-    }
-    report += &format!(
-        "
+        ),
+        None => format!(
+            "
 To encrypt this module's state and plans:
   {keyhost} exec -- tofu apply
 If it already has an unencrypted state, run this once instead:
   {keyhost} exec --migrate-from unencrypted -- tofu apply
 "
-    );
-    files::print(report.as_bytes())
+        ),
+    }
 }
 
 /// The configuration that is written, or that was.

@@ -11,6 +11,7 @@ use crate::{error, files, stderr};
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let (mut rekeyed, mut errors) = (0, Vec::new());
     let (mut backups, mut guards) = (BTreeSet::new(), BTreeSet::new());
+    let (mut needs_retire, mut has_fallback) = (false, false);
     let migration = command.migrate_to.clone().map(Migration::To);
     let migration = migration.unwrap_or_else(|| command.modules.migration());
     let rekey = |module: &Module<'_>, workspace: &str| {
@@ -36,6 +37,8 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             Ok(None) => progress("no state"),
             Ok(Some(result)) => {
                 rekeyed += 1;
+                needs_retire |= result.needs_retire;
+                has_fallback |= result.has_forgeable_fallback;
                 progress(&format!("{would}{}", outcome(&result)));
                 if result.migrated_to.is_none() {
                     for change in result.before.changes(&result.after) {
@@ -82,6 +85,16 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         stderr::note(
             "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",
         );
+    }
+    if (needs_retire || has_fallback) && !command.dry_run && errors.is_empty() {
+        let (option, what) = match has_fallback {
+            true => (" --remove-fallbacks", "the fallback"),
+            false => ("", "earlier generations"),
+        };
+        stderr::note(&format!(
+            "To stop accepting {what}, run `{} team retire{option}`.",
+            global.keyhost()
+        ));
     }
     error::fail_if_any(&errors)
 }

@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use anyhow::ensure;
 use keyhost::tofu;
 use keyhost_secrets::shown_text;
@@ -12,6 +14,7 @@ use crate::{files, stderr};
 pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let is_drill = global.recovery_identity.is_some();
     let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut unretired, mut has_fallback) = (BTreeSet::new(), false);
     let status = |module: &tofu::Module<'_>, workspace: &str| module.status(workspace);
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
     modules::visit(
@@ -27,7 +30,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
                     if let Format::Text = command.format {
                         files::print(text(place, &status, is_drill))?;
                     }
-                    if !status.problems.is_empty() {
+                    let team = status.team.iter().filter(|it| !it.accepted.is_empty());
+                    unretired.extend(team.map(|it| it.file.clone()));
+                    has_fallback |= status.fallback_problems > 0;
+                    if status.problems.len() > status.fallback_problems {
                         outdated.push(status);
                     }
                 }
@@ -42,6 +48,12 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     )?;
     if let Format::Json = command.format {
         files::print_json(&entries)?;
+    }
+    for file in unretired {
+        stderr::note(&format!(
+            "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{} team retire`",
+            global.keyhost()
+        ));
     }
     error::fail_if_any(&errors)?;
     ensure!(
@@ -60,14 +72,16 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         modules::count(outdated.len()),
         global.keyhost()
     );
+    ensure!(
+        !(command.check && has_fallback),
+        "a fallback accepts data from outside the team\nhelp: run `{} team retire --remove-fallbacks`",
+        global.keyhost()
+    );
     Ok(())
 }
 
 fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
     let name = place.name();
-    if !status.exists {
-        return format!("{name}: no state\n");
-    }
     let encrypted = if status.encrypted {
         "encrypted"
     } else {
@@ -79,26 +93,40 @@ fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
         (true, true) => "the recovery identity decrypts it",
         (true, false) => "the recovery identity does not decrypt it",
     };
-    let mut text = format!("{name}: {encrypted}, {verdict}\n");
+    let mut text = match status.exists {
+        true => format!("{name}: {encrypted}, {verdict}\n"),
+        false => format!("{name}: no state\n"),
+    };
     let mut row = |label: &str, value: &str| {
         let value = shown_text::lines(value).replace('\n', &format!("\n{:13}", ""));
         text += &format!("  {label:9}  {value}\n");
     };
-    row("location", &status.location);
+    if status.exists {
+        row("location", &status.location);
+    }
     for provider in &status.providers {
         match status.key_versions.get(provider) {
             Some(version) => row("provider", &format!("{provider}, key version {version}")),
             None => row("provider", provider),
         }
     }
-    if !status.providers.is_empty() && status.readers.recipients.is_empty() {
+    if let Some(team) = &status.team {
+        row(
+            "team key",
+            &format!("{}, generation {}", team.file, team.generation),
+        );
+        for provider in &team.providers {
+            row("member", provider);
+        }
+    } else if !status.providers.is_empty() && status.readers.recipients.is_empty() {
         row(
             "readers",
             "anyone with access to the provider's passphrase or key",
         );
     }
     for recipient in &status.readers.recipients {
-        row("recipient", &recipient.to_string());
+        let label = status.team.as_ref().map_or("recipient", |_| "member");
+        row(label, &recipient.to_string());
     }
     for recipient in &status.readers.recovery {
         row("recovery", &recipient.to_string());

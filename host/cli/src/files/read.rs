@@ -28,9 +28,14 @@ pub(crate) fn standard_input() -> Result<StdinLock<'static>, UsageError> {
 
 /// Reads a file, or standard input for `-`.
 pub(crate) fn read(path: &Path) -> anyhow::Result<Zeroizing<Vec<u8>>> {
+    read_up_to(path, MAXIMUM_SIZE)
+}
+
+/// Like [`read`], with a lower limit in bytes.
+pub(crate) fn read_up_to(path: &Path, maximum: usize) -> anyhow::Result<Zeroizing<Vec<u8>>> {
     let read = match is_standard_stream(path) {
-        true => file::read_from(standard_input()?, MAXIMUM_SIZE),
-        false => file::read_stream(path, MAXIMUM_SIZE),
+        true => file::read_from(standard_input()?, maximum),
+        false => file::read_stream(path, maximum),
     };
     read.with_context(|| format!("{} cannot be read", name(path)))
 }

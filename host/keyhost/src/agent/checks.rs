@@ -1,5 +1,7 @@
 //! Refusals at `tofu`'s first key request, before it has changed anything.
 
+use std::sync::Arc;
+
 use keyhost_config::inputs::Inputs;
 use keyhost_config::method::Method;
 use keyhost_config::outline::Outline;
@@ -16,12 +18,19 @@ use crate::readers::Readers;
 use crate::unit::UnitError;
 use crate::unit::caller::{canonical, directory_of};
 use crate::unit::loader::Loaded;
+use crate::unit::lookup::Origin;
 use crate::unit::resolver::Unit;
+use crate::unit::survey::Survey;
 
 impl Agent {
     /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
     pub(super) fn check_plaintext(&self, unit: &Unit, allowed: Plaintext) -> Result<()> {
-        let config = &unit.loaded.config;
+        let (config, has_team) = (&unit.loaded.config, self.session(&unit.loaded).has_team());
+        let error = |rule: String| UnitError::Unencrypted {
+            config: unit.loaded.path.clone(),
+            rule,
+            start: self.root().path().to_owned(),
+        };
         for (name, is_allowed) in [
             (TargetName::State, allowed.states),
             (TargetName::Plan, allowed.plans),
@@ -30,11 +39,7 @@ impl Agent {
                 continue;
             }
             let target = config.target(&name)?;
-            let error = |verb: &str| UnitError::Unencrypted {
-                config: unit.loaded.path.clone(),
-                rule: format!("{verb} the {name}"),
-                start: self.root().path().to_owned(),
-            };
+            let error = |verb: &str| error(format!("{verb} the {name}"));
             if target.enforced {
                 return Err(error("enforces encryption of").into());
             }
@@ -44,11 +49,34 @@ impl Agent {
                 _ if allowed.writes_states && name == TargetName::State => {
                     return Err(error("encrypts").into());
                 }
-                None if !allowed.is_migration => self.warn_once(&error("encrypts").to_string()),
+                None if allowed.is_migration => {}
+                None if has_team => return Err(error("has a team key for").into()),
+                None => self.warn_once(&error("encrypts").to_string()),
                 _ => {}
             }
         }
+        if has_team && allowed.remote_states && !allowed.is_migration {
+            let default = config.target(&TargetName::Remote(String::new()));
+            let mut methods = default.iter().flat_map(|target| &target.methods);
+            if !methods.any(|named| matches!(named.method, Method::Unencrypted))
+                && Survey::of_module(&unit.site.working, self.environment()).reads_remote_state
+            {
+                return Err(error("requires encrypted remote states".to_owned()).into());
+            }
+        }
         Ok(())
+    }
+
+    /// An unnamed dependency may have a team key, and must then not be read with a forgeable one.
+    pub(super) fn check_dependency(&self, unit: &Unit) -> Result<()> {
+        let has_team = |loaded: &Arc<Loaded>| self.session(loaded).has_team();
+        match unit.site.origin == Origin::Dependency
+            && !has_team(&unit.loaded)
+            && self.resolver.all().iter().any(has_team)
+        {
+            true => Err(UnitError::UnknownDependency.into()),
+            false => Ok(()),
+        }
     }
 
     pub(super) fn check_backend(&self, unit: &Unit) -> Result<()> {

@@ -46,6 +46,7 @@ impl Agent {
             role: Role::Decrypt,
             plaintext: Plaintext::default(),
             keys: Keys::Usual,
+            is_rekey: false,
         };
         let caller = self.caller(directory).in_workspace(workspace);
         let resolved = Resolved {
@@ -116,15 +117,22 @@ impl Agent {
         }
         let mut message = explain(&subject, &config, call, &causes);
         if has_skipped && call.target == TargetName::State && call.keys == Keys::Usual {
-            message += "\nhelp: the state is enforced, so no parent's key was tried; to allow that once, pass `--migrate-from parent`";
+            let reason = if session.has_team() {
+                "has a team key"
+            } else {
+                "is enforced"
+            };
+            message += &format!(
+                "\nhelp: the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
+            );
         }
         self.record(caller, |activity| activity.failure = Some(message.clone()));
         self.emit(caller, &call.target, EventKind::Failed(message.clone()));
         Err(failure(message))
     }
 
-    /// The other configurations whose keys may decrypt a unit's data, and whether `enforced` ruled
-    /// out any.
+    /// The other configurations whose keys may decrypt a unit's data, and whether a parent's was
+    /// ruled out.
     fn other_sessions(&self, resolved: &Resolved<'_>) -> (Vec<Arc<Session>>, bool) {
         let Resolved {
             call,
@@ -140,20 +148,24 @@ impl Agent {
         let target = session
             .config()
             .target(&session.target_or_state(&call.target));
+        let is_enforced = target.is_ok_and(|target| target.enforced);
+        let (is_dependency, own) = (unit.site.origin == Origin::Dependency, &unit.loaded.variant);
+        let others = self.resolver.predecessors(lookup, unit);
+        let others = others.iter().map(|other| self.session(other));
         // Anyone who has a parent's key, or only its public keys, could otherwise plant a state.
-        let is_strict = target.is_ok_and(|target| target.enforced)
-            && call.keys != Keys::WithParents
-            && unit.site.origin != Origin::Dependency;
-        let own = &unit.loaded.variant;
-        let others = self.resolver.predecessors(lookup, unit).into_iter();
         let (allowed, skipped): (Vec<_>, Vec<_>) = others.partition(|other| {
-            let other = &other.variant;
-            !is_strict || other.identity == own.identity && other.variables == own.variables
+            let variant = &other.loaded().variant;
+            let is_own = variant.identity == own.identity && variant.variables == own.variables;
+            match (call.keys, session.has_team()) {
+                (Keys::WithParents, _) => true,
+                // Not even its own earlier version, which may accept a generation that is retired.
+                (_, true) => is_dependency && !is_own && other.has_team(),
+                (_, false) => !is_enforced || is_dependency || is_own,
+            }
         });
-        (
-            allowed.iter().map(|other| self.session(other)).collect(),
-            skipped.iter().any(|other| other.has_targets()),
-        )
+        let is_parent = |other: &Arc<Session>| other.identity() != own.identity;
+        let has_skipped = skipped.iter().any(|it| it.has_targets() && is_parent(it));
+        (allowed, has_skipped)
     }
 
     /// The first key that another configuration finds for the metadata. Without a server, the
@@ -167,7 +179,10 @@ impl Agent {
         others.iter().find_map(|other| {
             let methods = methods(other, &resolved.call.target).ok()?;
             let mut addresses = methods.iter().filter_map(|it| it.method.key_provider());
-            addresses.find_map(|address| self.stored_key(other, address, stored).ok())
+            addresses.find_map(|address| {
+                self.stored_key(other, &resolved.call.target, address, stored)
+                    .ok()
+            })
         })
     }
 
@@ -195,7 +210,7 @@ impl Agent {
                 }
                 // Unlike the shared key, this one does not fall back to the key provider.
                 Keys::Recovery => session.providers().decryption_key(address, stored),
-                _ => self.stored_key(session, address, stored),
+                _ => self.stored_key(session, &call.target, address, stored),
             };
             for (position, named) in ciphers() {
                 match method::open(&named.method, data, &find) {

@@ -102,6 +102,12 @@ impl Agent {
                 }
                 new(output)
             }
+            // With the metadata from the key file, that key would reveal the team's secret.
+            Operation::StoredKey(address, _) | Operation::LastingKey(address, _)
+                if providers.is_only_member(&parse(address.clone())?) =>
+            {
+                return Ok(Response::Declined);
+            }
             Operation::StoredKey(address, stored) => providers
                 .shared_decryption_key(&parse(address)?, &stored)?
                 .with_metadata(stored),
@@ -156,6 +162,7 @@ impl Agent {
         if !(matches!(call.role, Role::Probe) && has_own_block()) {
             self.check_plaintext(unit, call.plaintext)?;
         }
+        self.check_dependency(unit)?;
         match call.role {
             Role::Encrypt => Err(failure(READ_ONLY)),
             Role::Decrypt => {

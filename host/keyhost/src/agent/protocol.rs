@@ -71,12 +71,15 @@ pub(crate) struct Call {
     pub(crate) plaintext: Plaintext,
     #[serde(default)]
     pub(crate) keys: Keys,
+    /// Whether the purpose of the command is to give the state its configured readers.
+    #[serde(default)]
+    pub(crate) is_rekey: bool,
 }
 
 /// Which keys [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {
-    /// Those of the unit's configuration and, unless that is enforced, of its parents.
+    /// Those of the unit's configuration and, unless that is enforced or has a team key, of its parents.
     #[default]
     Usual,
     /// Those of the parents too.
@@ -90,6 +93,9 @@ pub(crate) enum Keys {
 pub(crate) struct Plaintext {
     pub(crate) states: bool,
     pub(crate) plans: bool,
+    /// For `terraform_remote_state`.
+    #[serde(default)]
+    pub(crate) remote_states: bool,
     /// Whether the user asked for that with a migration.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.

@@ -19,7 +19,6 @@ use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::{DecryptionKey, Output};
-use crate::readers::Readers;
 use crate::unit::caller::Caller;
 use crate::unit::error::shown;
 use crate::unit::resolver::Unit;
@@ -59,17 +58,21 @@ impl Agent {
             }
         }
         self.remember(caller, call, stored.as_ref());
+        if let Some(stored) = &stored {
+            self.check_readers(resolved, stored)?;
+        }
+        let target = &call.target;
         let decryption_key = |address: &Address, decryption| match (&stored, decryption) {
             (None, _) | (_, Decryption::Never) => Ok(None),
             (Some(stored), Decryption::Optional) if is_serving => {
-                Ok(self.stored_key_or_defer(session, address, stored))
+                Ok(self.stored_key_or_defer(session, target, address, stored))
             }
             (Some(stored), Decryption::Optional) => self
-                .stored_key(session, address, stored)
+                .stored_key(session, target, address, stored)
                 .or_else(|error| self.other_key(resolved, stored).ok_or(error))
                 .map(|found| Some(found.key)),
             (Some(stored), Decryption::Required) => self
-                .stored_key(session, address, stored)
+                .stored_key(session, target, address, stored)
                 .map(|found| Some(found.key)),
         };
         // `tofu` requires an encryption key even from a provider that never encrypts.
@@ -83,6 +86,10 @@ impl Agent {
                 return Err(failure("the agent has stopped"));
             }
             Role::Write { decryption, .. } => {
+                // In a shell under `exec`, the next `tofu` gets another try at a passphrase.
+                if stored.is_none() && call.target == TargetName::State && !call.is_rekey {
+                    session.providers().unlocked.forget_failures();
+                }
                 let address = writer(session, &call.target, None)?;
                 let (new, old) = side_by_side(
                     || self.encryption_key(session, &address),
@@ -115,6 +122,9 @@ impl Agent {
             }
             Role::Read { config, provider } if config == session.identity() => {
                 let address = provider.parse().map_err(failure)?;
+                if session.providers().is_only_member(&address) {
+                    return Ok(Response::Declined);
+                }
                 (
                     unused,
                     decryption_key(&address, Decryption::Optional)?,
@@ -130,19 +140,6 @@ impl Agent {
             decryption: decryption.as_ref().map(HexKey::new),
             metadata,
         })
-    }
-
-    /// Either the state or the checkout is out of date, and only the user knows which.
-    fn warn_about_readers(&self, unit: &Unit, stored: &StoredMetadata, new: &StoredMetadata) {
-        let changes = Readers::of(stored).changes(&Readers::of(new));
-        if changes.is_empty() {
-            return;
-        }
-        let place = of_module(unit);
-        self.warn_once(&format!(
-            "the next write changes who can read the state{place}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
-            changes.join("\n  ")
-        ));
     }
 
     pub(super) fn remember(&self, caller: &Caller, call: &Call, stored: Option<&StoredMetadata>) {
@@ -163,10 +160,11 @@ impl Agent {
     pub(super) fn stored_key_or_defer(
         &self,
         session: &Session,
+        target: &TargetName,
         address: &Address,
         stored: &StoredMetadata,
     ) -> Option<Secret> {
-        match self.stored_key(session, address, stored) {
+        match self.stored_key(session, target, address, stored) {
             Ok(found) => Some(found.key),
             Err(error) => {
                 lock(&session.deferred).insert(address.clone(), (stored.clone(), error));
@@ -178,11 +176,15 @@ impl Agent {
     pub(super) fn stored_key(
         &self,
         session: &Session,
+        target: &TargetName,
         address: &Address,
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
         let deferred = lock(&session.deferred).remove(address);
         let providers = session.providers();
+        if *target == TargetName::Plan {
+            providers.check_plan(address, stored)?;
+        }
         // Only the shared key falls back from the recovery identity to the key provider.
         let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
         match deferred {

@@ -72,6 +72,11 @@ impl Session {
         self.loaded().has_targets()
     }
 
+    /// Whether a team key encrypts its states.
+    pub(crate) fn has_team(&self) -> bool {
+        self.providers().team_of(&TargetName::State).is_some()
+    }
+
     /// The target to use when `tofu` asks for `name`. A missing one defaults to `state`.
     pub(crate) fn target_or_state(&self, name: &TargetName) -> TargetName {
         match self.config().has_target(name) {

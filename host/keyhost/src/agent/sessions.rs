@@ -193,7 +193,7 @@ fn new_session(
             providers = providers.with_agent(enclosing);
         }
         match root {
-            Some(root) => providers.sharing_salts_with(root.providers()),
+            Some(root) => providers.sharing_with(root.providers()),
             None => providers,
         }
     })

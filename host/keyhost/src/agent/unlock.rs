@@ -43,7 +43,9 @@ impl Agent {
             let mut addresses = methods
                 .iter()
                 .filter_map(|named| named.method.key_provider());
-            addresses.find_map(|address| self.stored_key_or_defer(&session, address, &stored))
+            addresses.find_map(|address| {
+                self.stored_key_or_defer(&session, &TargetName::State, address, &stored)
+            })
         };
         let (local_key, result) = side_by_side(stored_key, new_keys);
         if result.is_ok() {
@@ -53,8 +55,8 @@ impl Agent {
     }
 }
 
-/// Unlocks the age identities of methods that only decrypt. Their data is not at hand yet, but
-/// the round trip of a new key prompts in the same way and contacts no service.
+/// Unlocks the age identities and team keys of methods that only decrypt. Their data is not at hand yet, but
+/// the round trip of a new key prompts in the same way.
 fn unlock_identities(session: &Session, has_state_key: bool) {
     let config = session.config();
     let names = config.targets().filter(|name| match name {
@@ -68,7 +70,7 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
         if let Some(address) = named
             .method
             .key_provider()
-            .filter(|address| address.kind() == "age")
+            .filter(|address| address.kind() == "age" || session.providers().is_team(address))
         {
             // The method may never be needed. If it is, `tofu` reports the error.
             let _ = session.providers().session_key(address);

@@ -131,7 +131,7 @@ impl Inventory<'_> {
         locations.into_iter().map(verdict).collect()
     }
 
-    fn resolve(&self, location: &Location) -> Result<Unit> {
+    pub(super) fn resolve(&self, location: &Location) -> Result<Unit> {
         let (resolver, site) = (
             &self.servers[location.server].agent().resolver,
             &location.inner.site,

@@ -26,16 +26,22 @@ use crate::error::{Error, Result};
 const MAXIMUM_THREADS: usize = 8;
 
 /// One block of a chain.
-pub(super) struct Node {
+pub(super) struct Node<'a> {
     pub(super) address: Address,
     pub(super) metadata_key: String,
-    pub(super) provider: Arc<dyn Provider>,
+    pub(super) provider: Arc<dyn Provider + 'a>,
     pub(super) descriptor: Arc<Descriptor>,
     /// The attributes from which the key is derived.
     pub(super) decoded: Decoded,
 }
 
-impl Node {
+impl Node<'_> {
+    /// Whether its key needs more than the keys of other providers.
+    pub(super) fn adds_secret(&self) -> bool {
+        let Decoded { secrets, keys, .. } = &self.decoded;
+        keys.is_empty() || !secrets.is_empty() || self.references().count() < keys.len()
+    }
+
     fn references(&self) -> impl Iterator<Item = &Address> {
         self.decoded
             .keys
@@ -52,7 +58,7 @@ pub(super) struct Chain<'a> {
     config: &'a Config,
     root: Address,
     /// Each node refers only to nodes of earlier levels.
-    pub(super) levels: Vec<Vec<Node>>,
+    pub(super) levels: Vec<Vec<Node<'a>>>,
 }
 
 /// Whether a key must be fit to encrypt new data.
@@ -76,14 +82,14 @@ impl<'a> Chain<'a> {
     pub(super) fn new(
         config: &'a Config,
         root: &Address,
-        node: impl Fn(&Address) -> Result<Node>,
+        node: impl Fn(&Address) -> Result<Node<'a>>,
     ) -> Result<Self> {
         let mut nodes = BTreeMap::new();
         let order = config.order(root, |address| {
             let node = nodes.entry(address.clone()).or_insert(node(address)?);
             Ok::<_, Error>(node.references().cloned().collect())
         })?;
-        let mut levels: Vec<Vec<Node>> = Vec::new();
+        let mut levels: Vec<Vec<Node<'a>>> = Vec::new();
         let mut level_of: BTreeMap<Address, usize> = BTreeMap::new();
         let mut owners = BTreeMap::new();
         for node in order.iter().filter_map(|address| nodes.remove(address)) {
@@ -112,8 +118,14 @@ impl<'a> Chain<'a> {
         })
     }
 
-    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node> {
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node<'a>> {
         self.levels.iter().flatten()
+    }
+
+    /// A provider whose metadata can be forged from public data.
+    pub(super) fn with_public_keys(&self) -> Option<&Address> {
+        let node = self.nodes().find(|node| node.provider.has_public_keys());
+        node.map(|node| &node.address)
     }
 
     /// For each node, a digest of the public data that determines its stored key.
@@ -145,7 +157,7 @@ impl<'a> Chain<'a> {
         &self,
         request: Request<'_>,
         strength: Strength,
-        ask: impl Fn(&Node, &[Input], &Keyring) -> Result<Arc<Response>> + Sync,
+        ask: impl Fn(&Node<'_>, &[Input], &Keyring) -> Result<Arc<Response>> + Sync,
     ) -> Result<Evaluation> {
         let mut evaluation = Evaluation::new(self.root.clone(), request);
         for level in &self.levels {
@@ -171,7 +183,7 @@ impl<'a> Chain<'a> {
 
     fn inputs(
         &self,
-        node: &Node,
+        node: &Node<'_>,
         request: Request<'_>,
         evaluation: &mut Evaluation,
     ) -> Result<Vec<Input>> {
@@ -216,7 +228,7 @@ impl Evaluation {
     }
 
     /// Refuses a weak key before `node` receives it, since a grant covers only its own component.
-    fn check_inputs(&self, node: &Node) -> Result<()> {
+    fn check_inputs(&self, node: &Node<'_>) -> Result<()> {
         for address in node.references() {
             match self.keyring.weakness(self.keys[address]) {
                 None => {}
@@ -230,7 +242,7 @@ impl Evaluation {
 
     fn add(
         &mut self,
-        node: &Node,
+        node: &Node<'_>,
         request: Request<'_>,
         inputs: &[Input],
         response: Arc<Response>,

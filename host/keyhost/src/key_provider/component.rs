@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use keyhost_config::reference::Address;
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
 use super::block::Block;
@@ -67,6 +68,16 @@ impl Provider for ComponentProvider {
             key: answered.key,
         };
         Ok(Response { key, metadata })
+    }
+
+    /// Only a component with network access can send a key anywhere.
+    fn service(&self) -> String {
+        if self.loaded.component.grants().network.is_empty() {
+            return "derivation".to_owned();
+        }
+        let mut attributes = Value::Object(self.attributes.clone());
+        attributes.sort_all_objects();
+        format!("sha256:{}", Digest::of(attributes.to_string().as_bytes()))
     }
 
     fn trust(&self) -> Trust {

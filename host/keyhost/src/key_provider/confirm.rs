@@ -99,16 +99,9 @@ impl KeyProviders<'_> {
     fn confirm_chain(&self, address: &Address, chain: &Chain<'_>) -> Result<()> {
         let secrets = self.secrets_of(chain)?;
         // Checking a verifier must not cost a request to a service.
-        let is_offline = |address: &Address| {
-            self.derives_keys(address)
-                && self
-                    .config
-                    .component(address)
-                    .is_ok_and(|component| component.grants.network.is_empty())
-        };
         let verifier = chain
             .nodes()
-            .all(|node| is_offline(&node.address))
+            .all(|node| self.is_offline(&node.address))
             .then_some(address);
         self.confirm_secrets(&secrets, verifier)
     }
@@ -141,6 +134,12 @@ impl KeyProviders<'_> {
             Ok(())
         });
         Ok(result.clone()?)
+    }
+
+    /// Whether a block only computes, and sends no request.
+    pub(super) fn is_offline(&self, address: &Address) -> bool {
+        let component = || self.config.component(address);
+        self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
     }
 
     /// The secrets of other providers are credentials, which may differ on every reading.

@@ -12,6 +12,7 @@ use std::process::Command;
 use keyhost_native::{Error, KeyProvider, NewKey, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
 
@@ -82,6 +83,12 @@ impl KeyProvider for External {
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
         let key = self.request(metadata)?.decryption_key;
         key.ok_or_else(|| self.missing("decryption_key"))
+    }
+
+    /// An argument may be a credential.
+    fn service(&self) -> String {
+        let arguments = Digest::of(self.arguments.join("\0").as_bytes());
+        format!("{} sha256:{arguments}", self.program.display())
     }
 
     fn explain(&self) -> String {

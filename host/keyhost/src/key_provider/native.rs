@@ -45,6 +45,10 @@ impl Provider for NativeProvider {
         Trust::DecryptionKeys
     }
 
+    fn service(&self) -> String {
+        self.inner.service()
+    }
+
     fn has_public_keys(&self) -> bool {
         self.inner.has_public_keys()
     }

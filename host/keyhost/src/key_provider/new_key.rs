@@ -126,7 +126,7 @@ impl KeyProviders<'_> {
             },
             metadata: new.metadata,
         };
-        crate::recovery::wrap(self.config, &mut output)?;
+        self.add_recovery_entry(&chain, &mut output)?;
         Ok((output, recovery))
     }
 

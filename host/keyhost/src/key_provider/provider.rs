@@ -40,6 +40,14 @@ pub(super) trait Provider: Send + Sync {
     /// Which of the provider's keys are exempt from the host's rules.
     fn trust(&self) -> Trust;
 
+    /// Where new keys come from, without credentials. A team key file stores and compares it.
+    fn service(&self) -> String;
+
+    /// Whether a stored key depends on the recovery entry too, which caches do not compare.
+    fn reads_recovery_entry(&self) -> bool {
+        false
+    }
+
     /// Whether public data suffices to forge metadata for a known key.
     fn has_public_keys(&self) -> bool {
         false

@@ -11,6 +11,7 @@ use keyhost_sandbox::component::cache::Cache as CompileCache;
 use keyhost_secrets::sha256::Digest;
 
 use super::cache::Cache;
+use super::chain::Node;
 use super::component::Accepted;
 use super::derived::DerivedKeys;
 use super::disclosure::Disclosed;
@@ -19,6 +20,8 @@ use super::output::Output;
 use super::provider::Response;
 use super::registry::Registry;
 use super::remote::RemoteKeys;
+use super::team::Team;
+use super::team::unlock::Unlocked;
 use crate::callbacks::{Callbacks, Unattended};
 use crate::error::Result;
 use crate::loaded::{Components, Loaded};
@@ -31,6 +34,9 @@ pub struct KeyProviders<'a> {
     pub(crate) derived: DerivedKeys,
     pub(super) registry: Registry,
     pub(super) natives: Cache<Address, Arc<NativeProvider>>,
+    pub(super) teams: Cache<Address, Arc<Team>>,
+    pub(crate) unlocked: Unlocked,
+    pub(super) allows_retired: bool,
     pub(super) accepted: Arc<Accepted>,
     /// Responses to requests for stored keys, by fingerprint.
     responses: Cache<Digest, Arc<Response>>,
@@ -56,6 +62,9 @@ impl<'a> KeyProviders<'a> {
             derived: DerivedKeys::default(),
             registry: Registry::default(),
             natives: Cache::default(),
+            teams: Cache::default(),
+            unlocked: Unlocked::default(),
+            allows_retired: false,
             accepted: Arc::default(),
             responses: Cache::default(),
             session_keys: Cache::default(),
@@ -85,16 +94,35 @@ impl<'a> KeyProviders<'a> {
         }
     }
 
+    /// Also decrypts data from the retired generations of a team key, and plans from any earlier
+    /// one. A former member could have forged such data.
+    #[must_use]
+    pub fn allow_retired(self, allows_retired: bool) -> Self {
+        Self {
+            allows_retired,
+            ..self
+        }
+    }
+
+    /// Shares the unlocked team keys with other providers of the same user.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_unlocked(self, unlocked: Unlocked) -> Self {
+        Self { unlocked, ..self }
+    }
+
     /// Sets the user interface.
     #[must_use]
     pub fn with_callbacks(self, callbacks: Arc<dyn Callbacks>) -> Self {
         Self { callbacks, ..self }
     }
 
-    /// Applies the rule of one iteration count per salt to both, since they may share a passphrase.
-    pub(crate) fn sharing_salts_with(self, other: &KeyProviders<'_>) -> Self {
+    /// Shares the unlocked team keys. It also applies the rule of one iteration count per salt to
+    /// both, since they may have the same passphrase.
+    pub(crate) fn sharing_with(self, other: &KeyProviders<'_>) -> Self {
         Self {
             disclosed: Arc::clone(&other.disclosed),
+            unlocked: other.unlocked.clone(),
             ..self
         }
     }
@@ -108,7 +136,7 @@ impl<'a> KeyProviders<'a> {
         )
         .with_registry(self.registry.clone())
         .with_callbacks(Arc::clone(&self.callbacks))
-        .sharing_salts_with(self)
+        .sharing_with(self)
     }
 
     pub(crate) fn has_recovery_identity(&self) -> bool {
@@ -130,9 +158,14 @@ impl<'a> KeyProviders<'a> {
     /// Asks a provider for a stored key, unless it has answered the same request before.
     pub(super) fn cached_response(
         &self,
-        fingerprint: &Digest,
+        node: &Node<'_>,
+        fingerprints: &BTreeMap<Address, Digest>,
         provide: impl FnOnce() -> Result<Response>,
     ) -> Result<Arc<Response>> {
+        if node.provider.reads_recovery_entry() {
+            return provide().map(Arc::new);
+        }
+        let fingerprint = &fingerprints[&node.address];
         let response = self
             .responses
             .get_or_try_insert(fingerprint, || provide().map(Arc::new))?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use keyhost_native::{KeyProvider, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 
-use super::external;
+use super::{external, team};
 
 /// Native key provider types by name. The default holds the built-in ones.
 ///
@@ -26,6 +26,7 @@ impl Default for Registry {
             });
         }
         registry.register(external::NAME, external::attributes(), external::configure);
+        (registry.0).insert(team::NAME.to_owned(), ProviderType::team());
         registry
     }
 }
@@ -41,14 +42,8 @@ impl Registry {
         attributes: Vec<Attribute>,
         configure: impl Fn(Settings) -> Result<Box<dyn KeyProvider>> + Send + Sync + 'static,
     ) {
-        let descriptor = Descriptor {
-            id: name.to_owned(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            attributes,
-            outputs: Vec::new(),
-        };
-        self.0
-            .insert(name.to_owned(), ProviderType::new(descriptor, configure));
+        let provider = ProviderType::new(descriptor(name, attributes), configure);
+        self.0.insert(name.to_owned(), provider);
     }
 
     /// The descriptors of all types, ordered by name.
@@ -73,7 +68,8 @@ type Configure = dyn Fn(Settings) -> Result<Box<dyn KeyProvider>> + Send + Sync;
 #[derive(Clone)]
 pub(crate) struct ProviderType {
     pub(super) descriptor: Arc<Descriptor>,
-    pub(super) configure: Arc<Configure>,
+    /// `None` for a team key, which needs the other providers of its configuration.
+    pub(super) configure: Option<Arc<Configure>>,
 }
 
 impl ProviderType {
@@ -83,7 +79,27 @@ impl ProviderType {
     ) -> Self {
         Self {
             descriptor: Arc::new(descriptor),
-            configure: Arc::new(configure),
+            configure: Some(Arc::new(configure)),
         }
+    }
+
+    pub(super) fn team() -> Self {
+        Self {
+            descriptor: Arc::new(descriptor(team::NAME, team::attributes())),
+            configure: None,
+        }
+    }
+
+    pub(super) fn is_team(&self) -> bool {
+        self.configure.is_none()
+    }
+}
+
+fn descriptor(name: &str, attributes: Vec<Attribute>) -> Descriptor {
+    Descriptor {
+        id: name.to_owned(),
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        attributes,
+        outputs: Vec::new(),
     }
 }

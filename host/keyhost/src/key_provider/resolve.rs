@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
-use keyhost_native::Settings;
+use keyhost_native::{KeyProvider, Settings};
+use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
+use serde_json::{Map, Value};
 
 use super::chain::{Chain, Node};
 use super::component::ComponentProvider;
@@ -14,6 +16,7 @@ use super::native::NativeProvider;
 use super::provider::Provider;
 use super::providers::KeyProviders;
 use super::registry::ProviderType;
+use super::team::TeamProvider;
 use crate::error::{Error, Result};
 use crate::loaded::Loaded;
 
@@ -23,7 +26,7 @@ pub(crate) enum Implementation {
     Component(Arc<Loaded>),
 }
 
-impl<'a> KeyProviders<'a> {
+impl KeyProviders<'_> {
     /// Finds and loads the implementation of a block.
     pub(crate) fn provider_type(&self, address: &Address) -> Result<Implementation> {
         if let Some(registered) = self.registered(address) {
@@ -62,22 +65,23 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// A provider and every provider that it refers to.
-    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'a>> {
+    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'_>> {
         Chain::new(self.config, address, |address| self.node(address))
     }
 
-    pub(super) fn node(&self, address: &Address) -> Result<Node> {
+    pub(super) fn node(&self, address: &Address) -> Result<Node<'_>> {
         let metadata_key = self.config.metadata_key(address)?.to_owned();
         let (provider, descriptor, decoded) = match self.provider_type(address)? {
             Implementation::Native(native) => {
-                let configure = || self.configure(address, &metadata_key, &native);
-                let provider = self.natives.get_or_try_insert(address, configure)?;
+                let provider: Arc<dyn Provider> = match &native.configure {
+                    None => Arc::new(TeamProvider::new(self, address)?),
+                    Some(configure) => self.natives.get_or_try_insert(address, || {
+                        let inner = configure(self.settings(address, &native)?);
+                        self.native(address, &metadata_key, inner)
+                    })?,
+                };
                 // Its secrets are credentials, and do not enter the key.
-                (
-                    provider as Arc<dyn Provider>,
-                    native.descriptor,
-                    Decoded::default(),
-                )
+                (provider, native.descriptor, Decoded::default())
             }
             Implementation::Component(loaded) => {
                 let descriptor = Arc::new(loaded.descriptor.clone());
@@ -102,23 +106,42 @@ impl<'a> KeyProviders<'a> {
         })
     }
 
-    fn configure(
-        &self,
-        address: &Address,
-        metadata_key: &str,
-        native: &ProviderType,
-    ) -> Result<Arc<NativeProvider>> {
+    /// The attributes that a block's type declares.
+    pub(crate) fn descriptor(&self, address: &Address) -> Result<Descriptor> {
+        Ok(match self.provider_type(address)? {
+            Implementation::Native(native) => (*native.descriptor).clone(),
+            Implementation::Component(loaded) => loaded.descriptor.clone(),
+        })
+    }
+
+    /// Evaluates the attributes of a block that are not secret.
+    pub(crate) fn plain_attributes(&self, address: &Address) -> Result<Map<String, Value>> {
+        Ok(self
+            .config
+            .decode_plain(address, &self.descriptor(address)?)?)
+    }
+
+    /// Evaluates the block of a native provider.
+    pub(super) fn settings(&self, address: &Address, native: &ProviderType) -> Result<Settings> {
         let decoded = self.config.decode(address, &native.descriptor)?;
         if let Some((name, _)) = decoded.keys.first() {
             let message = format!("{address} is native, and cannot take another provider's key");
             return Err(self.config.attribute_error(address, name, message).into());
         }
-        let settings = Settings {
+        Ok(Settings {
             attributes: decoded.attributes,
             secrets: decoded.secrets,
             directory: self.config.directory().to_owned(),
-        };
-        let inner = (native.configure)(settings).map_err(|cause| Error::Native {
+        })
+    }
+
+    fn native(
+        &self,
+        address: &Address,
+        metadata_key: &str,
+        inner: keyhost_native::Result<Box<dyn KeyProvider>>,
+    ) -> Result<Arc<NativeProvider>> {
+        let inner = inner.map_err(|cause| Error::Native {
             address: address.clone(),
             cause,
         })?;

@@ -46,7 +46,7 @@ impl KeyProviders<'_> {
             let response =
                 match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
                     true => provide().map(Arc::new),
-                    false => self.cached_response(&fingerprints[&node.address], provide),
+                    false => self.cached_response(node, &fingerprints, provide),
                 };
             match (response, new.responses.get(&node.address)) {
                 // Continue with the new key, so that a denial hides no other provider's fault.

@@ -29,6 +29,15 @@ impl KeyProviders<'_> {
         {
             return Ok(key);
         }
+        self.own_stored_key(address, stored)
+    }
+
+    /// The key from the provider itself, whatever agent or recovery identity there is.
+    pub(super) fn own_stored_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
         self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
     }
 
@@ -38,14 +47,15 @@ impl KeyProviders<'_> {
     /// # Errors
     /// [`Error::Weak`] and [`Error::PublicKeys`] for such a key.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
+        self.refuse_team(address)?;
         if let Some(remote) = &self.remote
             && let Some(key) = remote.lasting_key(address, stored)?
         {
             return Ok(key);
         }
         let chain = self.chain(address)?;
-        if let Some(node) = chain.nodes().find(|node| node.provider.has_public_keys()) {
-            return Err(Error::PublicKeys(node.address.clone()));
+        if let Some(forgeable) = chain.with_public_keys() {
+            return Err(Error::PublicKeys(forgeable.clone()));
         }
         self.share(
             address,
@@ -80,6 +90,11 @@ impl KeyProviders<'_> {
         })
     }
 
+    /// Whether public data suffices to forge data for a provider.
+    pub(crate) fn is_forgeable(&self, address: &Address) -> Result<bool> {
+        Ok(self.chain(address)?.with_public_keys().is_some())
+    }
+
     fn shared_provider_key(
         &self,
         address: &Address,
@@ -107,7 +122,7 @@ impl KeyProviders<'_> {
         let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
         chain.evaluate(request, strength, |node, inputs, keyring| {
             let provide = || node.provider.provide(request, inputs, keyring);
-            self.cached_response(&fingerprints[&node.address], provide)
+            self.cached_response(node, &fingerprints, provide)
         })
     }
 

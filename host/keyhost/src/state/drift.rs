@@ -54,14 +54,18 @@ impl Drift {
         stored: Readers,
         old: &[(String, Value)],
     ) -> Result<Self> {
+        let team = providers.team_behind(address);
         // A KMS has nothing to compare, and this user may not be allowed to create keys with it.
-        let new = match stored.recipients.is_empty() && old.is_empty() {
+        let new = match (stored.recipients.is_empty() || team.is_some()) && old.is_empty() {
             true => StoredMetadata::new(),
             false => providers.provide(address, &Purpose::Encrypt)?.metadata,
         };
-        let configured = Readers {
-            recovery: recovery::recipients(providers.config)?,
-            ..Readers::of(&new)
+        let configured = match team {
+            Some(team) => providers.team(&team)?.file.contents.readers(),
+            None => Readers {
+                recovery: recovery::recipients(providers.config)?,
+                ..Readers::of(&new)
+            },
         };
         let changed = parameters(&new).into_iter().filter_map(|(name, wanted)| {
             let (_, found) = old
@@ -82,6 +86,22 @@ impl Drift {
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut lines = self.parameters.clone();
         let extra = self.stored.without(&self.configured).labels();
+        if let (Some(stored), Some(current)) = (self.stored.generation, self.configured.generation)
+        {
+            // A new member reads through the key file, so only the extra readers matter.
+            if stored == current {
+                lines.extend(extra.iter().map(|reader| format!(
+                    "{reader} can read it, but is not in the key file\nhelp: update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
+                )));
+            } else if stored.number < current.number {
+                lines.push(format!(
+                    "it uses generation {}, but the current one is {}",
+                    stored.number, current.number
+                ));
+                lines.extend((extra.iter()).map(|it| format!("{it} was removed, but can read it")));
+            }
+            return lines;
+        }
         if !extra.is_empty() && !self.stored.differs_from(&self.configured) {
             lines.push("the metadata does not identify its age recipients".to_owned());
             return lines;

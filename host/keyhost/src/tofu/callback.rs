@@ -75,6 +75,7 @@ impl Callback {
             role: Role::Relay(socket),
             plaintext: protocol::Plaintext::default(),
             keys: protocol::Keys::default(),
+            is_rekey: false,
         };
         Self {
             config: PathBuf::new(),

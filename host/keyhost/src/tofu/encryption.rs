@@ -18,7 +18,6 @@ use super::callback::Callback;
 use super::invocation::{Invocation, Mode};
 use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
-use super::survey::Survey;
 use super::targets::{Target, targets};
 use super::writer::{Writer, probe};
 use crate::agent::protocol::{Keys, Plaintext};
@@ -27,6 +26,7 @@ use crate::agent::sessions::Agent;
 use crate::error::{Result, failure};
 use crate::unit::caller::{canonical, directory_of};
 use crate::unit::resolver::Unit;
+use crate::unit::survey::Survey;
 use crate::unit::tree::Tree;
 
 /// Options for the generated `TF_ENCRYPTION`.
@@ -125,6 +125,7 @@ impl Encryption {
         let unit = invocation.unit(agent)?;
         let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
+            survey.is_incomplete = true;
             // Loading them now fixes their contents, and tells which variables are secret.
             agent.resolver.all();
             let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
@@ -189,7 +190,8 @@ impl Encryption {
                 "states can be migrated only from a parent's key, not to it",
             ));
         }
-        let targets = targets(&unit.loaded.config, survey)?;
+        let session = agent.session(&unit.loaded);
+        let targets = targets(session.providers(), survey)?;
         let find = |name: &TargetName| targets.iter().find(|target| target.name == *name);
         let allows_plaintext = |name: TargetName| {
             self.removes_encryption(&name)
@@ -198,6 +200,10 @@ impl Encryption {
         let plaintext = Plaintext {
             states: allows_plaintext(TargetName::State),
             plans: allows_plaintext(TargetName::Plan),
+            remote_states: match find(&TargetName::Remote(String::new())) {
+                Some(default) => default.methods.contains(&None),
+                None => invocation.mode == Mode::Wrapper && !survey.has_remote_default,
+            },
             is_migration: self.migration.adds_method(),
             writes_states: self.access != Access::ReadOnly
                 && find(&TargetName::State).is_none_or(|target| target.methods[0].is_none()),

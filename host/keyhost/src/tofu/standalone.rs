@@ -1,17 +1,22 @@
 //! Settings with which `tofu` starts `keyhost external` itself, without an agent.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use hcl::{Block, Body};
 use keyhost_config::Config;
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks};
-use super::survey::Survey;
 use super::targets::targets;
 use super::{guard, names};
 use crate::error::Result;
+use crate::key_provider::KeyProviders;
 use crate::unit::environment::Environment;
+use crate::unit::survey::Survey;
+use crate::{Cache, NoLog};
 
 /// Where the settings go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,24 +43,30 @@ pub fn standalone(
     // The output replaces the module's block.
     survey.has_remote_default &= form != Form::Module;
     let is_guarded = form == Form::Module && directory.join(guard::FILE_NAME).exists();
+    // The settings outlast today's modules.
+    survey.is_incomplete = true;
+    let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
     let mut blocks = Blocks::default();
-    for target in targets(config, &survey)? {
+    for target in targets(&providers, &survey)? {
         let mut methods = Vec::new();
         for method in &target.methods {
             let Some(method) = method else {
                 methods.push(blocks.unencrypted()?);
                 continue;
             };
-            let name = names::provider_name(&method.address);
-            let command = [
-                keyhost,
-                &["external".to_owned(), method.provider.to_string()],
-            ]
-            .concat();
-            let keys = blocks.declare(
-                ["key_provider", "external", &name],
-                vec![("command", command.into())],
-            )?;
+            let mut name = names::provider_name(&method.address);
+            let mut command = keyhost.to_vec();
+            command.extend(["external".to_owned(), method.provider.to_string()]);
+            let mut attributes = Vec::new();
+            // `tofu` does not tell a key provider what the key is for.
+            if let Some(purpose) = purpose(&providers, &target.name, &method.provider) {
+                name = format!("{name}-{purpose}");
+                command.extend(["--for".to_owned(), purpose.to_owned()]);
+                let key = names::metadata_key(&method.address);
+                attributes.push((METADATA_ALIAS_ATTRIBUTE, key.into()));
+            }
+            attributes.insert(0, ("command", command.into()));
+            let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
             // Declaring the method that the guard refers to lets the guard stay in place.
             let name = match is_guarded && target.name == TargetName::State && methods.is_empty() {
                 true => guard::METHOD_NAME,
@@ -71,4 +82,18 @@ pub fn standalone(
         body = Body::from([Block::builder("terraform").add_block(encryption).build()]);
     }
     blocks::format(&body)
+}
+
+/// The value of `keyhost external --for`, if the provider treats this target unlike the state.
+fn purpose(
+    providers: &KeyProviders<'_>,
+    target: &TargetName,
+    address: &Address,
+) -> Option<&'static str> {
+    let may_refuse = providers.may_refuse_reader_changes(address);
+    match target {
+        TargetName::Plan if may_refuse || providers.team_behind(address).is_some() => Some("plan"),
+        TargetName::Remote(_) if may_refuse => Some("remote"),
+        _ => None,
+    }
 }

@@ -1,13 +1,13 @@
 //! A configuration's targets, reduced to what `tofu` can be given.
 
-use keyhost_config::Config;
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::{NamedMethod, TargetName};
 
-use super::survey::Survey;
 use crate::error::{Result, failure};
+use crate::key_provider::KeyProviders;
+use crate::unit::survey::Survey;
 
 pub(super) struct Target {
     pub(super) name: TargetName,
@@ -24,8 +24,8 @@ pub(super) struct AesGcm {
 }
 
 /// Returns `state` first, if it is configured.
-pub(super) fn targets(config: &Config, survey: &Survey) -> Result<Vec<Target>> {
-    let mut targets = Vec::new();
+pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<Vec<Target>> {
+    let (config, mut targets) = (providers.config, Vec::new());
     for name in config.targets().filter(|name| *name != TargetName::Storage) {
         let target = config.target(&name)?;
         let mut methods = Vec::new();
@@ -57,10 +57,15 @@ pub(super) fn targets(config: &Config, survey: &Survey) -> Result<Vec<Target>> {
     targets.sort_by_key(|target| target.name != TargetName::State);
     // Without a default, `tofu` reads unencrypted remote states, and that has to keep working.
     // It warns about any `unencrypted` method, so only modules that need the default get it.
+    // With a team key, the default is there to refuse them.
+    let is_team = providers.team_of(&TargetName::State).is_some();
+    let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
     let name = TargetName::Remote(String::new());
     let has_default = survey.has_remote_default || config.has_target(&name);
-    if survey.reads_remote_state && !has_default && targets[0].name == TargetName::State {
-        let methods = targets[0].methods.iter().cloned().chain([None]).collect();
+    if is_needed && !has_default && targets[0].name == TargetName::State {
+        let unencrypted = (!is_team).then_some(None);
+        let methods = targets[0].methods.iter().cloned();
+        let methods = methods.chain(unencrypted).collect();
         targets.push(Target {
             name,
             enforced: false,

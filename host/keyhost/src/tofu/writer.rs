@@ -197,6 +197,7 @@ impl Writer<'_> {
             target: target.clone(),
             plaintext: self.plaintext,
             keys: self.keys,
+            is_rekey: self.access == Access::Rewrite,
             role,
         };
         command(self.encryption, self.agent, call)
@@ -220,10 +221,12 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
         plaintext: Plaintext {
             states: true,
             plans: true,
+            remote_states: true,
             is_migration: false,
             writes_states: true,
         },
         keys: Keys::Usual,
+        is_rekey: false,
     };
     let attributes = vec![("command", command(encryption, agent, call.clone())?)];
     let keys = blocks.declare(["key_provider", "external", name], attributes)?;

@@ -55,6 +55,19 @@ impl CommandLine {
         words.filter(|word| !word.starts_with('-')).collect()
     }
 
+    /// Whether it is known to be a command that never replaces an existing state's contents.
+    pub(crate) fn only_reads_state(&self) -> bool {
+        match self.words()[..] {
+            ["init", ..] => !self.has("migrate-state") && !self.has("force-copy"),
+            [
+                "console" | "graph" | "output" | "plan" | "providers" | "show" | "workspace",
+                ..,
+            ]
+            | ["state", "list" | "pull" | "show", ..] => true,
+            _ => false,
+        }
+    }
+
     /// Every option, with the value after its `=` if it has one.
     pub(crate) fn options(&self) -> impl DoubleEndedIterator<Item = (&str, Option<&str>)> {
         let words = self.inherited.iter().chain(&self.arguments);

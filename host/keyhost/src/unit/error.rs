@@ -178,6 +178,17 @@ pub enum UnitError {
         "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available\nhelp: run `keyhost exec` again"
     )]
     LostEncryption,
+    /// Terragrunt reads a dependency without naming it, and only some units have a team key.
+    #[error(
+        "cannot tell whether a dependency has a team key\n  with TG_DOWNLOAD_DIR, Terragrunt does not name a dependency that is not initialized\nhelp: initialize the dependency first, or unset TG_DOWNLOAD_DIR"
+    )]
+    UnknownDependency,
+    /// A write would change the state's readers, and `refuse_reader_changes` is set.
+    #[error(
+        "refusing to change who can read the state\n  {}\nhelp: update your checkout; if it is current, run `keyhost rekey` first",
+        .0.join("\n  ")
+    )]
+    ReaderChange(Vec<String>),
 }
 
 impl UnitError {

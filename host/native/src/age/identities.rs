@@ -16,10 +16,11 @@ use age::DecryptError;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text};
 
+use super::members::SECRET_PREFIX;
 use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
 use crate::provider::{Error, Result, home};
-pub(super) use key_file::KeyFile;
+pub(super) use key_file::{KeyFile, PrivateKey, Prompt};
 
 /// The environment variable that holds private keys.
 const VARIABLE: &str = "KEYHOST_AGE_IDENTITY";
@@ -38,6 +39,9 @@ pub struct Identities {
     /// Ends the error for keys that do not match.
     advice: &'static str,
 }
+
+/// The outer error says why one private key is of no use. The inner result is final.
+pub(super) type Attempt<T> = std::result::Result<Result<T>, DecryptError>;
 
 enum Source {
     Value(&'static str, Secret),
@@ -89,7 +93,7 @@ impl Identities {
         for (source, loaded) in sources.iter_mut().filter(|(_, loaded)| loaded.is_none()) {
             let unusable =
                 |reason| Error::AccessDenied(format!("cannot use {}: {reason}", source.name()));
-            let file = source.load().map_err(unusable)?;
+            let file = source.load(true).map_err(unusable)?;
             if file.keys.is_empty() {
                 return Err(unusable(file.skipped.join("; ")));
             }
@@ -104,12 +108,32 @@ impl Identities {
     /// [`Error::AccessDenied`], with the reason for each unusable key, or [`Error::Metadata`].
     pub fn unwrap_key(&self, metadata: &str) -> Result<Secret> {
         let wrapped = WrappedKey::parse(metadata)?;
+        let key = self.find(true, |key| decrypt(&wrapped, &*key.identity))?;
+        // Planted metadata must not make keyhost hand out a team's secret as a data key.
+        match key.expose().starts_with(SECRET_PREFIX) {
+            true => Err(damaged("it holds a team secret instead of a data key")),
+            false => Ok(key),
+        }
+    }
+
+    /// Replaces the end of the error for keys that do not match.
+    pub(super) fn with_advice(self, advice: &'static str) -> Self {
+        Self { advice, ..self }
+    }
+
+    /// Returns the result for the first key that `attempt` accepts. Without `may_prompt`, files
+    /// that need a passphrase are left out.
+    pub(super) fn find<T>(
+        &self,
+        may_prompt: bool,
+        attempt: impl Fn(&PrivateKey) -> Attempt<T>,
+    ) -> Result<T> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut unmatched, mut problems) = (Vec::new(), Vec::new());
         for (source, loaded) in sources.iter_mut() {
             let name = source.name();
             let unusable = |reason: &str| format!("cannot use {name}: {reason}");
-            let file = match loaded.take().map_or_else(|| source.load(), Ok) {
+            let file = match loaded.take().map_or_else(|| source.load(may_prompt), Ok) {
                 Ok(file) => loaded.insert(file),
                 Err(reason) => {
                     problems.push(unusable(&reason));
@@ -117,11 +141,8 @@ impl Identities {
                 }
             };
             for key in &file.keys {
-                match wrapped
-                    .decryptor()?
-                    .decrypt(iter::once(&**key as &dyn age::Identity))
-                {
-                    Ok(reader) => return read_key(reader),
+                match attempt(key) {
+                    Ok(found) => return found,
                     Err(DecryptError::NoMatchingKeys) => unmatched.push(name.clone()),
                     Err(
                         error @ (DecryptError::InvalidHeader
@@ -166,11 +187,14 @@ impl Source {
         }
     }
 
-    fn load(&self) -> std::result::Result<KeyFile, String> {
+    fn load(&self, may_prompt: bool) -> std::result::Result<KeyFile, String> {
         let bytes = match self {
             Self::Value(_, bytes) => bytes.clone(),
             Self::File(path) => read(path).map_err(one_line)?,
         };
+        if !may_prompt && KeyFile::is_encrypted(bytes.expose()) {
+            return Err("it needs a passphrase".to_owned());
+        }
         KeyFile::unlock(bytes.expose(), &self.name())
     }
 }
@@ -192,6 +216,14 @@ fn read(path: &Path) -> io::Result<Secret> {
     let bytes = pipes.get(&id).cloned().map_or_else(read, Ok)?;
     pipes.insert(id, bytes.clone());
     Ok(bytes)
+}
+
+/// Decrypts a wrapped key with one identity.
+pub(super) fn decrypt(wrapped: &WrappedKey, identity: &dyn age::Identity) -> Attempt<Secret> {
+    match wrapped.decryptor() {
+        Ok(decryptor) => decryptor.decrypt(iter::once(identity)).map(read_key),
+        Err(error) => Ok(Err(error)),
+    }
 }
 
 fn read_key(reader: impl Read) -> Result<Secret> {

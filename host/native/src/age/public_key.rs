@@ -19,6 +19,7 @@ const ABBREVIATED_LENGTH: usize = 20;
 const MAXIMUM_COMMENT_LENGTH: usize = 80;
 
 /// A public key that age can encrypt to.
+#[derive(Clone, Debug)]
 pub(super) struct PublicKey {
     /// The key without options or comment.
     pub(super) encoded: String,

@@ -18,7 +18,7 @@ use crate::recipient::Recipient;
 
 /// A validated list of distinct public keys.
 pub struct Recipients {
-    keys: Vec<PublicKey>,
+    pub(super) keys: Vec<PublicKey>,
     skipped: Vec<String>,
 }
 
@@ -97,19 +97,22 @@ impl Recipients {
     /// # Errors
     /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
     pub fn wrap(&self, key: &Secret) -> Result<String> {
-        let encrypt = || -> std::result::Result<_, Box<dyn std::error::Error>> {
-            let recipients = resolve(&self.keys)?;
-            let recipients = recipients.iter().map(|one| &**one as &dyn age::Recipient);
-            let armor = ArmoredWriter::wrap_output(Vec::new(), Format::AsciiArmor)?;
-            let mut writer = Encryptor::with_recipients(recipients)?.wrap_output(armor)?;
-            writer.write_all(key.expose())?;
-            Ok(String::from_utf8(writer.finish()?.finish()?)?)
-        };
-        let file = encrypt().map_err(|error| {
-            Error::Failed(format!("age encryption failed: {}", one_line(error)))
-        })?;
-        WrappedKey::serialize(file, self.describe())
+        let file = encrypt(&self.keys, key.expose(), Format::AsciiArmor)?;
+        WrappedKey::serialize(&file, self.describe(), None)
     }
+}
+
+/// Returns an age file.
+pub(super) fn encrypt(keys: &[PublicKey], plaintext: &[u8], format: Format) -> Result<Vec<u8>> {
+    let encrypt = || -> std::result::Result<_, Box<dyn std::error::Error>> {
+        let recipients = resolve(keys)?;
+        let recipients = recipients.iter().map(|one| &**one as &dyn age::Recipient);
+        let output = ArmoredWriter::wrap_output(Vec::new(), format)?;
+        let mut writer = Encryptor::with_recipients(recipients)?.wrap_output(output)?;
+        writer.write_all(plaintext)?;
+        Ok(writer.finish()?.finish()?)
+    };
+    encrypt().map_err(|error| Error::Failed(format!("age encryption failed: {}", one_line(error))))
 }
 
 /// Finds the plugins that the keys need.

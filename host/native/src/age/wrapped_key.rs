@@ -5,6 +5,7 @@ use std::io::{self, BufRead, Read};
 use age::Decryptor;
 use age::armor::ArmoredReader;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::text::one_line;
 use crate::provider::{Error, Result};
@@ -13,13 +14,15 @@ use crate::recipient::{ELLIPSIS, Recipient};
 /// Bounds the work that untrusted metadata can cause.
 pub(super) const MAXIMUM_RECIPIENTS: usize = 200;
 
-/// A plugin may write two stanzas for a recipient, and the `age` crate adds a grease stanza.
-const MAXIMUM_STANZAS: usize = 2 * MAXIMUM_RECIPIENTS + 1;
+/// The same for the recovery entry of a team key, which lists members and recovery keys.
+const MAXIMUM_TEAM_RECIPIENTS: usize = 520;
 
 #[derive(Deserialize, Serialize)]
-struct Metadata<R> {
+struct Metadata<R, M> {
     encrypted_key: String,
     recipients: Option<R>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    members: Option<M>,
 }
 
 /// A data key encrypted with age.
@@ -27,6 +30,7 @@ pub struct WrappedKey {
     file: Vec<u8>,
     header_length: usize,
     recorded: Vec<Recipient>,
+    members: Option<usize>,
 }
 
 impl WrappedKey {
@@ -35,37 +39,65 @@ impl WrappedKey {
     /// # Errors
     /// [`Error::Metadata`] if it is malformed or has too many recipients.
     pub fn parse(metadata: &str) -> Result<Self> {
-        let metadata: Metadata<serde_json::Value> =
-            serde_json::from_str(metadata).map_err(damaged)?;
+        let metadata: Metadata<Value, Value> = serde_json::from_str(metadata).map_err(damaged)?;
         let mut file = Vec::new();
         ArmoredReader::new(metadata.encrypted_key.as_bytes())
             .read_to_end(&mut file)
             .map_err(damaged)?;
-        let mac = memchr::memmem::find(&file, b"\n---").map(|newline| newline + 1);
-        let end = mac.and_then(|mac| Some(mac + memchr::memchr(b'\n', &file[mac..])? + 1));
         // The list is only for reports, so damage to it must not prevent decryption.
         let recorded = metadata
             .recipients
             .and_then(|list| serde_json::from_value(list).ok());
+        let members = metadata
+            .members
+            .and_then(|number| serde_json::from_value(number).ok());
+        Self::new(file, recorded.unwrap_or_default(), members)
+    }
+
+    /// Checks the header of a binary age file.
+    pub(super) fn new(
+        file: Vec<u8>,
+        recorded: Vec<Recipient>,
+        members: Option<usize>,
+    ) -> Result<Self> {
+        let mac = memchr::memmem::find(&file, b"\n---").map(|newline| newline + 1);
+        let end = mac.and_then(|mac| Some(mac + memchr::memchr(b'\n', &file[mac..])? + 1));
         let key = Self {
             header_length: end.unwrap_or(file.len()),
-            recorded: recorded.unwrap_or_default(),
+            recorded,
+            members,
             file,
         };
-        if key.stanzas().count() > MAXIMUM_STANZAS {
-            return Err(damaged(format!(
-                "it has more than {MAXIMUM_RECIPIENTS} recipients"
-            )));
+        let maximum = key.maximum_recipients();
+        // A plugin may write two stanzas for a recipient, and the `age` crate adds a grease stanza.
+        if key.stanzas().count() > 2 * maximum + 1 {
+            return Err(damaged(format!("it has more than {maximum} recipients")));
         }
         key.decryptor()?;
         Ok(key)
     }
 
+    fn maximum_recipients(&self) -> usize {
+        self.members
+            .map_or(MAXIMUM_RECIPIENTS, |_| MAXIMUM_TEAM_RECIPIENTS)
+    }
+
+    /// How many of the first [recipients](Self::recipients) are members of a team key.
+    #[doc(hidden)]
+    pub fn members(&self) -> usize {
+        self.members.unwrap_or(0)
+    }
+
     /// Returns metadata that [`Self::parse`] accepts.
-    pub(super) fn serialize(encrypted_key: String, recipients: Vec<Recipient>) -> Result<String> {
+    pub(super) fn serialize(
+        armored: &[u8],
+        recipients: Vec<Recipient>,
+        members: Option<usize>,
+    ) -> Result<String> {
         let metadata = Metadata {
-            encrypted_key,
+            encrypted_key: String::from_utf8_lossy(armored).into_owned(),
             recipients: Some(recipients),
+            members,
         };
         let metadata = serde_json::to_string(&metadata).map_err(damaged)?;
         Self::parse(&metadata)?;
@@ -77,7 +109,7 @@ impl WrappedKey {
         let mut all: Vec<_> = self
             .recorded
             .iter()
-            .take(MAXIMUM_RECIPIENTS)
+            .take(self.maximum_recipients())
             .cloned()
             .collect();
         let mut age_keys = all
@@ -116,7 +148,7 @@ impl WrappedKey {
         Decryptor::new_buffered(WholeHeader(header.chain(payload))).map_err(damaged)
     }
 
-    fn stanzas(&self) -> impl Iterator<Item = &[u8]> {
+    pub(super) fn stanzas(&self) -> impl Iterator<Item = &[u8]> {
         let lines = self.file[..self.header_length].split(|byte| *byte == b'\n');
         lines.filter_map(|line| line.strip_prefix(b"-> "))
     }

@@ -36,6 +36,11 @@ pub(super) struct Service {
 }
 
 impl Service {
+    /// The URL, without credentials.
+    pub(super) fn endpoint(&self) -> String {
+        keyhost_http::without_userinfo(&self.endpoint)
+    }
+
     pub(super) fn new(config: &SdkConfig, region: &str, client: &Client) -> Result<Self> {
         // The region becomes part of a host name.
         if region.is_empty()

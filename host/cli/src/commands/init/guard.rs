@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::tofu::guard;
+use keyhost::tofu::{find_root_modules, guard};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 
 use super::passphrase;
+use crate::cli::Guards;
 use crate::files;
 
 /// The method with which the module beside `config` already encrypts its state.
@@ -15,8 +16,25 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
     guard::own_method(&module).map(str::to_owned)
 }
 
+/// Writes the guards that the options ask for, beside `config` and below, and returns a report.
+pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
+    let is_wanted = own_method(config).is_none() && !guards.no_guard;
+    let mut report = String::new();
+    if is_wanted {
+        report += &install(config)?;
+    }
+    if guards.all_guards {
+        for module in unguarded(&find_root_modules(files::parent(config))?) {
+            report += &install(&module.join(guard::FILE_NAME))?;
+        }
+    } else if is_wanted {
+        report += &report_missing(&find_root_modules(files::parent(config)).unwrap_or_default());
+    }
+    Ok(report)
+}
+
 /// The modules in which `tofu` can still write an unencrypted state. A stack's units are copies.
-pub(super) fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
+fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
     let is_unguarded = |module: &&PathBuf| {
         let path = module.join(guard::FILE_NAME);
         !path.exists()
@@ -27,7 +45,7 @@ pub(super) fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
     modules.map(|module| module.strip_prefix(".").unwrap_or(module))
 }
 
-pub(super) fn report_missing(modules: &[PathBuf]) -> String {
+fn report_missing(modules: &[PathBuf]) -> String {
     let line = |module| format!("{} has no guard yet\n", files::shown(module));
     let lines: String = unguarded(modules).map(line).collect();
     match lines.is_empty() {
@@ -37,22 +55,27 @@ pub(super) fn report_missing(modules: &[PathBuf]) -> String {
 }
 
 /// Writes the guard beside `config` unless it exists, and returns a report.
-pub(super) fn install(config: &Path) -> anyhow::Result<String> {
+fn install(config: &Path) -> anyhow::Result<String> {
     let path = config.with_file_name(guard::FILE_NAME);
     if path.symlink_metadata().is_ok() {
         return Ok(String::new());
     }
     files::create(&path, guard::CONTENTS.as_bytes(), 0o644)?;
-    let mut report = format!(
+    let report = format!(
         "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",
         files::shown(&path)
     );
     // The usual .gitignore for OpenTofu excludes override files.
-    if passphrase::is_listed(&path, &["--others", "--ignored", "--exclude-standard"]) {
-        report += &format!(
+    Ok(report + &report_ignored(&path))
+}
+
+/// A line for a file that has to be committed, if Git ignores it.
+pub(crate) fn report_ignored(path: &Path) -> String {
+    match passphrase::is_listed(path, &["--others", "--ignored", "--exclude-standard"]) {
+        true => format!(
             "git ignores it: run `git add --force {}`\n",
-            files::in_shell(&path)
-        );
+            files::in_shell(path)
+        ),
+        false => String::new(),
     }
-    Ok(report)
 }

@@ -1,11 +1,10 @@
-//! Edits HCL by replacing spans of text. Printing the syntax tree would change escapes and
-//! line endings elsewhere in the file.
-
-use std::ops::Range;
+//! Edits a `component` block in HCL.
 
 use hcl_edit::structure::{Block, Body};
 use hcl_edit::{Ident, Span as _};
 use serde_json::Value;
+
+use crate::spans::{append, delete, indentation, replace};
 
 /// Each recursive call follows one preparatory edit, after which the spans are stale.
 pub(super) fn set(
@@ -42,15 +41,7 @@ pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
         Some(attribute) => attribute.span(),
         None => block.body.get_blocks(item).next()?.span(),
     });
-    let Some(mut span) = span else {
-        return Some(text.to_owned());
-    };
-    let before = line_before(text, span.start);
-    let after = text[span.end..].split_inclusive('\n').next()?;
-    if before.trim().is_empty() && after.trim().is_empty() {
-        span = span.start - before.len()..span.end + after.len();
-    }
-    Some(replace(text, span, ""))
+    span.map_or_else(|| Some(text.to_owned()), |span| delete(text, span))
 }
 
 fn component<'a>(body: &'a Body, name: &str) -> Option<&'a Block> {
@@ -66,43 +57,6 @@ fn append_component(text: &str, name: &str) -> String {
     };
     let block = format!("{separator}component \"{name}\" {{}}\n");
     replace(text, text.len()..text.len(), &block)
-}
-
-/// Adds a line before a block's closing brace. A one-line block becomes a multi-line block.
-fn append(text: &str, block: &Block, line: &str) -> Option<String> {
-    let span = block.span()?;
-    let indent = indentation(text, span.start);
-    let brace = text[..span.end].rfind('}')?;
-    let end = text[..brace].trim_end().len();
-    let edited = replace(text, end..brace, &format!("\n{indent}  {line}\n{indent}"));
-    match block.body.attributes().next() {
-        Some(attribute) if block.body.prefer_oneline() => {
-            let start = attribute.span()?.start;
-            let space = text[..start].trim_end().len()..start;
-            Some(replace(&edited, space, &format!("\n{indent}  ")))
-        }
-        _ => Some(edited),
-    }
-}
-
-fn indentation(text: &str, offset: usize) -> &str {
-    let line = line_before(text, offset);
-    &line[..line.len() - line.trim_start().len()]
-}
-
-fn line_before(text: &str, offset: usize) -> &str {
-    text[..offset].rsplit('\n').next().unwrap_or_default()
-}
-
-/// Replaces a span, using the file's line endings in the new text.
-fn replace(text: &str, span: Range<usize>, new: &str) -> String {
-    let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
-    [
-        &text[..span.start],
-        &new.replace('\n', newline),
-        &text[span.end..],
-    ]
-    .concat()
 }
 
 /// Formats a value whose line starts with `indent`. JSON scalars are valid HCL.

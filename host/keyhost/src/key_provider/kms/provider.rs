@@ -132,6 +132,16 @@ impl KeyProvider for KmsProvider {
         self.protocol.explain()
     }
 
+    /// The key's name may be in the request's body.
+    fn service(&self) -> String {
+        let mut fields = self.protocol.service.wrap_fields.clone();
+        fields.sort();
+        let fields = fields
+            .iter()
+            .map(|(name, value)| format!(" {name}={value}"));
+        self.protocol.destination().to_owned() + &fields.collect::<String>()
+    }
+
     fn warnings(&self) -> Vec<String> {
         self.transport.credentials.warnings()
     }

@@ -8,7 +8,7 @@ use age::{DecryptError, Decryptor, IdentityFile};
 use zeroize::Zeroizing;
 
 use super::prompt::{self, PluginPrompts};
-use super::ssh_key::{self, PrivateKey};
+use super::ssh_key;
 use crate::age::public_key::{PublicKey, Rejected};
 use crate::age::text::{self, one_line};
 
@@ -18,6 +18,25 @@ const MAXIMUM_REASONS: usize = 3;
 /// The limit of the `age` program. The crate's default depends on the machine's load.
 const MAXIMUM_WORK_FACTOR: u8 = 22;
 
+const BINARY_HEADER: &str = "age-encryption.org/v1";
+const ARMOR_HEADER: &str = "-----BEGIN AGE ENCRYPTED FILE-----";
+
+/// One private key.
+pub(in crate::age) struct PrivateKey {
+    pub(in crate::age) identity: Box<dyn age::Identity + Send + Sync>,
+    pub(in crate::age) prompt: Prompt,
+}
+
+/// When a private key needs the user.
+#[derive(PartialEq, Eq)]
+pub(in crate::age) enum Prompt {
+    Never,
+    /// For the SSH stanzas with this tag.
+    ForTag(String),
+    /// A plugin decides.
+    Unknown,
+}
+
 /// The usable keys in a file, and why the other entries are not.
 #[derive(Default)]
 pub(in crate::age) struct KeyFile {
@@ -26,14 +45,21 @@ pub(in crate::age) struct KeyFile {
 }
 
 impl KeyFile {
+    /// Whether [`KeyFile::unlock`] would ask for a passphrase.
+    pub(super) fn is_encrypted(bytes: &[u8]) -> bool {
+        let text = text::decode(bytes);
+        let first = text::lines(&text).next();
+        matches!(first, Some((_, BINARY_HEADER | ARMOR_HEADER)))
+    }
+
     /// Parses a file, after asking for its passphrase if `age --passphrase` encrypted it.
     pub(super) fn unlock(bytes: &[u8], name: &str) -> Result<Self, String> {
         let text = text::decode(bytes);
         let lines: Vec<_> = text::lines(&text).map(|(_, line)| line).collect();
         let armor;
         let encrypted = match lines.first().copied() {
-            Some("age-encryption.org/v1") => bytes,
-            Some("-----BEGIN AGE ENCRYPTED FILE-----") => {
+            Some(BINARY_HEADER) => bytes,
+            Some(ARMOR_HEADER) => {
                 armor = lines.join("\n");
                 armor.as_bytes()
             }
@@ -93,7 +119,15 @@ impl KeyFile {
 fn age_key(line: &str) -> Result<Vec<PrivateKey>, String> {
     if let Ok(file) = IdentityFile::from_buffer(line.as_bytes()) {
         let keys = file.with_callbacks(PluginPrompts).into_identities();
-        return keys.map_err(|error| format!("needs a plugin: {}", one_line(error)));
+        let keys = keys.map_err(|error| format!("needs a plugin: {}", one_line(error)))?;
+        let key = |identity| PrivateKey {
+            identity,
+            prompt: match line.starts_with("AGE-PLUGIN-") {
+                true => Prompt::Unknown,
+                false => Prompt::Never,
+            },
+        };
+        return Ok(keys.into_iter().map(key).collect());
     }
     let reason = if line.starts_with("AGE-SECRET-KEY-PQ-") {
         "is a post-quantum key; convert it with `age-plugin-pq -identity`"

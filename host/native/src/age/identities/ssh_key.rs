@@ -12,10 +12,9 @@ use keyhost_secrets::sha256::Digest;
 use pkcs8::{ObjectIdentifier, PrivateKeyInfo};
 use zeroize::Zeroizing;
 
+use super::key_file::{PrivateKey, Prompt};
 use super::prompt;
 use crate::age::public_key::{unsupported_type, wire_format};
-
-pub(super) type PrivateKey = Box<dyn age::Identity + Send + Sync>;
 
 /// `rsaEncryption`, from RFC 8017, appendix A.1.
 const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
@@ -48,13 +47,22 @@ pub(super) fn parse(block: &str, name: &str) -> Result<PrivateKey, String> {
         _ => return Err(unsupported_type(label).to_owned()),
     };
     match key {
-        Identity::Unencrypted(_) => Ok(Box::new(key)),
-        Identity::Encrypted(ref encrypted) => Ok(Box::new(LockedKey {
-            encrypted: encrypted.clone(),
-            tag: stanza_tag(key)?,
-            name: name.to_owned(),
-            key: OnceLock::new(),
-        })),
+        Identity::Unencrypted(_) => Ok(PrivateKey {
+            identity: Box::new(key),
+            prompt: Prompt::Never,
+        }),
+        Identity::Encrypted(ref encrypted) => {
+            let key = LockedKey {
+                encrypted: encrypted.clone(),
+                tag: stanza_tag(key)?,
+                name: name.to_owned(),
+                key: OnceLock::new(),
+            };
+            Ok(PrivateKey {
+                prompt: Prompt::ForTag(key.tag.clone()),
+                identity: Box::new(key),
+            })
+        }
         Identity::Unsupported(UnsupportedKey::Hardware(kind) | UnsupportedKey::Type(kind)) => {
             Err(unsupported_type(&kind).to_owned())
         }

@@ -1,12 +1,13 @@
 //! Asks the operator for the grants that were not given as flags.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 
 use anyhow::ensure;
 use keyhost_oci::GrantPlan;
 
 use crate::error::UsageError;
 use crate::files;
+use crate::stderr::ask;
 
 /// Returns only if every grant in the plan is confirmed.
 pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
@@ -46,11 +47,4 @@ pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
         true => Ok(()),
         false => files::print(format!("Granted: {}\n", granted.join(", "))),
     }
-}
-
-fn ask(question: &str) -> io::Result<String> {
-    io::stderr().write_all(question.as_bytes())?;
-    let mut reply = String::new();
-    io::stdin().read_line(&mut reply)?;
-    Ok(reply.trim().to_lowercase())
 }

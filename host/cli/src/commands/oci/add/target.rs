@@ -87,7 +87,7 @@ impl Target {
     pub(super) fn unused_name<'a>(&self, id: &'a str) -> Result<&'a str, UsageError> {
         let is_built_in = keyhost_components::named(id).is_some()
             || keyhost_native::named(id).is_some()
-            || id == "external";
+            || matches!(id, "external" | "team");
         let owner = match is_built_in {
             true => "a built-in provider",
             false if self.components().any(|component| component.name == id) => {

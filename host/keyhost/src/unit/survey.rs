@@ -10,27 +10,29 @@ use keyhost_secrets::file;
 use memchr::memmem;
 use serde_json::Value;
 
-use crate::unit::environment::Environment;
-use crate::unit::tree::Listing;
+use super::environment::Environment;
+use super::tree::Listing;
 
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
 /// What at least one of the modules has.
 #[derive(Default)]
-pub(super) struct Survey {
+pub(crate) struct Survey {
     /// A mention of `terraform_remote_state`, which may be in a string that Terragrunt generates a
     /// file from.
-    pub(super) reads_remote_state: bool,
-    pub(super) has_remote_default: bool,
-    pub(super) has_state_fallback: bool,
-    pub(super) has_plan_fallback: bool,
+    pub(crate) reads_remote_state: bool,
+    /// Whether the command may install or generate modules that are not there yet.
+    pub(crate) is_incomplete: bool,
+    pub(crate) has_remote_default: bool,
+    pub(crate) has_state_fallback: bool,
+    pub(crate) has_plan_fallback: bool,
     /// The metadata keys under which the modules' own blocks have keyhost encrypt their states.
-    pub(super) own_keys: BTreeSet<String>,
+    pub(crate) own_keys: BTreeSet<String>,
 }
 
 impl Survey {
     /// Examines one root module and its installed child modules.
-    pub(super) fn of_module(directory: &Path, environment: &Environment) -> Self {
+    pub(crate) fn of_module(directory: &Path, environment: &Environment) -> Self {
         let mut survey = Self::of_directory(directory);
         let manifest = environment
             .data_directory(directory)
@@ -51,7 +53,7 @@ impl Survey {
         survey
     }
 
-    pub(super) fn add(&mut self, listing: &Listing) {
+    pub(crate) fn add(&mut self, listing: &Listing) {
         let mut has_encryption = false;
         for name in &listing.files {
             if name != GUARD_FILE && (is_module_file(name) || name.ends_with(".hcl")) {

@@ -1,0 +1,110 @@
+//! Arguments of `keyhost team`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use keyhost_config::reference::Address;
+use keyhost_policy::kind::PluginKind;
+
+use super::Guards;
+use super::values::Format;
+
+#[derive(Args)]
+pub(crate) struct Team {
+    /// The team key, if the configuration has several: key_provider.team.NAME
+    #[arg(long, global = true, value_name = "ADDRESS")]
+    #[arg(value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
+    pub(crate) key: Option<Address>,
+    #[command(subcommand)]
+    pub(crate) command: TeamCommand,
+}
+
+#[derive(Subcommand)]
+pub(crate) enum TeamCommand {
+    /// Create a team key, and the configuration if there is none
+    Init(TeamInit),
+    /// Replace the configured key with a team key for the same readers
+    Convert {
+        /// Further members, as for `add`
+        #[arg(value_name = "MEMBER")]
+        members: Vec<PathBuf>,
+    },
+    /// Add members or recovery keys
+    Add(TeamAdd),
+    /// Remove members or recovery keys, and start a new generation
+    Remove {
+        /// A name, a fingerprint or key_provider.TYPE.NAME
+        #[arg(required = true, value_name = "NAME")]
+        names: Vec<String>,
+        #[command(flatten)]
+        revoked: Revoked,
+    },
+    /// Start a new generation
+    Rotate,
+    /// Check that every state is on the current generation, then stop accepting the earlier ones
+    Retire(TeamRetire),
+    /// Merge two versions of the key file, and start a new generation
+    Merge {
+        /// The other version; - is standard input [default: both sides of the conflict in Git]
+        #[arg(value_name = "FILE")]
+        other: Option<PathBuf>,
+        #[command(flatten)]
+        revoked: Revoked,
+    },
+    /// Show the members, recovery keys and generations
+    List {
+        /// Output format
+        #[arg(long, value_name = "FORMAT", default_value = "text")]
+        format: Format,
+    },
+    /// Check that the key file is authentic
+    Verify {
+        /// Also check that it undoes nothing in this earlier version; - is standard input
+        #[arg(long, value_name = "FILE")]
+        base: Option<PathBuf>,
+    },
+}
+
+#[derive(Args)]
+pub(crate) struct TeamInit {
+    /// A file of SSH or age public keys, a public key, or key_provider.TYPE.NAME. Include your own
+    #[arg(required = true, value_name = "MEMBER")]
+    pub(crate) members: Vec<PathBuf>,
+    /// A recovery key, or a file of them
+    #[arg(long, value_name = "KEY")]
+    pub(crate) recovery: Vec<PathBuf>,
+    #[command(flatten)]
+    pub(crate) guards: Guards,
+}
+
+#[derive(Args)]
+pub(crate) struct TeamAdd {
+    /// A file of SSH or age public keys (- is standard input), a public key, or
+    /// key_provider.TYPE.NAME
+    #[arg(required = true, value_name = "MEMBER")]
+    pub(crate) members: Vec<PathBuf>,
+    /// Add them as recovery keys, which starts a new generation
+    #[arg(long)]
+    pub(crate) recovery: bool,
+    /// The name for the keys [default: that of a .pub file, or else the key's comment]
+    #[arg(long)]
+    pub(crate) name: Option<String>,
+}
+
+#[derive(Args)]
+pub(crate) struct TeamRetire {
+    /// With --config, the directories that hold all of its modules [default: the repository]
+    #[arg(value_name = "DIR")]
+    pub(crate) directories: Vec<PathBuf>,
+    /// Also delete the configuration's fallbacks that accept data from outside the team
+    #[arg(long)]
+    pub(crate) remove_fallbacks: bool,
+}
+
+#[derive(Args)]
+pub(crate) struct Revoked {
+    /// Confirm that those who leave have lost access to the passphrases and KMS keys that are
+    /// members
+    #[arg(long)]
+    pub(crate) revoked: bool,
+}

@@ -1,0 +1,174 @@
+//! `keyhost team`.
+
+mod list;
+mod retire;
+mod setup;
+
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use keyhost::KeyProviders;
+use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, TeamKey};
+use keyhost_config::Config;
+use keyhost_config::reference::Address;
+use keyhost_policy::kind::PluginKind;
+use zeroize::Zeroizing;
+
+use crate::cli::Global;
+use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand};
+use crate::error::UsageError;
+use crate::{files, stderr};
+
+pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
+    if global.recovery_identity.is_some() {
+        let message = "a recovery key cannot unlock a team key\n\
+             help: after losing the key file, run `keyhost team init`, then `keyhost rekey --recovery-identity FILE`";
+        return Err(UsageError(message.to_owned()).into());
+    }
+    let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
+        with_key(global, team, |key| report(global, key, &change(key)?))
+    };
+    match &team.command {
+        TeamCommand::Init(command) => setup::init(global, team, command),
+        TeamCommand::Convert { members } => setup::convert(global, members),
+        TeamCommand::Add(command) => {
+            let members = named_members(command)?;
+            match command.recovery {
+                true => edit(&|key| key.add_recovery(&members)),
+                false => edit(&|key| key.add(&members)),
+            }
+        }
+        TeamCommand::Remove { names, revoked } => {
+            edit(&|key| key.remove(names, &|shared| confirm(revoked, shared)))
+        }
+        TeamCommand::Rotate => edit(&|key| key.rotate()),
+        TeamCommand::Merge { other, revoked } => {
+            let other = other.as_deref().map(Version::read).transpose()?;
+            let other = other.as_ref().map(Version::parts);
+            edit(&|key| key.merge(other, &|shared| confirm(revoked, shared)))
+        }
+        TeamCommand::Retire(command) => {
+            with_key(global, team, |key| retire::run(global, key, command))
+        }
+        TeamCommand::List { format } => {
+            with_key(global, team, |key| list::run(global, key, *format))
+        }
+        TeamCommand::Verify { base } => {
+            let base = base.as_deref().map(Version::read).transpose()?;
+            with_key(global, team, |key| verify(key, base.as_ref()))
+        }
+    }
+}
+
+fn with_key(
+    global: &Global,
+    team: &Team,
+    work: impl FnOnce(&TeamKey<'_>) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let config = global.load_config()?;
+    let providers = providers(global, &config);
+    work(&TeamKey::find(&providers, team.key.as_ref())?)
+}
+
+/// An enclosing `exec` never reveals a team's secret, so these do not ask it.
+fn providers<'a>(global: &Global, config: &'a Config) -> KeyProviders<'a> {
+    global.key_providers(config).with_agent(None)
+}
+
+/// Another version of the key file.
+struct Version(Zeroizing<Vec<u8>>, String);
+
+impl Version {
+    fn read(path: &Path) -> anyhow::Result<Self> {
+        Ok(Self(
+            files::read_up_to(path, MAXIMUM_SIZE)?,
+            files::name(path),
+        ))
+    }
+
+    fn parts(&self) -> (&[u8], &str) {
+        (&self.0, &self.1)
+    }
+}
+
+fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
+    let changes = key.verify(base.map(Version::parts))?;
+    let file = files::shown(key.path());
+    let mut text = match base {
+        None => format!("{file} is authentic\n"),
+        Some(_) if changes.is_empty() => format!("{file} is authentic, and has no changes\n"),
+        Some(_) => format!("{file} is authentic, and has these changes:\n"),
+    };
+    text.extend(changes.iter().map(|change| format!("  {change}\n")));
+    files::print(text)
+}
+
+/// Says what changed, and what to do next.
+fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Result<()> {
+    let (file, keyhost) = (files::shown(key.path()), global.keyhost());
+    if outcome.changes.is_empty() {
+        return files::print(format!("{file} already has these keys; nothing changed\n"));
+    }
+    let next = match outcome.needs_rekey {
+        false => format!("Commit {file}. No state has to change.\n"),
+        true => format!(
+            "Commit {file}. Once that is merged, move the states to the new generation:
+  {keyhost} rekey
+Then stop accepting the earlier ones:
+  {keyhost} team retire
+"
+        ),
+    };
+    files::print(format!("{}\n{next}", changes(key, outcome)))
+}
+
+fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
+    files::warn(key.path(), &outcome.warnings);
+    let lines = outcome.changes.iter();
+    lines.map(|change| format!("{change}\n")).collect()
+}
+
+fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
+    let members = members(&command.members)?;
+    let Some(name) = &command.name else {
+        return Ok(members);
+    };
+    let members = members.into_iter().map(|member| member.named(name));
+    Ok(members.collect::<Result<_, _>>()?)
+}
+
+/// Reads arguments that are files, public keys or addresses.
+fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
+    let mut members = Vec::new();
+    for path in arguments {
+        // A file's name wins over any other meaning.
+        let text = path.to_str().filter(|_| !path.exists()).unwrap_or_default();
+        let is_key = text.contains(" AAAA") || text.starts_with("age1") && !text.contains('.');
+        if text.starts_with("key_provider.") {
+            let address = Address::parse(PluginKind::KeyProvider, text);
+            let address = address.map_err(|error| UsageError(error.to_string()))?;
+            members.push(NewMember::provider(address));
+        } else if is_key {
+            members.push(NewMember::key(text)?);
+        } else {
+            let bytes = files::read_up_to(path, MAXIMUM_SIZE);
+            members.extend(NewMember::keys(
+                &bytes.context("cannot read public keys")?,
+                path,
+            )?);
+        }
+    }
+    Ok(members)
+}
+
+fn confirm(option: &Revoked, shared: &[String]) -> bool {
+    let ask = || {
+        stderr::ask(&format!(
+            "Have those who leave lost access to {}? [y/N] ",
+            shared.join(" and ")
+        ))
+    };
+    let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
+    option.revoked || is_interactive && ask().is_ok_and(|reply| matches!(&*reply, "y" | "yes"))
+}

@@ -1,0 +1,71 @@
+//! `keyhost team list`.
+
+use keyhost::team::{KeySummary, Summary, TeamKey};
+
+use crate::cli::{Format, Global};
+use crate::files;
+
+pub(super) fn run(global: &Global, key: &TeamKey<'_>, format: Format) -> anyhow::Result<()> {
+    let summary = key.summary()?;
+    match format {
+        Format::Json => files::print_json(&summary),
+        Format::Text => files::print(text(&summary, &global.keyhost())),
+    }
+}
+
+fn text(summary: &Summary, keyhost: &str) -> String {
+    let keys = || summary.members.iter().chain(&summary.recovery);
+    let width = keys()
+        .map(|key| key.name.chars().count())
+        .max()
+        .unwrap_or(0);
+    let mut text = format!("{}\n", summary.file);
+    for (label, keys) in [
+        ("member", &summary.members),
+        ("recovery", &summary.recovery),
+    ] {
+        for key in keys {
+            text += &format!("  {label:10}  {:width$}  {}\n", key.name, details(key));
+        }
+    }
+    let (retired, used): (Vec<_>, Vec<_>) =
+        (summary.generations.iter()).partition(|it| it.status == "retired");
+    for generation in used.iter().rev() {
+        text += &format!("  generation  {}, {}", generation.number, generation.status);
+        if !generation.removed.is_empty() {
+            text += &format!("; removed {}", generation.removed.join(", "));
+        }
+        text.push('\n');
+    }
+    match retired.len() {
+        0 => {}
+        1 => text += "  retired     1 generation\n",
+        count => text += &format!("  retired     {count} generations\n"),
+    }
+    if used.len() > 1 {
+        text += &format!(
+            "\nEarlier generations are still accepted. Run `{keyhost} rekey`, then `{keyhost} team retire`.\n"
+        );
+    }
+    if !summary.verified {
+        text += &format!(
+            "\nThe file was not unlocked. To authenticate it, run `{keyhost} team verify`.\n"
+        );
+    }
+    text
+}
+
+fn details(key: &KeySummary) -> String {
+    match (&key.key, &key.fingerprint) {
+        (Some(text), Some(fingerprint)) => {
+            let kind = text.split_once(' ').map_or("age", |(kind, _)| kind);
+            format!("{kind} {fingerprint}")
+        }
+        _ => {
+            let own = format!("{} ", key.name);
+            let services = key.services.iter();
+            let services = services.map(|it| it.strip_prefix(&own).unwrap_or(it));
+            services.collect::<Vec<_>>().join(", ")
+        }
+    }
+}

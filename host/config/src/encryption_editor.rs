@@ -1,0 +1,119 @@
+//! Edits the `encryption` block of an HCL file, and preserves the rest of the file.
+
+use hcl_edit::Span as _;
+use hcl_edit::structure::{Block, Body};
+
+use crate::source::{BYTE_ORDER_MARK, ConfigError};
+use crate::spans::{append, delete, indentation, replace};
+use crate::target::TargetName;
+
+/// The text of a file that [`Config`](crate::Config) has accepted.
+pub struct EncryptionEditor {
+    mark: String,
+    text: String,
+}
+
+impl EncryptionEditor {
+    /// Starts editing.
+    pub fn new(text: &str) -> Self {
+        let unmarked = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
+        Self {
+            mark: text[..text.len() - unmarked.len()].to_owned(),
+            text: unmarked.to_owned(),
+        }
+    }
+
+    /// The source text of an attribute with its name, in the key provider or method at `address`.
+    pub fn attribute(&self, address: &str, name: &str) -> Option<String> {
+        let (body, parts) = (self.text.parse().ok()?, Vec::from_iter(address.split('.')));
+        let mut blocks = encryption(&body)?.body.get_blocks(parts.first()?);
+        let block = blocks.find(|block| block.has_exact_labels(&parts[1..]))?;
+        let span = block.body.get_attribute(name)?.span()?;
+        Some(self.text[span].replace('\r', ""))
+    }
+
+    /// Adds a block to the `encryption` block, which is created if needed.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the file's syntax is invalid.
+    pub fn add_block(&mut self, block: &str) -> Result<(), ConfigError> {
+        self.edit(|text, body| {
+            let separator = if text.is_empty() { "" } else { "\n" };
+            let new = format!("{separator}encryption {{}}\n");
+            Some(match encryption(body) {
+                Some(_) => text.to_owned(),
+                None => replace(text, text.len()..text.len(), &new),
+            })
+        })?;
+        self.edit(|text, body| append(text, encryption(body)?, block))
+    }
+
+    /// Makes `method` a target's first method. The earlier ones become its fallbacks.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the target is not in this file.
+    pub fn prepend_method(&mut self, name: &TargetName, method: &str) -> Result<(), ConfigError> {
+        let mut fallback = String::new();
+        self.edit(|text, body| {
+            let block = target(body, name)?;
+            let old = block.body.get_attribute("method")?.value.span()?;
+            fallback = format!("method = {}", &text[old.clone()]);
+            if let Some(inner) = block.body.get_blocks("fallback").next() {
+                let span = inner.span()?;
+                let indent = format!("\n{}", indentation(text, span.start));
+                fallback += &format!("\n{}", text[span].replace('\r', "").replace(&indent, "\n"));
+            }
+            Some(replace(text, old, method))
+        })?;
+        self.remove_fallbacks(name)?;
+        let fallback = format!("fallback {{\n  {}\n}}", fallback.replace('\n', "\n  "));
+        self.edit(|text, body| append(text, target(body, name)?, &fallback))
+    }
+
+    /// Leaves a target only its first method.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the target is not in this file.
+    pub fn remove_fallbacks(&mut self, name: &TargetName) -> Result<(), ConfigError> {
+        self.edit(
+            |text, body| match target(body, name)?.body.get_blocks("fallback").next() {
+                Some(fallback) => delete(text, fallback.span()?),
+                None => Some(text.to_owned()),
+            },
+        )
+    }
+
+    /// Returns the edited text.
+    pub fn finish(self) -> String {
+        self.mark + &self.text
+    }
+
+    /// The spans are stale after each edit, so the text is parsed again for the next.
+    fn edit(
+        &mut self,
+        edit: impl FnOnce(&str, &Body) -> Option<String>,
+    ) -> Result<(), ConfigError> {
+        let body = self.text.parse().ok();
+        let edited = body.and_then(|body| edit(&self.text, &body));
+        self.text = edited.ok_or_else(|| ConfigError::new("cannot edit the `encryption` block"))?;
+        Ok(())
+    }
+}
+
+fn encryption(body: &Body) -> Option<&Block> {
+    let nested = body.get_blocks("terraform").map(|block| &block.body);
+    let mut bodies = [body].into_iter().chain(nested);
+    bodies.find_map(|body| body.get_blocks("encryption").next())
+}
+
+fn target<'a>(body: &'a Body, name: &TargetName) -> Option<&'a Block> {
+    let blocks = &encryption(body)?.body;
+    let TargetName::Remote(label) = name else {
+        return blocks.blocks().find(|it| it.has_ident(&name.to_string()));
+    };
+    let sources = blocks.get_blocks("remote_state_data_sources").next()?;
+    sources.body.blocks().find(|block| match label.as_str() {
+        "" => block.has_ident("default"),
+        label => block.has_exact_labels(&[label]),
+    })
+}

@@ -1,0 +1,76 @@
+//! What key provider blocks refer to, found without evaluating them or reading a secret.
+
+use std::collections::BTreeSet;
+
+use keyhost_policy::kind::PluginKind;
+
+use crate::config::Config;
+use crate::document::Attribute;
+use crate::reference::{self, Address};
+use crate::source::ConfigError;
+
+#[doc(hidden)]
+impl Config {
+    /// A block's address, and those of all key providers that it takes keys from.
+    pub fn providers_behind(&self, address: &Address) -> BTreeSet<Address> {
+        let (mut found, mut left) = (BTreeSet::new(), vec![address.clone()]);
+        while let Some(address) = left.pop() {
+            if found.insert(address.clone()) {
+                let attributes = self.attributes(&address);
+                left.extend(attributes.filter_map(|it| reference::address(&it.value)));
+            }
+        }
+        found
+    }
+
+    /// The key providers that a target, a credentials helper or an ephemeral resource uses.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a target is invalid.
+    pub fn providers_in_use(&self) -> Result<BTreeSet<Address>, ConfigError> {
+        let plugins = self.blocks.keys();
+        let plugins = plugins.filter(|address| address.plugin() != PluginKind::KeyProvider);
+        let mut users: Vec<_> = plugins.cloned().collect();
+        for name in self.targets() {
+            let methods = self.target(&name)?.methods.into_iter();
+            users.extend(methods.filter_map(|named| named.method.key_provider().cloned()));
+        }
+        let providers = users.iter().flat_map(|user| self.providers_behind(user));
+        Ok(providers.collect())
+    }
+
+    /// Whether evaluating a block runs a variable's `command`, which may prompt.
+    pub fn runs_command(&self, address: &Address) -> bool {
+        let mut attributes = self.attributes(address);
+        attributes.any(|attribute| self.evaluator().runs_command(&attribute.value))
+    }
+
+    /// Whether a block sets an attribute.
+    pub fn has_attribute(&self, address: &Address, name: &str) -> bool {
+        self.attributes(address).any(|it| it.name == name)
+    }
+
+    /// The attributes of a block that depend on a variable or on the workspace.
+    pub fn varying_attributes(&self, address: &Address) -> Vec<&str> {
+        let attributes = self.attributes(address);
+        let varying = attributes.filter(|attribute| self.evaluator().varies(&attribute.value));
+        varying.map(|attribute| attribute.name.as_str()).collect()
+    }
+
+    /// Whether only blocks that can be no more than members of a team key use a variable.
+    pub(super) fn is_only_for_members(&self, variable: &str) -> bool {
+        let uses = |address: &&Address| {
+            let mut attributes = self.attributes(address);
+            attributes.any(|it| self.evaluator().has_variable(&it.value, variable))
+        };
+        let mut users = self.blocks.keys().filter(uses).peekable();
+        self.blocks.keys().any(|address| address.kind() == "team")
+            && users.peek().is_some()
+            && (self.providers_in_use()).is_ok_and(|used| users.all(|it| !used.contains(it)))
+    }
+
+    fn attributes(&self, address: &Address) -> impl Iterator<Item = &Attribute> + use<'_> {
+        let block = self.blocks.get(address).into_iter();
+        block.flat_map(|it| &it.block.body.attributes)
+    }
+}

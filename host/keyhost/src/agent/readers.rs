@@ -1,0 +1,112 @@
+//! Notices that a write would change who can read a state.
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+
+use super::dispatch::Resolved;
+use super::provide::of_module;
+use super::sessions::Agent;
+use crate::error::Result;
+use crate::key_provider::KeyProviders;
+use crate::key_provider::metadata::StoredMetadata;
+use crate::readers::Readers;
+use crate::unit::UnitError;
+use crate::unit::caller::Caller;
+use crate::unit::environment::Environment;
+use crate::unit::resolver::Unit;
+
+const SETTING: &str = "refuse_reader_changes";
+
+impl Agent {
+    /// Either the state or the checkout is out of date, and only the user knows which.
+    pub(super) fn warn_about_readers(
+        &self,
+        unit: &Unit,
+        stored: &StoredMetadata,
+        new: &StoredMetadata,
+    ) {
+        let (stored, new) = (Readers::of(stored), Readers::of(new));
+        let changes = stored.changes(&new);
+        // A team key refuses a state that is ahead of the checkout.
+        if changes.is_empty() || stored.generation.and(new.generation).is_some() {
+            return;
+        }
+        let place = of_module(unit);
+        self.warn_once(&format!(
+            "the next write changes who can read the state{place}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
+            changes.join("\n  ")
+        ));
+    }
+
+    /// Applies `refuse_reader_changes` to the metadata that `tofu` has read, under any name.
+    pub(super) fn check_readers(
+        &self,
+        resolved: &Resolved<'_>,
+        stored: &StoredMetadata,
+    ) -> Result<()> {
+        let (call, session) = (resolved.call, self.session(&resolved.unit.loaded));
+        let target = session.config().target(&TargetName::State);
+        let address = target
+            .ok()
+            .and_then(|it| it.methods[0].method.key_provider().cloned());
+        let Some(address) = address.filter(|_| call.target == TargetName::State && !call.is_rekey)
+        else {
+            return Ok(());
+        };
+        let new = || Ok(self.encryption_key(&session, &address)?.metadata);
+        (session.providers()).check_readers(&address, resolved.caller, stored, new)
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Whether a block in the provider's chain has the setting, with any value.
+    pub(crate) fn may_refuse_reader_changes(&self, address: &Address) -> bool {
+        !self.blocks_with_setting(address).is_empty()
+    }
+
+    /// Applies `refuse_reader_changes` for the `tofu` that started this process.
+    ///
+    /// # Errors
+    /// [`UnitError::ReaderChange`] if the state's `stored` and `new` metadata differ in readers.
+    #[doc(hidden)]
+    pub fn check_readers_for_tofu(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+        new: &StoredMetadata,
+    ) -> Result<()> {
+        let caller = Caller::started_by_tofu(&Environment::current());
+        self.check_readers(address, &caller, stored, || Ok(new.clone()))
+    }
+
+    fn check_readers(
+        &self,
+        address: &Address,
+        caller: &Caller,
+        stored: &StoredMetadata,
+        new: impl FnOnce() -> Result<StoredMetadata>,
+    ) -> Result<()> {
+        if stored.is_empty() || caller.command.only_reads_state() {
+            return Ok(());
+        }
+        let mut is_on = false;
+        for block in self.blocks_with_setting(address) {
+            is_on |= self.plain_attributes(&block)?.get(SETTING) == Some(&true.into());
+        }
+        if !is_on {
+            return Ok(());
+        }
+        match Readers::of(stored).changes(&Readers::of(&new()?)) {
+            changes if changes.is_empty() => Ok(()),
+            changes => Err(UnitError::ReaderChange(changes).into()),
+        }
+    }
+
+    fn blocks_with_setting(&self, address: &Address) -> Vec<Address> {
+        let chain = self.config.providers_behind(address).into_iter();
+        let blocks = chain.filter(|it| it.kind() == "age" && self.registered(it).is_some());
+        blocks
+            .filter(|it| self.config.has_attribute(it, SETTING))
+            .collect()
+    }
+}

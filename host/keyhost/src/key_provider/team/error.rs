@@ -1,0 +1,141 @@
+//! Why a team key cannot be used or changed.
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::message;
+
+use crate::error::Blame;
+
+const RESTORE: &str = "restore the file from Git, and change it only with `keyhost team`";
+
+/// A team key cannot be used or changed. Strings are ready to be shown.
+#[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TeamError {
+    /// The key file does not exist.
+    #[error(
+        "the team key file {0} does not exist\nhelp: restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with your private key"
+    )]
+    Missing(String),
+    /// The key file cannot be read or written.
+    #[error("cannot {action} {file}\n  {cause}")]
+    #[non_exhaustive]
+    Io {
+        /// What failed.
+        action: &'static str,
+        /// The file.
+        file: String,
+        /// The operating system's error.
+        cause: String,
+    },
+    /// The key file does not have the specified format.
+    #[error(
+        "{place} is not a valid team key file\n  {}",
+        message::with_help(cause, Some(RESTORE))
+    )]
+    #[non_exhaustive]
+    Malformed {
+        /// The file.
+        place: String,
+        /// What is wrong, and on which line.
+        cause: String,
+    },
+    /// The key file has Git's conflict markers.
+    #[error("{0} has an unresolved merge conflict\nhelp: run `keyhost team merge`")]
+    Conflict(String),
+    /// The key file fails authentication.
+    #[error("{0} is damaged or was edited by hand\nhelp: {RESTORE}")]
+    Modified(String),
+    /// This user is none of the members.
+    #[error("{}", locked(file, reasons))]
+    #[non_exhaustive]
+    Locked {
+        /// The key file.
+        file: String,
+        /// Why each kind of member failed.
+        reasons: Vec<String>,
+    },
+    /// Data is from a generation that is newer than the file.
+    #[error(
+        "the data uses generation {number} of the team key, but {file} ends at generation {current}\nhelp: update your checkout"
+    )]
+    #[non_exhaustive]
+    NewerGeneration {
+        /// The key file.
+        file: String,
+        /// The data's generation.
+        number: u32,
+        /// The file's current generation.
+        current: u32,
+    },
+    /// Data is from a generation of another branch or file.
+    #[error(
+        "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged\nhelp: update your checkout; to combine two branches, run `keyhost team merge`"
+    )]
+    #[non_exhaustive]
+    UnknownGeneration {
+        /// The key file.
+        file: String,
+        /// The data's generation.
+        number: u32,
+    },
+    /// Data is from a retired generation.
+    #[error(
+        "the data uses generation {0} of the team key, which is retired\n  a former member could have forged it\nhelp: if you trust it, such as a backup, pass --allow-retired"
+    )]
+    Retired(u32),
+    /// A plan is from an earlier generation.
+    #[error(
+        "the plan uses generation {0} of the team key, which is no longer current\nhelp: create the plan again"
+    )]
+    OldPlan(u32),
+    /// The metadata fails authentication.
+    #[error(
+        "the team key's metadata or the recovery entry was modified\nhelp: find out who wrote to the backend, and restore the previous version"
+    )]
+    ModifiedMetadata,
+    /// A team key is configured for data that `rekey` does not reach.
+    #[error(
+        "{0} can protect only states and plans\n  `keyhost rekey` does not reach other data, so `keyhost team retire` would lock it\nhelp: use a passphrase or a KMS key here"
+    )]
+    NotRekeyed(Address),
+    /// The `recovery` block lists a key that the file does not have.
+    #[error(
+        "the `recovery` block lists {key}, which is not in {file}\nhelp: add it with `keyhost team add --recovery`, or remove it from the block"
+    )]
+    #[non_exhaustive]
+    RecoveryBlock {
+        /// The key file.
+        file: String,
+        /// The recovery key.
+        key: String,
+    },
+    /// A change to the key file breaks a rule. The message ends with help.
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl TeamError {
+    pub(crate) fn blame(&self) -> Blame {
+        match self {
+            Self::Missing(_)
+            | Self::Malformed { .. }
+            | Self::Conflict(_)
+            | Self::Modified(_)
+            | Self::NotRekeyed(_)
+            | Self::RecoveryBlock { .. } => Blame::Configuration,
+            _ => Blame::Other,
+        }
+    }
+}
+
+/// Refuses a change to the key file.
+pub(crate) fn refused(message: impl AsRef<str>) -> crate::Error {
+    TeamError::Refused(message::arrange(message.as_ref())).into()
+}
+
+fn locked(file: &str, reasons: &[String]) -> String {
+    message::arrange(&format!(
+        "cannot unlock {file} as any of its members\n  {}\nhelp: to become a member, have one run `keyhost team add` with your public key",
+        reasons.join("\n  ")
+    ))
+}

@@ -1,0 +1,72 @@
+//! Age and SSH keys. Without the `age` feature there are none, and a file that lists one is refused.
+
+#[cfg(feature = "age")]
+pub(crate) use keyhost_native::age::members::{Key, PrivateKeys};
+#[cfg(not(feature = "age"))]
+pub(crate) use unavailable::{Key, PrivateKeys};
+
+#[cfg(not(feature = "age"))]
+mod unavailable {
+    use std::path::{Path, PathBuf};
+
+    use keyhost_native::{Error, Recipient, Result};
+    use keyhost_secrets::secret::Secret;
+
+    fn unavailable<T>() -> Result<T> {
+        let reason = "keyhost was built without the `age` feature";
+        Err(Error::Configuration(reason.to_owned()))
+    }
+
+    #[derive(Clone, Debug)]
+    pub(crate) struct Key(std::convert::Infallible);
+
+    impl Key {
+        pub(crate) fn parse(_: &str) -> Result<Self> {
+            unavailable()
+        }
+
+        pub(crate) fn parse_file(_: &[u8], _: &str) -> Result<Vec<Self>> {
+            unavailable()
+        }
+
+        pub(crate) fn of_block(_: &[String], _: Option<&Path>) -> Result<Vec<Self>> {
+            unavailable()
+        }
+
+        pub(crate) fn encoded(&self) -> &str {
+            match self.0 {}
+        }
+
+        pub(crate) fn description(&self) -> &Recipient {
+            match self.0 {}
+        }
+
+        pub(crate) fn with_comment(self, _: &str) -> Self {
+            self
+        }
+
+        pub(crate) fn wrap_secret(&self, _: &Secret) -> Result<Vec<u8>> {
+            unavailable()
+        }
+
+        pub(crate) fn wrap_data_key(_: &[&Self], _: &[&Self], _: &Secret) -> Result<String> {
+            unavailable()
+        }
+    }
+
+    pub(crate) struct PrivateKeys;
+
+    impl PrivateKeys {
+        pub(crate) fn of_user(_: Option<Secret>, _: Option<PathBuf>) -> Self {
+            Self
+        }
+
+        pub(crate) fn unwrap_secret(&self, _: &[&[u8]], _: bool) -> Result<Secret> {
+            unavailable()
+        }
+
+        pub(crate) fn fit(&self, _: &[&[u8]]) -> bool {
+            false
+        }
+    }
+}

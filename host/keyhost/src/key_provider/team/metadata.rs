@@ -1,0 +1,105 @@
+//! What a state or plan stores about its team key.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_secrets::secret::Secret;
+use serde::{Deserialize, Serialize};
+
+use super::error::TeamError;
+use super::secrets::{self, Label};
+use crate::error::{Result, failure};
+use crate::key_provider::metadata::StoredMetadata;
+use crate::readers::RECOVERY_KEY;
+
+/// Far more than an entry has, in bytes.
+const MAXIMUM_SIZE: usize = 1 << 10;
+
+/// Derived from a generation's secret.
+pub(crate) type Id = [u8; 16];
+
+/// Identifies a generation. Two branches can have the same number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    pub(crate) number: u32,
+    pub(crate) id: Id,
+}
+
+impl Stamp {
+    /// The generation that unauthenticated metadata names, if it is that of a team key. An added
+    /// entry must not make data look newer than it is, so the lowest number counts.
+    pub(crate) fn of(metadata: &StoredMetadata) -> Option<Self> {
+        let entries = metadata.values().filter_map(|text| Entry::parse(text).ok());
+        entries.map(|it| it.stamp).min_by_key(|stamp| stamp.number)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fields {
+    generation: u32,
+    generation_id: String,
+    salt: String,
+    mac: String,
+}
+
+/// The provider's metadata entry.
+pub(super) struct Entry {
+    pub(super) stamp: Stamp,
+    salt: Vec<u8>,
+    mac: Vec<u8>,
+}
+
+impl Entry {
+    pub(super) fn generate(stamp: Stamp) -> Result<Self> {
+        Ok(Self {
+            stamp,
+            salt: secrets::generate()?.expose().to_vec(),
+            mac: Vec::new(),
+        })
+    }
+
+    pub(super) fn parse(text: &str) -> std::result::Result<Self, TeamError> {
+        let parse = || {
+            let text = (text.len() <= MAXIMUM_SIZE).then_some(text)?;
+            let fields: Fields = serde_json::from_str(text).ok()?;
+            Some(Self {
+                stamp: Stamp {
+                    number: fields.generation,
+                    id: hex::decode(fields.generation_id).ok()?.try_into().ok()?,
+                },
+                salt: STANDARD.decode(fields.salt).ok()?,
+                mac: STANDARD.decode(fields.mac).ok()?,
+            })
+        };
+        parse().ok_or(TeamError::ModifiedMetadata)
+    }
+
+    /// The entry to store, which also authenticates the recovery entry.
+    pub(super) fn serialize(&self, secret: &Secret, recovery: Option<&str>) -> Result<String> {
+        let fields = Fields {
+            generation: self.stamp.number,
+            generation_id: hex::encode(self.stamp.id),
+            salt: STANDARD.encode(&self.salt),
+            mac: STANDARD.encode(Label::Metadata.mac(secret, &self.message(recovery))?),
+        };
+        serde_json::to_string(&fields).map_err(failure)
+    }
+
+    pub(super) fn verify(&self, secret: &Secret, stored: &StoredMetadata) -> Result<()> {
+        let recovery = stored.get(RECOVERY_KEY).map(String::as_str);
+        match Label::Metadata.verifies(secret, &self.message(recovery), &self.mac)? {
+            true => Ok(()),
+            false => Err(TeamError::ModifiedMetadata.into()),
+        }
+    }
+
+    pub(super) fn data_key(&self, secret: &Secret) -> Result<Secret> {
+        secrets::data_key(secret, &self.salt)
+    }
+
+    fn message(&self, recovery: Option<&str>) -> String {
+        let (id, salt) = (hex::encode(self.stamp.id), STANDARD.encode(&self.salt));
+        let recovery = recovery.unwrap_or_default();
+        format!("{}\n{id}\n{salt}\n{recovery}", self.stamp.number)
+    }
+}

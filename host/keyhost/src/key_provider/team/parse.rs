@@ -1,0 +1,245 @@
+//! Parses a team key file. Errors never quote it, because the wrong file may hold a secret.
+
+use std::collections::BTreeSet;
+use std::iter::Peekable;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_config::reference::Address;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::shown_text::is_harmless;
+
+use super::contents::{
+    Contents, Generation, Holder, MAXIMUM_REMOVALS, Member, NamedKey, ProviderKey, Removal, is_name,
+};
+use super::error::TeamError;
+use super::file::{HEADER, KeyFile, MAXIMUM_SIZE, authenticated, lines, trim};
+use super::keys::Key;
+use super::metadata::Stamp;
+
+/// The most blocks in the chain of a provider member.
+const MAXIMUM_SERVICES: usize = 64;
+
+/// The error is the cause, for [`TeamError::Malformed`].
+type Parsed<T> = Result<T, String>;
+
+impl KeyFile {
+    /// `name` is the file's name in messages.
+    pub(crate) fn parse(bytes: &[u8], name: &str) -> Result<Self, TeamError> {
+        let malformed = |cause: String| TeamError::Malformed {
+            place: name.to_owned(),
+            cause,
+        };
+        let text = decode(bytes).map_err(malformed)?;
+        let is_marker = |line: &str| ["<<<<<<<", ">>>>>>>"].iter().any(|it| line.starts_with(it));
+        if lines(text).any(is_marker) {
+            return Err(TeamError::Conflict(name.to_owned()));
+        }
+        let numbered = (1..).zip(text.split('\n').map(trim));
+        let mut parser = Parser {
+            lines: (numbered.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')))
+                .peekable(),
+            number: 0,
+        };
+        let (contents, history, mac) = parser.file().map_err(malformed)?;
+        let mut covered = lines(text);
+        // After a trailing comment, the MAC would have to cover itself.
+        covered.next_back();
+        Ok(Self {
+            name: name.to_owned(),
+            authenticated: authenticated(covered),
+            contents,
+            history,
+            mac,
+        })
+    }
+}
+
+fn decode(bytes: &[u8]) -> Parsed<&str> {
+    if bytes.len() > MAXIMUM_SIZE {
+        return Err(format!("it is larger than {} MiB", MAXIMUM_SIZE >> 20));
+    }
+    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
+        return Err("it is encoded as UTF-16\nhelp: save it as UTF-8".to_owned());
+    }
+    let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8")?;
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
+}
+
+struct Parser<'a, I: Iterator<Item = (usize, &'a str)>> {
+    lines: Peekable<I>,
+    /// Of the line that was last looked at.
+    number: usize,
+}
+
+impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
+    fn file(&mut self) -> Parsed<(Contents, Vec<u8>, Vec<u8>)> {
+        match self.lines.next().map(|(_, line)| line) {
+            Some(HEADER) => {}
+            None => return Err("it is empty".to_owned()),
+            Some(line)
+                if line
+                    .strip_prefix("keyhost team key v")
+                    .is_some_and(is_number) =>
+            {
+                return Err("its version is not supported\nhelp: upgrade keyhost".to_owned());
+            }
+            Some(_) => return Err(format!("it does not start with `{HEADER}`")),
+        }
+        let mut contents = Contents::default();
+        // Checking after each entry stops before the costly part of an oversized file.
+        let check = |contents: &Contents| {
+            (contents.excess()).map_or(Ok(()), |excess| Err(format!("it has {excess}")))
+        };
+        while self.generation(&mut contents.generations)? {
+            check(&contents)?;
+        }
+        while let Some(member) = self.member()? {
+            contents.members.push(member);
+            check(&contents)?;
+        }
+        if contents.members.is_empty() {
+            return Err(self.expected("a `member` or `provider` line"));
+        }
+        while let Some(fields) = self.take("recovery") {
+            contents.recovery.push(self.key(fields)?);
+            check(&contents)?;
+        }
+        let (history, mac) = (self.base64("history")?, self.base64("mac")?);
+        if self.lines.peek().is_some() {
+            return Err(self.expected("the end of the file"));
+        }
+        check(&contents)?;
+        check_unique(&contents)?;
+        Ok((contents, history, mac))
+    }
+
+    /// Returns whether another generation must follow.
+    fn generation(&mut self, all: &mut Vec<Generation>) -> Parsed<bool> {
+        let fields: Vec<_> = self.require("generation")?.splitn(3, ' ').collect();
+        let stamp = || {
+            Some(Stamp {
+                number: fields.first().filter(|it| is_number(it))?.parse().ok()?,
+                id: hex::decode(fields.get(1)?).ok()?.try_into().ok()?,
+            })
+        };
+        let (Some(stamp), Some(&status @ ("current" | "accepted" | "retired"))) =
+            (stamp(), fields.get(2))
+        else {
+            return Err(self.invalid("expected a number, an ID and a status"));
+        };
+        let (previous, is_current) = (all.last().map(|it| it.stamp.number), status == "current");
+        if previous > Some(stamp.number) || is_current && previous == Some(stamp.number) {
+            return Err(self.invalid("the generations are out of order"));
+        }
+        let mut removed = Vec::new();
+        while removed.len() <= MAXIMUM_REMOVALS
+            && let Some(fields) = self.take("removed")
+        {
+            let (id, name) = self.printable(fields)?.split_once(' ').unwrap_or_default();
+            if id.is_empty() {
+                return Err(self.invalid("expected a key and a name"));
+            }
+            let (id, name) = (id.to_owned(), name.to_owned());
+            removed.push(Removal { id, name });
+        }
+        all.push(Generation {
+            stamp,
+            is_retired: status == "retired",
+            removed,
+        });
+        Ok(!is_current)
+    }
+
+    fn member(&mut self) -> Parsed<Option<Member>> {
+        let holder = if let Some(fields) = self.take("member") {
+            Holder::Key(self.key(fields)?)
+        } else if let Some(address) = self.take("provider") {
+            Holder::Provider(self.provider(address)?)
+        } else {
+            return Ok(None);
+        };
+        let secret = self.base64("secret")?;
+        Ok(Some(Member { holder, secret }))
+    }
+
+    fn key(&self, fields: &str) -> Parsed<NamedKey> {
+        let (name, text) = fields.split_once(' ').unwrap_or_default();
+        if !is_name(name) {
+            return Err(self.invalid("expected a name and a public key"));
+        }
+        match Key::parse(text).map_err(|reason| self.invalid(&reason.to_string()))? {
+            key if key.encoded() == text => Ok(NamedKey::new(name, key)),
+            _ => Err(self.invalid("expected a public key without options or comment")),
+        }
+    }
+
+    fn provider(&mut self, address: &str) -> Parsed<ProviderKey> {
+        let address = Address::parse(PluginKind::KeyProvider, address);
+        let address = address.map_err(|_| self.invalid("expected key_provider.TYPE.NAME"))?;
+        let mut services = Vec::new();
+        while services.len() < MAXIMUM_SERVICES
+            && let Some(service) = self.take("service")
+        {
+            services.push(self.printable(service)?.to_owned());
+        }
+        let metadata = serde_json::from_str(self.require("metadata")?);
+        Ok(ProviderKey {
+            address,
+            services,
+            metadata: metadata.map_err(|_| self.invalid("expected a JSON object of strings"))?,
+        })
+    }
+
+    fn base64(&mut self, keyword: &str) -> Parsed<Vec<u8>> {
+        let decoded = STANDARD.decode(self.require(keyword)?);
+        decoded.map_err(|_| self.invalid("expected base64"))
+    }
+
+    /// Reports show this text, and reviewers must see it as it is.
+    fn printable(&self, text: &'a str) -> Parsed<&'a str> {
+        match text.chars().all(is_harmless) {
+            true => Ok(text),
+            false => Err(self.invalid("it has a control character")),
+        }
+    }
+
+    /// The rest of the next line, if that starts with the keyword.
+    fn take(&mut self, keyword: &str) -> Option<&'a str> {
+        let (number, line) = *self.lines.peek()?;
+        let rest = line.strip_prefix(keyword)?.strip_prefix(' ')?;
+        self.lines.next();
+        self.number = number;
+        Some(rest)
+    }
+
+    fn require(&mut self, keyword: &str) -> Parsed<&'a str> {
+        (self.take(keyword)).ok_or_else(|| self.expected(&format!("a `{keyword}` line")))
+    }
+
+    fn expected(&mut self, what: &str) -> String {
+        match self.lines.peek() {
+            Some((number, _)) => format!("line {number}: expected {what}"),
+            None => format!("it is truncated: expected {what}"),
+        }
+    }
+
+    fn invalid(&self, cause: &str) -> String {
+        format!("line {}: {cause}", self.number)
+    }
+}
+
+fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn check_unique(contents: &Contents) -> Parsed<()> {
+    let (mut generations, mut keys) = (BTreeSet::new(), BTreeSet::new());
+    if !(contents.generations.iter()).all(|it| generations.insert(it.stamp.id)) {
+        return Err("it lists a generation twice".to_owned());
+    }
+    match contents.ids().all(|id| keys.insert(id)) {
+        true => Ok(()),
+        false => Err("it lists a key twice".to_owned()),
+    }
+}

@@ -1,0 +1,159 @@
+//! Gets a team's secret from the first member that this user can act as.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use keyhost_native::Error::Metadata;
+use keyhost_secrets::secret::Secret;
+
+use super::TeamBlock;
+use super::contents::{Holder, Member, ProviderKey};
+use super::error::TeamError;
+use super::file::KeyFile;
+use super::keys::PrivateKeys;
+use super::metadata::Id;
+use super::secrets::Secrets;
+use crate::error::Result;
+use crate::key_provider::KeyProviders;
+use crate::key_provider::cache::{Cache, lock};
+
+/// The team secrets and private keys that one user has unlocked. Clones share them.
+#[derive(Clone, Default)]
+pub struct Unlocked(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    /// Held during an unlock, so that concurrent requests cause one prompt.
+    attempts: Mutex<Attempts>,
+    /// By the block's `identity` and `identity_file`.
+    private_keys: Cache<(Option<Secret>, Option<PathBuf>), Arc<PrivateKeys>>,
+}
+
+#[derive(Default)]
+struct Attempts {
+    secrets: BTreeMap<Id, Secret>,
+    /// Another block may have other credentials, so these are by block too.
+    failures: BTreeMap<(Id, PathBuf, String), TeamError>,
+}
+
+impl Unlocked {
+    /// Lets the next request prompt again.
+    pub(crate) fn forget_failures(&self) {
+        lock(&self.0.attempts).failures.clear();
+    }
+}
+
+/// What trying a member may involve, cheapest first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Effort {
+    /// Neither a prompt nor a request.
+    Silent,
+    Prompt,
+    Any,
+}
+
+impl KeyProviders<'_> {
+    /// Authenticates a key file and returns its secrets. A generation is unlocked only once.
+    pub(crate) fn unlock(
+        &self,
+        block: &TeamBlock,
+        file: &KeyFile,
+        most: Effort,
+    ) -> Result<Secrets> {
+        let id = file.contents.current().stamp.id;
+        let mut attempts = lock(&self.unlocked.0.attempts);
+        if let Some(secret) = attempts.secrets.get(&id) {
+            return file.open(secret);
+        }
+        let directory = self.config.directory().to_owned();
+        let attempt = (id, directory, block.address.to_string());
+        if let Some(error) = attempts.failures.get(&attempt) {
+            return Err(error.clone().into());
+        }
+        let members: Vec<_> = file.contents.members.iter().collect();
+        let secret = self.try_members(block, &file.name, &members, most);
+        let secret = secret.inspect_err(|error| {
+            if most == Effort::Any {
+                attempts.failures.insert(attempt, error.clone());
+            }
+        })?;
+        let secrets = file.open(&secret)?;
+        attempts.secrets.insert(id, secret);
+        Ok(secrets)
+    }
+
+    /// Decrypts the secret of one of the members. It is not authenticated yet.
+    pub(crate) fn try_members(
+        &self,
+        block: &TeamBlock,
+        file: &str,
+        members: &[&Member],
+        most: Effort,
+    ) -> std::result::Result<Secret, TeamError> {
+        let files = age_files(members);
+        let mut reasons = Vec::new();
+        let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
+        for effort in efforts.filter(|effort| *effort <= most) {
+            if effort < Effort::Any && !files.is_empty() {
+                let may_prompt = effort == Effort::Prompt;
+                match self.private_keys(block).unwrap_secret(&files, may_prompt) {
+                    Ok(secret) => return Ok(secret),
+                    Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
+                    Err(error) if may_prompt => reasons.insert(0, error.to_string()),
+                    Err(_) => {}
+                }
+            }
+            for member in members {
+                if let Holder::Provider(key) = &member.holder
+                    && self.effort(key) == effort
+                {
+                    match self.unwrap_with_provider(key, &member.secret) {
+                        Ok(secret) => return Ok(secret),
+                        Err(error) => reasons.push(with_address(key, error.to_string())),
+                    }
+                }
+            }
+        }
+        let file = file.to_owned();
+        Err(TeamError::Locked { file, reasons })
+    }
+
+    /// Whether this user has the private key of one of the members. It never prompts.
+    pub(crate) fn has_private_key(&self, block: &TeamBlock, members: &[&Member]) -> bool {
+        self.private_keys(block).fit(&age_files(members))
+    }
+
+    fn private_keys(&self, block: &TeamBlock) -> Arc<PrivateKeys> {
+        let source = (block.identity.clone(), block.identity_file.clone());
+        let find = || {
+            let (value, file) = source.clone();
+            Ok::<_, std::convert::Infallible>(Arc::new(PrivateKeys::of_user(value, file)))
+        };
+        let Ok(keys) = (self.unlocked.0.private_keys).get_or_try_insert(&source, find);
+        keys
+    }
+
+    fn effort(&self, key: &ProviderKey) -> Effort {
+        let chain = self.config.providers_behind(&key.address);
+        if !chain.iter().all(|address| self.is_offline(address)) {
+            Effort::Any
+        } else if chain.iter().any(|it| self.config.runs_command(it)) {
+            Effort::Prompt
+        } else {
+            Effort::Silent
+        }
+    }
+}
+
+fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
+    let keys = (members.iter()).filter(|member| matches!(member.holder, Holder::Key(_)));
+    keys.map(|member| &member.secret[..]).collect()
+}
+
+fn with_address(key: &ProviderKey, reason: String) -> String {
+    match reason.starts_with(&key.address.to_string()) {
+        true => reason,
+        false => format!("{}: {reason}", key.address),
+    }
+}

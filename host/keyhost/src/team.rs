@@ -1,0 +1,96 @@
+//! The workflows behind `keyhost team`. They are for that program, and not part of the stable API.
+
+mod changes;
+mod draft;
+mod edit;
+mod merge;
+mod new_member;
+mod retire;
+mod setup;
+mod summary;
+mod verify;
+
+use std::path::Path;
+
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
+use keyhost_policy::kind::PluginKind;
+
+use crate::error::Result;
+use crate::key_provider::KeyProviders;
+use crate::key_provider::team::TeamBlock;
+use crate::key_provider::team::file::KeyFile;
+
+pub use changes::Outcome;
+pub use edit::Confirm;
+pub use new_member::NewMember;
+pub use retire::Retirement;
+pub use setup::{Setup, is_convertible};
+pub use summary::{GenerationSummary, KeySummary, Summary};
+
+pub use crate::key_provider::team::FILE_NAME;
+pub use crate::key_provider::team::file::MAXIMUM_SIZE;
+pub use crate::key_provider::team::unlock::Unlocked;
+
+/// The key file of a `key_provider "team"` block.
+pub struct TeamKey<'a> {
+    providers: &'a KeyProviders<'a>,
+    block: TeamBlock,
+}
+
+impl<'a> TeamKey<'a> {
+    /// The named team key, or else the one that encrypts states, or else the only one.
+    ///
+    /// # Errors
+    /// [`Error::Config`](crate::Error::Config) if there is no such block.
+    pub fn find(providers: &'a KeyProviders<'a>, named: Option<&Address>) -> Result<Self> {
+        let all = blocks(providers);
+        let chosen = named.cloned().or(providers.team_of(&TargetName::State));
+        let message = match (chosen, &all[..]) {
+            (Some(address), _) if all.contains(&address) => return Self::new(providers, &address),
+            (Some(address), _) => format!("the configuration has no team key {address}"),
+            (None, [only]) => return Self::new(providers, only),
+            (None, []) if providers.config.has_target(&TargetName::State) => {
+                "the configuration has no team key\nhelp: run `keyhost team convert`".to_owned()
+            }
+            (None, []) => {
+                "the configuration has no team key\nhelp: run `keyhost team init`".to_owned()
+            }
+            (None, [first, ..]) => format!(
+                "the configuration has several team keys\nhelp: choose one, as in `--key {first}`"
+            ),
+        };
+        Err(ConfigError::new(message).into())
+    }
+
+    /// Whether the configuration has a team key.
+    pub fn is_configured(providers: &KeyProviders<'_>) -> bool {
+        !blocks(providers).is_empty()
+    }
+
+    fn new(providers: &'a KeyProviders<'a>, address: &Address) -> Result<Self> {
+        let block = providers.team_block(address)?;
+        Ok(Self { providers, block })
+    }
+
+    /// The key file.
+    pub fn path(&self) -> &Path {
+        &self.block.path
+    }
+}
+
+fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
+    let all = providers.config.addresses(PluginKind::KeyProvider);
+    all.filter(|it| providers.is_team(it)).cloned().collect()
+}
+
+/// Runs the parsers of the key file and the metadata, for fuzzing.
+pub fn parse_for_fuzzing(bytes: &[u8]) {
+    if let Ok(file) = KeyFile::parse(bytes, "input") {
+        let _ = file.open(&vec![0; 32][..].into());
+        let _ = Summary::of(&file, false);
+    }
+    let text = String::from_utf8_lossy(bytes).into_owned();
+    let _ = crate::readers::Readers::of(&[(String::new(), text)].into());
+}

@@ -1,0 +1,188 @@
+//! A change to a key file: from the lock, through a new generation, to the atomic write.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+
+use keyhost_secrets::secret::Secret;
+
+use super::TeamKey;
+use super::changes::Outcome;
+use crate::error::{Error, Result};
+use crate::file::{self, Access, LockedFile};
+use crate::key_provider::team::contents::{
+    Contents, Generation, Holder, Member, NamedKey, Removal,
+};
+use crate::key_provider::team::error::{TeamError, refused};
+use crate::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
+use crate::key_provider::team::metadata::Stamp;
+use crate::key_provider::team::secrets::{self, Secrets};
+use crate::key_provider::team::unlock::Effort;
+use crate::unit::caller::canonical;
+
+/// Keeps other `keyhost team` commands from writing the file.
+pub(super) struct Lock {
+    /// The file is replaced or does not exist yet, so its directory is what is locked.
+    _directory: File,
+    /// Notices a change by any other program, such as Git.
+    file: Option<LockedFile>,
+}
+
+/// The next version of a key file.
+#[derive(Default)]
+pub(super) struct Draft {
+    pub(super) contents: Contents,
+    pub(super) secrets: Secrets,
+}
+
+impl TeamKey<'_> {
+    pub(super) fn lock(&self) -> Result<Lock> {
+        let path = fs::canonicalize(self.path()).unwrap_or_else(|_| self.path().to_owned());
+        let directory = File::open(canonical(path.parent().unwrap_or(&path)));
+        let directory = directory.map_err(|error| self.io_error("write", &error))?;
+        // Some network file systems cannot lock a directory. `LockedFile` still sees a change.
+        if let Err(TryLockError::WouldBlock) = directory.try_lock() {
+            return Err(refused(format!(
+                "another `keyhost team` command is changing {}\nhelp: wait for it to finish",
+                self.block.name()
+            )));
+        }
+        let file = match LockedFile::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            result => Some(result.map_err(|error| self.io_error("read", &error))?),
+        };
+        Ok(Lock {
+            _directory: directory,
+            file,
+        })
+    }
+
+    /// Parses the locked file.
+    pub(super) fn read(&self, lock: &Lock) -> Result<KeyFile> {
+        let file = lock.file.as_ref().ok_or(io::ErrorKind::NotFound.into());
+        let bytes = file.and_then(|file| file.read(MAXIMUM_SIZE));
+        let bytes = bytes.map_err(|error| unreadable(self.path(), &error))?;
+        Ok(KeyFile::parse(&bytes, &self.block.name())?)
+    }
+
+    /// Unlocks and authenticates a file.
+    pub(super) fn draft(&self, file: &KeyFile) -> Result<Draft> {
+        Ok(Draft {
+            secrets: self.providers.unlock(&self.block, file, Effort::Any)?,
+            contents: file.contents.clone(),
+        })
+    }
+
+    /// Encrypts a new secret for the draft's members.
+    pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
+        let (secret, last) = (secrets::generate()?, draft.contents.generations.last());
+        let number = last.map_or(Some(1), |it| it.stamp.number.checked_add(1));
+        draft.contents.generations.push(Generation {
+            stamp: Stamp {
+                number: number.ok_or_else(|| refused("there is no higher generation number"))?,
+                id: secrets::id(&secret)?,
+            },
+            is_retired: false,
+            removed,
+        });
+        self.check_limits(&draft.contents)?;
+        for member in &mut draft.contents.members {
+            *member = match &member.holder {
+                Holder::Key(key) => wrap_for_key(key.clone(), &secret)?,
+                Holder::Provider(key) => {
+                    self.check_unchanged(member, &draft.secrets)?;
+                    let wrapped = self.providers.wrap_for_provider(&key.address, &secret);
+                    wrapped.map_err(|error| unusable(member, &error.to_string()))?
+                }
+            };
+        }
+        draft.secrets.push(secret);
+        Ok(())
+    }
+
+    /// Refuses a provider whose block was edited, since that could redirect the next secret. A
+    /// different service shows in the file, and a different passphrase fails to decrypt.
+    pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
+        let Holder::Provider(key) = &member.holder else {
+            return Ok(());
+        };
+        let failed = |error: Error| unusable(member, &error.to_string());
+        let services = self.providers.services(&key.address).map_err(failed)?;
+        if services != key.services {
+            let (old, new) = (key.services.join(", "), services.join(", "));
+            let cause = format!("it was added as {old}\n  it is now {new}");
+            return Err(unusable(member, &cause));
+        }
+        let secret = self.providers.unwrap_with_provider(key, &member.secret);
+        match secrets.contains(&secret.map_err(failed)?) {
+            true => Ok(()),
+            false => Err(unusable(member, "it decrypts another secret")),
+        }
+    }
+
+    pub(super) fn check_limits(&self, contents: &Contents) -> Result<()> {
+        contents.excess().map_or(Ok(()), |excess| {
+            Err(refused(format!(
+                "{} would have {excess}\nhelp: remove keys that are not needed; to drop the history, add a second team key, and move the states to it",
+                self.block.name()
+            )))
+        })
+    }
+
+    /// Replaces the file, after checking that the new version works for this user.
+    pub(super) fn commit(&self, lock: &Lock, old: &Contents, draft: &Draft) -> Result<Outcome> {
+        let mut outcome = Outcome::new(old, &draft.contents);
+        if outcome.changes.is_empty() {
+            return Ok(outcome);
+        }
+        let (text, name) = (format(&draft.contents, &draft.secrets)?, self.block.name());
+        let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
+        // Every later write needs this entry.
+        file.contents.recovery_entry(&secrets::generate()?, true)?;
+        match self.providers.unlock(&self.block, &file, Effort::Any) {
+            Err(Error::Team(TeamError::Locked { reasons, .. })) => {
+                return Err(refused(format!(
+                    "refusing to write a {name} that you could not unlock\n  {}\nhelp: include your own public key as a member",
+                    reasons.join("\n  ")
+                )));
+            }
+            result => result?,
+        };
+        let content = |writer: &mut dyn io::Write| writer.write_all(text.as_bytes());
+        let written = match &lock.file {
+            Some(file) => file.replace(&content, Access::Kept(0o644)),
+            None => file::replace(self.path(), &content, Access::Kept(0o644)),
+        };
+        outcome.warnings = written.map_err(|error| self.io_error("write", &error))?;
+        Ok(outcome)
+    }
+
+    fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {
+        TeamError::Io {
+            action,
+            file: self.block.name(),
+            cause: error.to_string(),
+        }
+    }
+}
+
+impl Lock {
+    pub(super) fn has_file(&self) -> bool {
+        self.file.is_some()
+    }
+}
+
+pub(super) fn wrap_for_key(key: NamedKey, secret: &Secret) -> Result<Member> {
+    let wrapped = key.0.wrap_secret(secret);
+    Ok(Member {
+        secret: wrapped.map_err(|error| refused(format!("cannot encrypt to {key}\n  {error}")))?,
+        holder: Holder::Key(key),
+    })
+}
+
+fn unusable(member: &Member, cause: &str) -> Error {
+    let address = &member.holder;
+    refused(format!(
+        "cannot give the new secret to {address}\n  {cause}\n\
+         help: if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"
+    ))
+}

@@ -1,0 +1,163 @@
+//! Merges two versions of a key file.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use keyhost_secrets::secret::Secret;
+
+use super::TeamKey;
+use super::changes::Outcome;
+use super::draft::Draft;
+use super::edit::Confirm;
+use crate::error::{Error, Result};
+use crate::key_provider::team::contents::{Contents, Member};
+use crate::key_provider::team::error::{TeamError, refused};
+use crate::key_provider::team::file::KeyFile;
+use crate::unit::caller::canonical;
+
+impl TeamKey<'_> {
+    /// Merges another version into the file, and starts a generation. `other` is its contents and
+    /// name; without it, both versions come from the conflict in Git's index.
+    ///
+    /// # Errors
+    /// If the versions are unrelated or cannot both be unlocked, and as for [`TeamKey::remove`].
+    pub fn merge(&self, other: Option<(&[u8], &str)>, confirm: Confirm<'_>) -> Result<Outcome> {
+        let lock = self.lock()?;
+        let (ours, theirs) = match other {
+            Some((bytes, name)) => (
+                self.read(&lock).map_err(hint)?,
+                KeyFile::parse(bytes, name)?,
+            ),
+            None => (self.staged(2, "our")?, self.staged(3, "their")?),
+        };
+        let mut generations = theirs.contents.generations.iter();
+        // Anyone can make a file that these members unlock.
+        if generations.all(|it| ours.contents.position(&it.stamp).is_none()) {
+            return Err(refused(format!(
+                "{} and {} have no generation in common\nhelp: keep one; move the other's states to it with `keyhost rekey --recovery-identity`",
+                ours.name, theirs.name
+            )));
+        }
+        let (one, two) = self.open_both(&ours, &theirs)?;
+        let mut draft = merge_generations(&one, &two);
+        let (mut leaving, contents) = (Vec::new(), &mut draft.contents);
+        for (side, other) in [(&one, &two), (&two, &one)] {
+            for member in &side.contents.members {
+                match is_removed(&member.holder.id(), &side.contents, &other.contents) {
+                    true => leaving.push(member),
+                    false => self.keep(&mut contents.members, member, &draft.secrets),
+                }
+            }
+        }
+        for (side, other) in [(&one, &two), (&two, &one)] {
+            for key in &side.contents.recovery {
+                let id = key.id();
+                if !is_removed(&id, &side.contents, &other.contents)
+                    && contents.ids().all(|known| known != id)
+                {
+                    contents.recovery.push(key.clone());
+                }
+            }
+        }
+        // One side may have removed a member and added it again.
+        leaving.retain(|member| contents.ids().all(|id| id != member.holder.id()));
+        self.check_departure(&leaving, &Vec::from_iter(&contents.members), confirm)?;
+        self.start_generation(&mut draft, Vec::new())?;
+        self.commit(&lock, &ours.contents, &draft)
+    }
+
+    /// A version that is an ancestor of the other needs no unlock of its own.
+    fn open_both(&self, ours: &KeyFile, theirs: &KeyFile) -> Result<(Draft, Draft)> {
+        let is_ancestor =
+            |file: &KeyFile, of: &Contents| of.position(&file.contents.current().stamp);
+        let open = |file: &KeyFile, known: &Draft| match is_ancestor(file, &known.contents) {
+            None => self.draft(file),
+            Some(position) => Ok(Draft {
+                secrets: file.open(&known.secrets[position])?,
+                contents: file.contents.clone(),
+            }),
+        };
+        if is_ancestor(theirs, &ours.contents).is_none() {
+            let two = self.draft(theirs)?;
+            return Ok((open(ours, &two)?, two));
+        }
+        // With the same generation on both sides, this user may be a member of only one.
+        let one = (self.draft(ours)).or_else(|error| {
+            let two = self.draft(theirs).ok();
+            let two = two.filter(|two| is_ancestor(ours, &two.contents).is_some());
+            two.map_or(Err(error), |two| open(ours, &two))
+        })?;
+        let two = open(theirs, &one)?;
+        Ok((one, two))
+    }
+
+    /// Of two entries for one provider, the one that matches its block counts.
+    fn keep(&self, members: &mut Vec<Member>, member: &Member, secrets: &[Secret]) {
+        let id = member.holder.id();
+        match members.iter_mut().find(|known| known.holder.id() == id) {
+            None => members.push(member.clone()),
+            Some(known) if self.check_unchanged(known, secrets).is_err() => *known = member.clone(),
+            Some(_) => {}
+        }
+    }
+
+    /// One side of a conflict, from Git's index.
+    fn staged(&self, stage: u8, side: &str) -> Result<KeyFile> {
+        let (path, name) = (self.path(), self.block.name());
+        let mut object = OsString::from(format!(":{stage}:./"));
+        object.push(path.file_name().unwrap_or_default());
+        let mut git = Command::new("git");
+        // Git would otherwise run programs that the repository names.
+        git.args(["-c", "core.fsmonitor=false", "cat-file", "blob"])
+            .arg(object);
+        git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
+        git.current_dir(canonical(path.parent().unwrap_or(Path::new(""))));
+        let output = git.stdin(Stdio::null()).output().ok();
+        let output = output.filter(|it| it.status.success()).ok_or_else(|| {
+            refused(format!(
+                "Git has no merge conflict for {name}\nhelp: restore one version of the file, and pass the other: `keyhost team merge FILE`"
+            ))
+        })?;
+        Ok(KeyFile::parse(
+            &output.stdout,
+            &format!("{side} version of {name}"),
+        )?)
+    }
+}
+
+fn hint(error: Error) -> Error {
+    match error {
+        Error::Team(TeamError::Conflict(name)) => refused(format!(
+            "{name} has an unresolved merge conflict\nhelp: run `keyhost team merge` without a file, or restore one version first"
+        )),
+        error => error,
+    }
+}
+
+/// Both histories. A generation that either side has retired stays retired.
+fn merge_generations(one: &Draft, two: &Draft) -> Draft {
+    let pairs = |side: &Draft| {
+        let generations = side.contents.generations.clone().into_iter();
+        generations.zip(side.secrets.clone()).collect::<Vec<_>>()
+    };
+    let mut all = pairs(one);
+    for (generation, secret) in pairs(two) {
+        match all.iter_mut().find(|(it, _)| it.stamp == generation.stamp) {
+            Some((known, _)) => known.is_retired |= generation.is_retired,
+            None => all.push((generation, secret)),
+        }
+    }
+    all.sort_by_key(|(generation, _)| generation.stamp.number);
+    let mut draft = Draft::default();
+    (draft.contents.generations, draft.secrets) = all.into_iter().unzip();
+    draft
+}
+
+/// Whether the other side has removed a key in a generation that this side has not seen.
+fn is_removed(id: &str, side: &Contents, other: &Contents) -> bool {
+    other.generations.iter().any(|generation| {
+        generation.removed.iter().any(|removal| removal.id == id)
+            && side.position(&generation.stamp).is_none()
+    })
+}

@@ -1,0 +1,179 @@
+//! Adds a team key to the text of a configuration, and removes the old methods later.
+
+use keyhost_config::encryption_editor::EncryptionEditor;
+use keyhost_config::reference::Address;
+use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_native::Settings;
+use serde_json::Value;
+
+use super::new_member::NewMember;
+use super::{FILE_NAME, TeamKey};
+use crate::error::Result;
+use crate::key_provider::KeyProviders;
+use crate::key_provider::team::error::refused;
+use crate::key_provider::team::keys::Key;
+use crate::state::fallbacks;
+
+/// These choose the user's credentials, not the key.
+const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
+
+/// A configuration with a team key.
+#[non_exhaustive]
+pub struct Setup {
+    /// Its text.
+    pub text: String,
+    /// Those who could read states before.
+    pub members: Vec<NewMember>,
+    /// The method that is now the fallback, if there was one.
+    pub fallback: Option<String>,
+}
+
+impl Setup {
+    /// Makes a team key encrypt what the state's method did. `text` is that of the providers'
+    /// configuration, which has no team key yet.
+    ///
+    /// # Errors
+    /// If one key file cannot stand for the present readers, or the text cannot be edited.
+    pub fn new(providers: &KeyProviders<'_>, text: &str) -> Result<Self> {
+        let (config, mut editor) = (providers.config, EncryptionEditor::new(text));
+        let state = config.has_target(&TargetName::State);
+        let state = state
+            .then(|| config.target(&TargetName::State))
+            .transpose()?;
+        let old = state.as_ref().map(|target| &target.methods[0]);
+        let provider = old.and_then(|named| named.method.key_provider());
+        let members = provider.map(|address| members(providers, address));
+        let copy = |address: Option<String>, names: &[&str]| -> String {
+            let lines = names.iter();
+            let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
+            lines.map(|line| format!("  {line}\n")).collect()
+        };
+        let age = provider.filter(|address| is_age(providers, address));
+        let identity = copy(age.map(Address::to_string), &IDENTITY_ATTRIBUTES);
+        let aad = copy(old.map(|named| named.address.clone()), &["aad"]);
+        let name = unused_method_name(providers, old);
+        let method = format!("method.aes_gcm.{name}");
+        editor.add_block(&format!(
+            "key_provider \"team\" \"main\" {{\n  file = \"{FILE_NAME}\"\n{identity}}}"
+        ))?;
+        editor.add_block(&format!(
+            "method \"aes_gcm\" \"{name}\" {{\n  keys = key_provider.team.main\n{aad}}}"
+        ))?;
+        for name in config.targets().filter(|name| *name != TargetName::Storage) {
+            let first = config.target(&name)?.methods.remove(0).address;
+            let is_remote = matches!(name, TargetName::Remote(_));
+            if !is_remote || old.is_some_and(|old| old.address == first) {
+                editor.prepend_method(&name, &method)?;
+            }
+        }
+        for name in [TargetName::State, TargetName::Plan] {
+            if old.is_none() && !config.has_target(&name) {
+                editor.add_block(&format!("{name} {{\n  method = {method}\n}}"))?;
+            }
+        }
+        Ok(Self {
+            text: editor.finish(),
+            members: members.transpose()?.unwrap_or_default(),
+            fallback: old.map(|named| named.address.clone()),
+        })
+    }
+}
+
+/// Whether outsiders can forge the configuration's states, so that a team key would be better.
+pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
+    let target = providers.config.target(&TargetName::State);
+    target.is_ok_and(|target| {
+        let address = target.methods[0].method.key_provider();
+        address.is_some_and(|address| is_age(providers, address))
+    })
+}
+
+impl TeamKey<'_> {
+    /// Describes the configuration's fallbacks that accept data from outside the team.
+    ///
+    /// # Errors
+    /// If a target or one of its providers is invalid.
+    pub fn forgeable_fallbacks(&self) -> Result<Vec<String>> {
+        let found = fallbacks::forgeable(self.providers)?;
+        Ok(found.iter().map(fallbacks::describe).collect())
+    }
+
+    /// The configuration's `text`, without the fallbacks of the targets that have such a one.
+    ///
+    /// # Errors
+    /// If the text cannot be edited.
+    pub fn without_fallbacks(&self, text: &str) -> Result<String> {
+        let mut editor = EncryptionEditor::new(text);
+        for (target, _) in fallbacks::forgeable(self.providers)? {
+            editor.remove_fallbacks(&target)?;
+        }
+        Ok(editor.finish())
+    }
+}
+
+fn is_age(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    address.kind() == "age" && providers.registered(address).is_some()
+}
+
+/// The recipients of an `age` block, or any other provider itself.
+fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMember>> {
+    for block in providers.config.providers_behind(address) {
+        refuse_varying(providers, &block)?;
+    }
+    if !is_age(providers, address) {
+        return Ok(vec![NewMember::provider(address.clone())]);
+    }
+    let settings = Settings {
+        attributes: providers.plain_attributes(address)?,
+        directory: providers.config.directory().to_owned(),
+        ..Settings::default()
+    };
+    let inline = settings
+        .attributes
+        .get("recipients")
+        .and_then(Value::as_array);
+    let inline = inline.into_iter().flatten().filter_map(Value::as_str);
+    let inline: Vec<_> = inline.map(str::to_owned).collect();
+    let file = settings
+        .attributes
+        .get("recipients_file")
+        .and_then(Value::as_str);
+    let file = (file.filter(|path| !path.is_empty())).map(|path| settings.path(path));
+    let keys = Key::of_block(&inline, file.as_deref()).map_err(|error| {
+        refused(format!(
+            "cannot make the recipients of {address} members\n  {error}\nhelp: replace or remove that key"
+        ))
+    })?;
+    Ok(Vec::from_iter(
+        keys.into_iter().map(|key| NewMember::of_key(key, "")),
+    ))
+}
+
+/// One file for all environments would give the readers of one access to the others.
+fn refuse_varying(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+    let descriptor = providers.descriptor(address)?;
+    let is_secret = |name: &str| {
+        let mut attributes = descriptor.attributes.iter();
+        attributes.any(|it| it.name == name && it.kind.is_hidden())
+    };
+    let mut varying = providers.config.varying_attributes(address).into_iter();
+    match varying.find(|name| !is_secret(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
+        None => Ok(()),
+        Some(name) => Err(refused(format!(
+            "{name} of {address} depends on a variable or the workspace, so it may stand for several keys\n\
+             help: add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
+        ))),
+    }
+}
+
+fn unused_method_name(providers: &KeyProviders<'_>, old: Option<&NamedMethod>) -> String {
+    let mut name = old.map_or("main", |_| "team").to_owned();
+    let is_used = |name: &str| {
+        let mut methods = providers.config.methods();
+        methods.any(|address| address.rsplit('.').next() == Some(name))
+    };
+    while is_used(&name) {
+        name += "_key";
+    }
+    name
+}

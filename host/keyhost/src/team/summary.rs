@@ -1,0 +1,112 @@
+//! What `keyhost team list` shows.
+
+use serde::Serialize;
+
+use super::TeamKey;
+use crate::error::{Error, Result};
+use crate::key_provider::team::contents::{Holder, NamedKey};
+use crate::key_provider::team::error::TeamError;
+use crate::key_provider::team::file::KeyFile;
+use crate::key_provider::team::unlock::Effort;
+
+/// The contents of a key file.
+#[derive(Serialize)]
+#[non_exhaustive]
+pub struct Summary {
+    /// The file's name.
+    pub file: String,
+    /// Whether this user could authenticate it without a prompt or request.
+    pub verified: bool,
+    /// Those who can unlock it.
+    pub members: Vec<KeySummary>,
+    /// The recovery keys.
+    pub recovery: Vec<KeySummary>,
+    /// Oldest first.
+    pub generations: Vec<GenerationSummary>,
+}
+
+/// A member or a recovery key.
+#[derive(Serialize)]
+#[non_exhaustive]
+pub struct KeySummary {
+    /// A key's name, or a provider's address.
+    pub name: String,
+    /// `key` or `provider`.
+    pub kind: &'static str,
+    /// The public key.
+    pub key: Option<String>,
+    /// Its fingerprint.
+    pub fingerprint: Option<String>,
+    /// Where a provider's keys come from.
+    pub services: Vec<String>,
+}
+
+/// One generation.
+#[derive(Serialize)]
+#[non_exhaustive]
+pub struct GenerationSummary {
+    /// After a merge, two can have the same.
+    pub number: u32,
+    /// In hexadecimal.
+    pub id: String,
+    /// `current`, `accepted` or `retired`.
+    pub status: &'static str,
+    /// The names of those whose removal started it.
+    pub removed: Vec<String>,
+}
+
+impl TeamKey<'_> {
+    /// Describes the file, also to a user who is not a member.
+    ///
+    /// # Errors
+    /// If it is malformed, or known not to be authentic.
+    pub fn summary(&self) -> Result<Summary> {
+        let file = KeyFile::read(self.path())?;
+        match self.providers.unlock(&self.block, &file, Effort::Silent) {
+            Ok(_) => Ok(Summary::of(&file, true)),
+            Err(Error::Team(TeamError::Locked { .. })) => Ok(Summary::of(&file, false)),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Summary {
+    pub(super) fn of(file: &KeyFile, verified: bool) -> Self {
+        let contents = &file.contents;
+        let members = contents.members.iter().map(|member| match &member.holder {
+            Holder::Key(key) => KeySummary::of(key),
+            Holder::Provider(provider) => KeySummary {
+                name: provider.address.to_string(),
+                kind: "provider",
+                key: None,
+                fingerprint: None,
+                services: provider.services.clone(),
+            },
+        });
+        let generations = contents.generations.iter().map(|it| GenerationSummary {
+            number: it.stamp.number,
+            id: hex::encode(it.stamp.id),
+            status: contents.status(it),
+            removed: it.removed.iter().map(|it| it.name.clone()).collect(),
+        });
+        Self {
+            file: file.name.clone(),
+            verified,
+            members: members.collect(),
+            recovery: contents.recovery.iter().map(KeySummary::of).collect(),
+            generations: generations.collect(),
+        }
+    }
+}
+
+impl KeySummary {
+    fn of(key: &NamedKey) -> Self {
+        Self {
+            name: key.name().to_owned(),
+            kind: "key",
+            key: Some(key.0.encoded().to_owned()),
+            fingerprint: Some(key.id()),
+            services: Vec::new(),
+        }
+    }
+}

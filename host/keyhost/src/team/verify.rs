@@ -1,0 +1,74 @@
+//! Checks that a key file is authentic, and a valid successor of an earlier version.
+
+use std::collections::BTreeSet;
+
+use super::{TeamKey, changes};
+use crate::error::Result;
+use crate::key_provider::team::contents::Contents;
+use crate::key_provider::team::error::refused;
+use crate::key_provider::team::file::KeyFile;
+
+/// The most violations that an error lists.
+const MAXIMUM_CAUSES: usize = 10;
+
+impl TeamKey<'_> {
+    /// Unlocks and authenticates the file. With the contents and name of a trusted `base`, it also
+    /// checks the changes since then, and describes them.
+    ///
+    /// # Errors
+    /// If the file is not authentic, or undoes anything that the base has.
+    pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
+        let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
+        let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
+        // This also proves that the file has the secret of each generation that it lists.
+        self.draft(&file)?;
+        let Some(base) = base else {
+            return Ok(Vec::new());
+        };
+        let mut causes = violations(&base.contents, &file.contents);
+        if causes.is_empty() {
+            return Ok(changes::describe(&base.contents, &file.contents));
+        }
+        causes.truncate(MAXIMUM_CAUSES);
+        Err(refused(format!(
+            "{} is not a successor of {}\n  {}\nhelp: merge the base branch, and resolve a conflict with `keyhost team merge`",
+            file.name,
+            base.name,
+            causes.join("\n  ")
+        )))
+    }
+}
+
+fn violations(base: &Contents, file: &Contents) -> Vec<String> {
+    let mut causes = Vec::new();
+    for old in &base.generations {
+        let number = old.stamp.number;
+        match file.position(&old.stamp).map(|it| &file.generations[it]) {
+            None => causes.push(format!("it lacks the secret of generation {number}")),
+            Some(new) if old.is_retired && !new.is_retired => {
+                causes.push(format!("it accepts the retired generation {number}"));
+            }
+            Some(new) if old.removed != new.removed => {
+                causes.push(format!("it changes the removals of generation {number}"));
+            }
+            Some(_) => {}
+        }
+    }
+    let newer = (file.generations.iter()).filter(|it| base.position(&it.stamp).is_none());
+    let removals = newer.flat_map(|generation| &generation.removed);
+    let accounted: BTreeSet<_> = file.ids().chain(removals.map(|it| it.id.clone())).collect();
+    let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
+    let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
+    for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
+        causes.push(format!("it drops {label} without a new generation"));
+    }
+    if base.position(&file.current().stamp).is_some() {
+        let is_new = |id: String| base.recovery.iter().all(|key| key.id() != id);
+        for key in file.recovery.iter().filter(|key| is_new(key.id())) {
+            causes.push(format!(
+                "it adds the recovery key {key} without a new generation"
+            ));
+        }
+    }
+    causes
+}

@@ -1,0 +1,209 @@
+//! The age and SSH members of a team key. Each has its own age file with the team's secret.
+
+use std::cell::RefCell;
+use std::path::{Path, PathBuf};
+
+use age::DecryptError;
+use age::armor::Format;
+use age::secrecy::ExposeSecret;
+use age_core::format::{FileKey, Stanza};
+use keyhost_secrets::secret::Secret;
+use zeroize::Zeroizing;
+
+use super::identities::{Attempt, Identities, PrivateKey, Prompt, decrypt};
+use super::public_key::PublicKey;
+use super::recipients::{Recipients, encrypt};
+use super::text;
+use super::wrapped_key::{WrappedKey, damaged};
+use crate::provider::{Error, Result};
+use crate::recipient::Recipient;
+
+/// Precedes the secret in a member's file, so that it cannot pass for a data key.
+pub(super) const SECRET_PREFIX: &[u8] = b"keyhost team v1 secret ";
+
+/// Bounds the work that one entry of an unverified file can cause.
+const MAXIMUM_STANZAS: usize = 4;
+
+/// A public key that age can encrypt to.
+#[derive(Clone, Debug)]
+pub struct Key(PublicKey);
+
+impl Key {
+    /// Parses one key.
+    ///
+    /// # Errors
+    /// [`Error::Configuration`] if it is malformed or cannot decrypt.
+    pub fn parse(line: &str) -> Result<Self> {
+        let key = PublicKey::parse(line).map(Self);
+        key.map_err(|reason| Error::Configuration(reason.to_string()))
+    }
+
+    /// Parses a file with one key per line. `name` is its name in errors.
+    ///
+    /// # Errors
+    /// [`Error::Configuration`] if it has no key, or one that [`Key::parse`] refuses.
+    pub fn parse_file(bytes: &[u8], name: &str) -> Result<Vec<Self>> {
+        let text = text::decode(bytes);
+        let keys = text::lines(&text).map(|(number, line)| {
+            Self::parse(line)
+                .map_err(|reason| Error::Configuration(format!("{name}:{number}: {reason}")))
+        });
+        match keys.collect::<Result<Vec<_>>>()? {
+            keys if keys.is_empty() => {
+                Err(Error::Configuration(format!("{name} has no public keys")))
+            }
+            keys => Ok(keys),
+        }
+    }
+
+    /// The keys of an `age` or `recovery` block.
+    ///
+    /// # Errors
+    /// As for [`Recipients::new`], and for a key that it would skip.
+    pub fn of_block(inline: &[String], file: Option<&Path>) -> Result<Vec<Self>> {
+        let recipients = Recipients::new(inline, file)?;
+        match recipients.skipped().first() {
+            Some(reason) => Err(Error::Configuration(reason.clone())),
+            None => Ok(recipients.keys.into_iter().map(Self).collect()),
+        }
+    }
+
+    /// The key without options or comment.
+    pub fn encoded(&self) -> &str {
+        &self.0.encoded
+    }
+
+    /// Its type, fingerprint and comment.
+    pub fn description(&self) -> &Recipient {
+        &self.0.description
+    }
+
+    /// The same key with another comment.
+    #[must_use]
+    pub fn with_comment(mut self, comment: &str) -> Self {
+        self.0.description.comment = Some(comment.to_owned());
+        self
+    }
+
+    /// Returns this member's age file.
+    ///
+    /// # Errors
+    /// [`Error::Failed`] if the key's plugin is missing or fails.
+    pub fn wrap_secret(&self, secret: &Secret) -> Result<Vec<u8>> {
+        let plaintext = Zeroizing::new([SECRET_PREFIX, secret.expose()].concat());
+        encrypt(std::slice::from_ref(&self.0), &plaintext, Format::Binary)
+    }
+
+    /// Returns the recovery entry for a data key.
+    ///
+    /// # Errors
+    /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
+    pub fn wrap_data_key(members: &[&Self], recovery: &[&Self], key: &Secret) -> Result<String> {
+        let keys = members.iter().chain(recovery).map(|key| key.0.clone());
+        let keys: Vec<_> = keys.collect();
+        let file = encrypt(&keys, key.expose(), Format::AsciiArmor)?;
+        let recipients = keys.into_iter().map(|key| key.description).collect();
+        WrappedKey::serialize(&file, recipients, Some(members.len()))
+    }
+}
+
+/// The user's private keys.
+pub struct PrivateKeys(Identities);
+
+impl PrivateKeys {
+    /// Finds the keys as the `age` provider does, given its `identity` and `identity_file`.
+    pub fn of_user(value: Option<Secret>, file: Option<PathBuf>) -> Self {
+        Self(Identities::of_user(value, file).with_advice(""))
+    }
+
+    /// Decrypts the secret in one of the members' files.
+    ///
+    /// # Errors
+    /// [`Error::AccessDenied`] if no key fits, or [`Error::Metadata`] for a damaged file.
+    pub fn unwrap_secret(&self, files: &[&[u8]], may_prompt: bool) -> Result<Secret> {
+        let files = Files::parse(files)?;
+        self.0.find(may_prompt, |key| {
+            match may_prompt || key.prompt == Prompt::Never {
+                true => files.decrypt(key),
+                false => Err(DecryptError::NoMatchingKeys),
+            }
+        })
+    }
+
+    /// Whether one of the files is for this user, as far as that is known without a prompt.
+    pub fn fit(&self, files: &[&[u8]]) -> bool {
+        let fits = |files: Files| {
+            self.0.find(false, |key| match &key.prompt {
+                Prompt::Never => Ok(files.decrypt(key)?.map(drop)),
+                Prompt::ForTag(tag) if files.has_tag(tag) => Ok(Ok(())),
+                _ => Err(DecryptError::NoMatchingKeys),
+            })
+        };
+        Files::parse(files).and_then(fits).is_ok()
+    }
+}
+
+/// Several age files. A private key gets all their stanzas in one call, because a plugin may
+/// need a touch for each call.
+struct Files {
+    files: Vec<WrappedKey>,
+    stanzas: Vec<Stanza>,
+}
+
+impl Files {
+    fn parse(all: &[&[u8]]) -> Result<Self> {
+        let (mut files, collector) = (Vec::new(), Collector::default());
+        for bytes in all {
+            let file = WrappedKey::new(bytes.to_vec(), Vec::new(), None)?;
+            if file.stanzas().count() > MAXIMUM_STANZAS {
+                return Err(damaged("a member's secret has several recipients"));
+            }
+            // It matches nothing.
+            let _ = decrypt(&file, &collector);
+            files.push(file);
+        }
+        let stanzas = collector.0.into_inner();
+        Ok(Self { files, stanzas })
+    }
+
+    fn has_tag(&self, tag: &String) -> bool {
+        let mut stanzas = self.stanzas.iter();
+        stanzas.any(|stanza| stanza.tag.starts_with("ssh-") && stanza.args.first() == Some(tag))
+    }
+
+    fn decrypt(&self, key: &PrivateKey) -> Attempt<Secret> {
+        let file_key = key.identity.unwrap_stanzas(&self.stanzas);
+        let file_key = KnownKey(file_key.ok_or(DecryptError::NoMatchingKeys)??);
+        let mut files = self.files.iter();
+        let plaintext = files.find_map(|file| decrypt(file, &file_key).ok());
+        Ok(plaintext.ok_or(DecryptError::InvalidMac)?.and_then(|text| {
+            let secret = text.expose().strip_prefix(SECRET_PREFIX).map(Secret::from);
+            secret.ok_or_else(|| damaged("a member's entry holds no team secret"))
+        }))
+    }
+}
+
+/// An identity that only records the stanzas that it is offered.
+#[derive(Default)]
+struct Collector(RefCell<Vec<Stanza>>);
+
+impl age::Identity for Collector {
+    fn unwrap_stanza(&self, stanza: &Stanza) -> Option<std::result::Result<FileKey, DecryptError>> {
+        self.0.borrow_mut().push(Stanza {
+            tag: stanza.tag.clone(),
+            args: stanza.args.clone(),
+            body: stanza.body.clone(),
+        });
+        None
+    }
+}
+
+/// An identity that offers one file key for every file. The header's MAC tells whether it fits.
+struct KnownKey(FileKey);
+
+impl age::Identity for KnownKey {
+    fn unwrap_stanza(&self, _: &Stanza) -> Option<std::result::Result<FileKey, DecryptError>> {
+        let copy = |key: &mut [u8; 16]| key.copy_from_slice(self.0.expose_secret());
+        Some(Ok(FileKey::init_with_mut(copy)))
+    }
+}
