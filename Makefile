@@ -49,10 +49,11 @@ endurance: guests fuzz
 	$(CARGO) test --locked --workspace --test program -- --ignored
 	$(MAKE) sequences
 
-# Generated repositories and command sequences, checked against a model.
+# Generated repositories and command sequences, checked against a model. Each of the two suites
+# runs this many, on all cores.
 SEQUENCES ?= 200
 sequences: tools
-	KEYHOST_SEQUENCES=$(SEQUENCES) $(CARGO) test --locked --workspace --test model -- --nocapture
+	KEYHOST_SEQUENCES=$(SEQUENCES) $(CARGO) test --locked --workspace --test model -- --nocapture --test-threads 1
 
 # Seconds per fuzz target. Failing inputs are saved in host/fuzz/artifacts.
 FUZZ_SECONDS ?= 600

@@ -30,6 +30,9 @@ pub struct Outline {
     pub plan: Vec<String>,
     /// Whether `remote_state_data_sources` has a `default` block.
     pub has_remote_default: bool,
+    /// Whether that block has other key providers than the `state` target.
+    #[doc(hidden)]
+    pub has_other_remote_default: bool,
     /// The key provider of the method that encrypts the state.
     #[doc(hidden)]
     pub state_provider: Option<OwnProvider>,
@@ -72,6 +75,7 @@ impl Outline {
             is_module: !files.primary.is_empty(),
             ..Self::default()
         };
+        let mut default = None;
         for block in merged
             .blocks("encryption")
             .flat_map(|block| &block.body.blocks)
@@ -84,12 +88,19 @@ impl Outline {
                 }
                 "state" => outline.state = methods(block),
                 "plan" => outline.plan = methods(block),
-                _ => outline.has_remote_default |= block.body.blocks("default").next().is_some(),
+                _ => default = default.or(block.body.blocks("default").next().map(methods)),
             }
         }
         let encryption = merged.blocks("encryption").next();
         outline.state_provider = (encryption.zip(outline.state.first()))
             .and_then(|(encryption, method)| provider(&encryption.body, method));
+        let providers = |methods: &[String]| -> Vec<_> {
+            let find = |method: &String| provider(&encryption?.body, method)?.keyhost_address;
+            methods.iter().map(find).collect()
+        };
+        outline.has_remote_default = default.is_some();
+        outline.has_other_remote_default = (default.map(|methods| providers(&methods)))
+            .is_some_and(|found| found.contains(&None) || found != providers(&outline.state));
         outline
     }
 }

@@ -36,6 +36,12 @@ pub fn age_keys(data: &[u8]) {
     }
 }
 
+/// A team key file, and the metadata that a state has for it.
+pub fn team_file(data: &[u8]) {
+    let report = keyhost::team::describe_for_fuzzing(data);
+    assert!(!report.contains(['\u{1b}', '\u{202e}']));
+}
+
 /// Indenting a state changes only whitespace.
 fn indent(data: &[u8]) {
     let mut indented = Vec::new();

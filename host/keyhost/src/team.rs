@@ -10,6 +10,9 @@ mod setup;
 mod summary;
 mod verify;
 
+#[cfg(all(test, feature = "age"))]
+mod tests;
+
 use std::path::Path;
 
 use keyhost_config::reference::Address;
@@ -20,7 +23,10 @@ use keyhost_policy::kind::PluginKind;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::team::TeamBlock;
+use crate::key_provider::team::contents::Contents;
 use crate::key_provider::team::file::KeyFile;
+use crate::key_provider::team::keys::PrivateKeys;
+use crate::key_provider::team::metadata::Stamp;
 
 pub use changes::Outcome;
 pub use edit::Confirm;
@@ -85,12 +91,20 @@ fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
     all.filter(|it| providers.is_team(it)).cloned().collect()
 }
 
-/// Runs the parsers of the key file and the metadata, for fuzzing.
-pub fn parse_for_fuzzing(bytes: &[u8]) {
-    if let Ok(file) = KeyFile::parse(bytes, "input") {
-        let _ = file.open(&vec![0; 32][..].into());
-        let _ = Summary::of(&file, false);
-    }
+/// Runs the parsers of the key file and the metadata, and returns the text that a user would see.
+pub fn describe_for_fuzzing(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes).into_owned();
-    let _ = crate::readers::Readers::of(&[(String::new(), text)].into());
+    Stamp::of(&[(String::new(), text)].into());
+    let file = match KeyFile::parse(bytes, "input") {
+        Ok(file) => file,
+        Err(error) => return error.to_string(),
+    };
+    let _ = file.open(&[0; 32][..].into());
+    let secrets: Vec<_> = (file.contents.members.iter().map(|it| &it.secret[..])).collect();
+    PrivateKeys::of_user(Some([][..].into()), None).fit(&secrets);
+    let summary = Summary::of(&file, false);
+    let services = summary.members.into_iter().flat_map(|it| it.services);
+    let removed = summary.generations.into_iter().flat_map(|it| it.removed);
+    let changes = changes::describe(&Contents::default(), &file.contents);
+    services.chain(removed).chain(changes).collect()
 }

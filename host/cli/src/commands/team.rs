@@ -7,7 +7,6 @@ mod setup;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use keyhost::KeyProviders;
 use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, TeamKey};
 use keyhost_config::Config;
@@ -153,10 +152,7 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
             members.push(NewMember::key(text)?);
         } else {
             let bytes = files::read_up_to(path, MAXIMUM_SIZE);
-            members.extend(NewMember::keys(
-                &bytes.context("cannot read public keys")?,
-                path,
-            )?);
+            members.extend(NewMember::keys(&bytes?, path)?);
         }
     }
     Ok(members)

@@ -11,7 +11,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 19] = [
+const TARGETS: [(&str, Target); 20] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("backend", fuzz::backend),
@@ -29,6 +29,7 @@ const TARGETS: [(&str, Target); 19] = [
     ("metadata", fuzz::metadata),
     ("oci", fuzz::oci),
     ("storage_entry", fuzz::storage_entry),
+    ("team_file", fuzz::team_file),
     ("terraform_message", fuzz::terraform_message),
     ("tf_encryption", fuzz::tf_encryption),
 ];

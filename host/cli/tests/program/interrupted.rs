@@ -2,6 +2,8 @@
 //! or refused by a disk that is full or fails. What was acknowledged stays, all else is as it
 //! was or as it would have been, and the next call works.
 
+mod team;
+
 use std::process::Command;
 use std::{fs, iter};
 

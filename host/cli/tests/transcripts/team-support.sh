@@ -46,3 +46,25 @@ short() {
 
 # refusal COMMAND...: prints the first line of keyhost's error, which tofu wraps and quotes.
 refusal() { "$@" 2>&1 | sed -n '/^error: /,$p' | sed -E '/^(  |help: |$)/,$d' | paste -sd ' '; }
+
+# as NAME COMMAND...: runs a command with this person's private key.
+as() { KEYHOST_AGE_IDENTITY_FILE=$PEOPLE/$1 "${@:2}"; }
+
+# team_key NAME...: sets up a team key in the working directory, for these people.
+team_key() {
+    local name files=()
+    for name; do files+=("$PEOPLE/$name.pub"); done
+    keyhost team init "${files[@]}" >/dev/null
+}
+
+# add_block: adds standard input to the `encryption` block of keyhost.hcl.
+add_block() { sed -i '/^encryption {/r /dev/stdin' keyhost.hcl; }
+
+# changes COMMAND...: like `short`, without the advice after the first empty line.
+changes() {
+    short "$@" | sed '/^$/,$d'
+    return "${PIPESTATUS[0]}"
+}
+
+# cause COMMAND...: prints why the team key refused some data.
+cause() { "$@" 2>&1 | sed -nE 's/^ *(method.aes_gcm.[a-z]*|error): (the (data|plan|team key).*)/\2/p' | sort -u; }

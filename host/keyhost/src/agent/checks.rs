@@ -8,7 +8,7 @@ use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use super::protocol::Plaintext;
+use super::protocol::{Plaintext, RemoteDefault};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
@@ -55,11 +55,13 @@ impl Agent {
                 _ => {}
             }
         }
-        if has_team && allowed.remote_states && !allowed.is_migration {
+        if has_team && allowed.remote_states != RemoteDefault::Encrypted && !allowed.is_migration {
             let default = config.target(&TargetName::Remote(String::new()));
             let mut methods = default.iter().flat_map(|target| &target.methods);
-            if !methods.any(|named| matches!(named.method, Method::Unencrypted))
-                && Survey::of_module(&unit.site.working, self.environment()).reads_remote_state
+            let module = Survey::of_module(&unit.site.working, self.environment());
+            if module.reads_remote_state
+                && !(module.has_remote_default && allowed.remote_states == RemoteDefault::Absent)
+                && !methods.any(|named| matches!(named.method, Method::Unencrypted))
             {
                 return Err(error("requires encrypted remote states".to_owned()).into());
             }

@@ -93,14 +93,25 @@ pub(crate) enum Keys {
 pub(crate) struct Plaintext {
     pub(crate) states: bool,
     pub(crate) plans: bool,
-    /// For `terraform_remote_state`.
     #[serde(default)]
-    pub(crate) remote_states: bool,
+    pub(crate) remote_states: RemoteDefault,
     /// Whether the user asked for that with a migration.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
     #[serde(default)]
     pub(crate) writes_states: bool,
+}
+
+/// What `TF_ENCRYPTION` does for a `terraform_remote_state` that has no method of its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum RemoteDefault {
+    /// It requires encryption, or the command reads no remote state.
+    #[default]
+    Encrypted,
+    /// It also accepts unencrypted states.
+    Unencrypted,
+    /// Nothing, so only the module's own default can require encryption.
+    Absent,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use keyhost_config::lookup::relative;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::shown_text::{self, fit};
+use keyhost_secrets::message;
+use keyhost_secrets::shown_text::fit;
 
 use super::TeamKey;
 use super::changes::Outcome;
@@ -19,7 +20,7 @@ use crate::state::fallbacks;
 use crate::tofu::Module;
 use crate::unit::caller::{canonical, directory_of, identity};
 use crate::unit::environment::Environment;
-use crate::unit::error::module_name;
+use crate::unit::error::{module_name, shown};
 use crate::unit::lookup::Lookup;
 use crate::unit::resolver::Unit;
 
@@ -69,7 +70,7 @@ impl Retirement<'_> {
 
     /// Examines the states of one entry, if they can use the file.
     pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) {
-        let name = shown_text::path(&entry.directory);
+        let name = module_name(&canonical(&entry.directory));
         let result = match entry.verdict {
             Verdict::Skipped(_) => Ok(()),
             Verdict::Covered(location) => self.location(inventory, &location, &name),
@@ -91,7 +92,6 @@ impl Retirement<'_> {
         match self.blockers.is_empty() {
             true => Ok(self.states),
             false => Err(self.refusal(
-                "not every state is known to be on the current generation",
                 &self.blockers,
                 "once every module can be examined, run `keyhost rekey`",
             )),
@@ -106,9 +106,8 @@ impl Retirement<'_> {
         self.check()?;
         if !self.fallbacks.is_empty() {
             return Err(self.refusal(
-                "a fallback still accepts data from outside the team",
                 &self.fallbacks,
-                "remove it; `keyhost team retire --remove-fallbacks` does that for this configuration",
+                "remove the fallback, as `keyhost team retire --remove-fallbacks` does in this configuration",
             ));
         }
         let old = self.draft.contents.clone();
@@ -118,20 +117,11 @@ impl Retirement<'_> {
         self.key.commit(&self.lock, &old, &self.draft)
     }
 
-    fn refusal(&self, summary: &str, causes: &[String], help: &str) -> crate::Error {
-        let file = self.key.block.name();
-        let causes = causes.join("\n").replace("\n  ", "\n    ");
-        let lines =
-            causes.lines().map(
-                |line| match line.starts_with("help: ") || line.starts_with(' ') {
-                    true => format!("{line}\n"),
-                    false => format!("  {line}\n"),
-                },
-            );
-        refused(format!(
-            "cannot retire the earlier generations of {file}: {summary}\n{}help: {help}",
-            lines.collect::<String>()
-        ))
+    fn refusal(&self, causes: &[String], help: &str) -> crate::Error {
+        let causes = causes.iter().map(|cause| cause.replace("\n  ", "\n    "));
+        let (file, causes) = (self.key.block.name(), Vec::from_iter(causes).join("\n  "));
+        let text = format!("cannot retire the earlier generations of {file}\n  {causes}");
+        refused(message::with_help(&text, Some(help)))
     }
 
     fn location(
@@ -177,7 +167,7 @@ impl Retirement<'_> {
         self.states += usize::from(status.exists);
         (self.blockers).extend(status.problems.iter().map(|it| format!("{name}: {it}")));
         if self.edited.as_deref() != Some(session.identity()) {
-            let config = shown_text::path(session.path());
+            let config = shown(session.path());
             for fallback in fallbacks::forgeable(providers)? {
                 self.add_fallback(format!("{config}: {}", fallbacks::describe(&fallback)));
             }

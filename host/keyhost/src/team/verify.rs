@@ -60,7 +60,7 @@ fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
     let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
     for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
-        causes.push(format!("it drops {label} without a new generation"));
+        causes.push(format!("it lacks {label}, whom no new generation removes"));
     }
     if base.position(&file.current().stamp).is_some() {
         let is_new = |id: String| base.recovery.iter().all(|key| key.id() != id);

@@ -20,7 +20,7 @@ use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::targets::{Target, targets};
 use super::writer::{Writer, probe};
-use crate::agent::protocol::{Keys, Plaintext};
+use crate::agent::protocol::{Keys, Plaintext, RemoteDefault};
 use crate::agent::server::Server;
 use crate::agent::sessions::Agent;
 use crate::error::{Result, failure};
@@ -201,8 +201,9 @@ impl Encryption {
             states: allows_plaintext(TargetName::State),
             plans: allows_plaintext(TargetName::Plan),
             remote_states: match find(&TargetName::Remote(String::new())) {
-                Some(default) => default.methods.contains(&None),
-                None => invocation.mode == Mode::Wrapper && !survey.has_remote_default,
+                Some(default) if default.methods.contains(&None) => RemoteDefault::Unencrypted,
+                None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
+                _ => RemoteDefault::Encrypted,
             },
             is_migration: self.migration.adds_method(),
             writes_states: self.access != Access::ReadOnly

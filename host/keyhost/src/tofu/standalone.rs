@@ -42,6 +42,7 @@ pub fn standalone(
     let mut survey = Survey::of_module(directory, &Environment::current());
     // The output replaces the module's block.
     survey.has_remote_default &= form != Form::Module;
+    survey.has_other_remote_default &= form != Form::Module;
     let is_guarded = form == Form::Module && directory.join(guard::FILE_NAME).exists();
     // The settings outlast today's modules.
     survey.is_incomplete = true;

@@ -61,7 +61,10 @@ pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<V
     let is_team = providers.team_of(&TargetName::State).is_some();
     let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
     let name = TargetName::Remote(String::new());
-    let has_default = survey.has_remote_default || config.has_target(&name);
+    // Every committed block for a team key has a default, which must not cost other modules theirs.
+    let has_default = config.has_target(&name)
+        || survey.has_other_remote_default
+        || survey.has_remote_default && !is_team;
     if is_needed && !has_default && targets[0].name == TargetName::State {
         let unencrypted = (!is_team).then_some(None);
         let methods = targets[0].methods.iter().cloned();

@@ -24,6 +24,8 @@ pub(crate) struct Survey {
     /// Whether the command may install or generate modules that are not there yet.
     pub(crate) is_incomplete: bool,
     pub(crate) has_remote_default: bool,
+    /// Such a default with other keys than the module's state.
+    pub(crate) has_other_remote_default: bool,
     pub(crate) has_state_fallback: bool,
     pub(crate) has_plan_fallback: bool,
     /// The metadata keys under which the modules' own blocks have keyhost encrypt their states.
@@ -70,6 +72,7 @@ impl Survey {
         if has_encryption {
             let outline = Outline::read(&listing.path, &Inputs::default());
             self.has_remote_default |= outline.has_remote_default;
+            self.has_other_remote_default |= outline.has_other_remote_default;
             self.has_state_fallback |= outline.state.len() > 1;
             self.has_plan_fallback |= outline.plan.len() > 1;
             let own = outline

@@ -118,7 +118,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         if own_method(&Outline::read(&module, &Inputs::default())).is_some() {
             report += &format!(
                 "the module in {} has its own `encryption` block: regenerate it with `keyhost init --print hcl`\n",
-                files::shown(&module)
+                files::shown(module.strip_prefix(".").unwrap_or(&module))
             );
         }
     }
