@@ -33,7 +33,7 @@ fn download(download: Download) -> &'static str {
     }
 }
 
-fn quote(script: &str) -> String {
+pub(crate) fn quote(script: &str) -> String {
     format!("'{}'", script.replace('\'', r"'\''"))
 }
 

@@ -1,10 +1,9 @@
 //! Names the situations that a plan reaches. This needs only the model.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use crate::case::{Download, Edit, Kind, ROOT, Start};
 use crate::model::Model;
 use crate::plan::{Action, Launch, Refusal, Rekey, Stage};
+use crate::runner::Situations;
 
 pub(crate) const DOWNLOAD_NESTED: &str =
     "apply: TG_DOWNLOAD_DIR, nested configuration, from the root";
@@ -24,8 +23,6 @@ pub(crate) const REKEY_BLOCK: &str = "rekey: state with a committed block";
 pub(crate) const REKEY_PARENT_KEY: &str = "rekey: state with the parent's key";
 pub(crate) const MIGRATION: &str = "rekey: --migrate-from parent";
 
-pub(crate) type Situations = BTreeSet<&'static str>;
-
 pub(crate) fn situations(stages: &[Stage]) -> Situations {
     let mut found = Situations::new();
     for (before, Stage { action, model }) in stages.iter().zip(&stages[1..]) {
@@ -42,18 +39,6 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
         );
     }
     found
-}
-
-/// A table of how many of the sequences reached each situation.
-pub(crate) fn summary(sequences: &[Situations]) -> String {
-    let mut counts = BTreeMap::<_, usize>::new();
-    for situation in sequences.iter().flatten() {
-        *counts.entry(situation).or_default() += 1;
-    }
-    counts
-        .iter()
-        .map(|(situation, count)| format!("{count:6}  {situation}\n"))
-        .collect()
 }
 
 type Conditions = Vec<(&'static str, bool)>;

@@ -3,9 +3,6 @@
 use crate::case::{ENVIRONMENTS, Kind, Module, Repository, Selector, WORKSPACES};
 use crate::files;
 use crate::model::StateId;
-use crate::world::Counterexample;
-
-const OUTPUT_LINES: usize = 40;
 
 pub(crate) fn state(repository: &Repository, id: StateId) -> String {
     let module = &repository.modules[id.module];
@@ -19,24 +16,7 @@ pub(crate) fn state(repository: &Repository, id: StateId) -> String {
     name
 }
 
-pub(crate) fn counterexample(example: &Counterexample) -> String {
-    let (first, last) = (
-        &example.stages[0],
-        &example.stages[example.stages.len() - 1],
-    );
-    let output: Vec<_> = example.last_output.lines().collect();
-    format!(
-        "{:?}: {}\nrepository:\n  {}\ncommands, each from the root of the checkout:\n  {}\n\
-         end of the last output:\n  {}\n",
-        example.failure.violation,
-        example.failure.message,
-        repository(&first.model.repository, &last.model.repository).join("\n  "),
-        example.transcript.join("\n  "),
-        output[output.len().saturating_sub(OUTPUT_LINES)..].join("\n  "),
-    )
-}
-
-fn repository(initial: &Repository, last: &Repository) -> Vec<String> {
+pub(crate) fn repository(initial: &Repository, last: &Repository) -> Vec<String> {
     let mut lines = Vec::new();
     for zone in last.zones() {
         let config = &last.configs[zone];

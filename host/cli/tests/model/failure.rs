@@ -1,5 +1,9 @@
 //! The ways in which keyhost can differ from the model.
 
+use crate::transcript::Transcript;
+
+const OUTPUT_LINES: usize = 40;
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Violation {
     /// The first invariant, or a `rekey` that missed a state.
@@ -14,6 +18,8 @@ pub(crate) enum Violation {
     MissingRefusal,
     /// A command changed something that it must leave alone.
     SideEffect,
+    /// A team key file has the wrong members, generations or secrets.
+    WrongKeyFile,
 }
 
 #[derive(Debug)]
@@ -23,6 +29,29 @@ pub(crate) struct Failure {
 }
 
 pub(crate) type Checked = Result<(), Failure>;
+
+/// A plan that failed.
+pub(crate) struct Counterexample<Stage> {
+    /// The stages up to and including the one that failed.
+    pub(crate) stages: Vec<Stage>,
+    pub(crate) failure: Failure,
+    pub(crate) transcript: Transcript,
+}
+
+impl<Stage> Counterexample<Stage> {
+    pub(crate) fn report(&self, repository: &[String]) -> String {
+        let output: Vec<_> = self.transcript.last_output.lines().collect();
+        format!(
+            "{:?}: {}\nrepository:\n  {}\ncommands, each from the root of the checkout:\n  {}\n\
+             end of the last output:\n  {}\n",
+            self.failure.violation,
+            self.failure.message,
+            repository.join("\n  "),
+            self.transcript.lines.join("\n  "),
+            output[output.len().saturating_sub(OUTPUT_LINES)..].join("\n  "),
+        )
+    }
+}
 
 /// Returns a [`Failure`] unless the condition holds.
 macro_rules! ensure {

@@ -14,9 +14,10 @@ pub(crate) const CATALOG: &str = "catalog/service";
 pub(crate) const CHILD: &str = "modules/network";
 pub(crate) const EXAMPLE: &str = "examples/basic";
 
-const IGNORED: &str = ".terraform\n.terragrunt-cache\n.terragrunt-stack\n.downloads\n*.backup\n";
+pub(crate) const IGNORED: &str =
+    ".terraform\n.terragrunt-cache\n.terragrunt-stack\n.downloads\n*.backup\n";
 const EMPTY_BACKEND: &str = "terraform {\n  backend \"local\" {}\n}\n";
-const MAIN: &str = r#"variable "revision" { default = "0" }
+pub(crate) const MAIN: &str = r#"variable "revision" { default = "0" }
 resource "terraform_data" "main" { input = var.revision }
 output "revision" { value = var.revision }
 "#;
@@ -103,7 +104,7 @@ fn config(repository: &Repository, zone: usize, identities: &Identities) -> Stri
     format!("{variable}{encryption}{}", declarations(repository, zone))
 }
 
-fn encryption(provider: &str, recipients: &str, enforced: bool) -> String {
+pub(crate) fn encryption(provider: &str, recipients: &str, enforced: bool) -> String {
     format!(
         r#"encryption {{
   key_provider "age" "{provider}" {{

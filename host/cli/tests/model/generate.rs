@@ -5,8 +5,6 @@ use std::array;
 use proptest::bool::weighted;
 use proptest::prelude::{Just, Strategy, prop_oneof};
 use proptest::sample::select;
-use proptest::strategy::ValueTree;
-use proptest::test_runner::{self, RngAlgorithm, TestRng, TestRunner};
 
 use crate::case::{
     Apply, Case, Config, Download, Edit, Input, Kind, Module, Protection, ROOT, Repository,
@@ -21,20 +19,7 @@ const STEPS: [f64; 7] = [1.0, 1.0, 0.5, 0.5, 1.0, 1.0, 0.5];
 /// This many steps mostly change the repository. The others mostly run commands on the result.
 const EARLY_STEPS: usize = 3;
 
-/// The case of a seed, and its simplifications.
-pub(crate) fn tree(seed: u64) -> impl ValueTree<Value = Case> {
-    let mut bytes = [0; 32];
-    bytes[..8].copy_from_slice(&seed.to_le_bytes());
-    let config = test_runner::Config {
-        failure_persistence: None,
-        ..test_runner::Config::default()
-    };
-    let random = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
-    let tree = case().new_tree(&mut TestRunner::new_with_rng(config, random));
-    tree.expect("no strategy rejects a value")
-}
-
-fn case() -> impl Strategy<Value = Case> {
+pub(crate) fn case() -> impl Strategy<Value = Case> {
     // The masks come first, because removing something simplifies a case the most.
     let masks = (
         STEPS.map(weighted),
@@ -62,7 +47,7 @@ fn case() -> impl Strategy<Value = Case> {
     )
 }
 
-fn masked<T, const N: usize>(items: [T; N], mask: [bool; N]) -> Vec<T> {
+pub(crate) fn masked<T, const N: usize>(items: [T; N], mask: [bool; N]) -> Vec<T> {
     let pairs = items.into_iter().zip(mask);
     pairs
         .filter_map(|(item, keep)| keep.then_some(item))

@@ -19,8 +19,8 @@ const NONCE_LENGTH: usize = 12;
 pub(crate) struct Identities {
     directory: PathBuf,
     recipients: BTreeMap<String, String>,
-    /// The data key that each identity unwraps, by armored age file.
-    unwrapped: HashMap<String, Vec<(String, Vec<u8>)>>,
+    /// The plaintext that each identity gets, by age file.
+    unwrapped: HashMap<Vec<u8>, Vec<(String, Vec<u8>)>>,
 }
 
 #[derive(Debug, Default)]
@@ -66,22 +66,36 @@ impl Identities {
         find_wrapped_keys(&envelope["meta"], &mut wrapped_keys);
         let mut decrypted = Decrypted::default();
         for wrapped in wrapped_keys {
-            let keys = self.unwrapped.entry(wrapped).or_insert_with_key(|wrapped| {
-                let names = self.recipients.keys();
-                let key = |name| unwrap_key(&self.directory.join(name), wrapped);
-                names
-                    .filter_map(|name| Some((name.clone(), key(name)?)))
-                    .collect()
-            });
-            for (name, key) in keys {
-                if let Some(state) = decrypt_payload(key, &payload) {
-                    let revision = state["outputs"]["revision"]["value"].as_str();
-                    decrypted.revision = revision.and_then(|number| number.parse().ok());
-                    decrypted.readers.insert(name.clone());
-                }
+            for (name, key) in self.unwrap(wrapped.as_bytes()) {
+                decrypted.try_key(name, key, &payload);
             }
         }
         Some(decrypted)
+    }
+
+    /// The identities that decrypt an age file, each with the plaintext.
+    pub(crate) fn unwrap(&mut self, wrapped: &[u8]) -> &[(String, Vec<u8>)] {
+        self.unwrapped.entry(wrapped.to_owned()).or_insert_with(|| {
+            let names = self.recipients.keys();
+            let key = |name| unwrap_key(&self.directory.join(name), wrapped);
+            names
+                .filter_map(|name| Some((name.clone(), key(name)?)))
+                .collect()
+        })
+    }
+}
+
+impl Decrypted {
+    /// Counts `name` as a reader if the key decrypts the payload, and returns whether it does.
+    pub(crate) fn try_key(&mut self, name: &str, key: &[u8], payload: &[u8]) -> bool {
+        let plaintext = decrypt_aes_gcm(key, payload).unwrap_or_default();
+        let Ok(state) = serde_json::from_slice::<Value>(&plaintext) else {
+            return false;
+        };
+        let revision = state["outputs"]["revision"]["value"].as_str();
+        self.revision = revision.and_then(|number| number.parse().ok());
+        self.readers.insert(name.to_owned());
+        true
     }
 }
 
@@ -107,7 +121,7 @@ fn find_wrapped_keys(value: &Value, found: &mut BTreeSet<String>) {
     }
 }
 
-fn unwrap_key(identity: &Path, wrapped: &str) -> Option<Vec<u8>> {
+fn unwrap_key(identity: &Path, wrapped: &[u8]) -> Option<Vec<u8>> {
     let mut age = Command::new("age")
         .args(["--decrypt", "--identity"])
         .arg(identity)
@@ -117,14 +131,13 @@ fn unwrap_key(identity: &Path, wrapped: &str) -> Option<Vec<u8>> {
         .spawn()
         .expect("age is installed");
     let input = age.stdin.as_mut().expect("a pipe");
-    input.write_all(wrapped.as_bytes()).expect("write to age");
+    input.write_all(wrapped).expect("write to age");
     let output = age.wait_with_output().expect("wait for age");
     output.status.success().then_some(output.stdout)
 }
 
-fn decrypt_payload(key: &[u8], payload: &[u8]) -> Option<Value> {
+pub(crate) fn decrypt_aes_gcm(key: &[u8], payload: &[u8]) -> Option<Vec<u8>> {
     let (nonce, ciphertext) = payload.split_first_chunk::<NONCE_LENGTH>()?;
     let cipher = Aes256Gcm::new_from_slice(key).ok()?;
-    let plaintext = cipher.decrypt(nonce.into(), ciphertext).ok()?;
-    serde_json::from_slice(&plaintext).ok()
+    cipher.decrypt(nonce.into(), ciphertext).ok()
 }

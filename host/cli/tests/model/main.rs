@@ -8,15 +8,17 @@
 //!    other module is accounted for. `rekey` reaches the same states.
 //! 3. No command that succeeds leaves a state unreadable for its configuration or committed block.
 //!
-//! A command may fail only where the model expects a refusal.
+//! A command may fail only where the model expects a refusal. There are two suites: [`age`] varies
+//! the layout of the repository, and [`team`] adds checkouts, team keys and further invariants.
 //!
 //! | Variable | Effect |
 //! |---|---|
-//! | `KEYHOST_SEQUENCES` | Runs this many seeds on all cores, instead of the fixed ones |
+//! | `KEYHOST_SEQUENCES` | Runs this many seeds of each suite on all cores, instead of the fixed ones |
 //! | `KEYHOST_FIRST_SEED` | The first of those seeds (default 0) |
 //! | `KEYHOST_SHRINK_RUNS` | The most sequences to run while shrinking a failure |
 //! | `KEYHOST_PROGRAM` | The keyhost program to test |
 
+mod age;
 mod case;
 mod commands;
 mod coverage;
@@ -29,17 +31,23 @@ mod model;
 mod plan;
 mod runner;
 mod sandbox;
+mod team;
+mod transcript;
 mod world;
 
 use std::thread;
 
+use crate::age::Age;
+use crate::runner::Suite;
+use crate::team::Team;
+
 /// Runs each seed, after checking that it still reaches the situation that it was chosen for.
-fn run_fixed(seeds: &[(u64, &str)]) {
+fn run_fixed<S: Suite>(seeds: &[(u64, &str)]) {
     if runner::setting("KEYHOST_SEQUENCES").is_some() {
         return;
     }
     for (seed, situation) in seeds {
-        let reaches = |seed: &u64| runner::situations(*seed).contains(situation);
+        let reaches = |seed: &u64| runner::situations::<S>(*seed).contains(situation);
         assert!(
             reaches(seed),
             "seed {seed} no longer reaches \"{situation}\"\nhelp: use one of {:?}",
@@ -48,25 +56,34 @@ fn run_fixed(seeds: &[(u64, &str)]) {
     }
     let mut seeds: Vec<_> = seeds.iter().map(|(seed, _)| *seed).collect();
     seeds.dedup();
-    runner::run(&seeds, 1);
+    runner::run::<S>(&seeds, 1);
 }
 
-#[test]
-fn generated_sequences_keep_the_invariants() {
+fn run_generated<S: Suite>() {
     let Some(count) = runner::setting("KEYHOST_SEQUENCES") else {
         return;
     };
     let first = runner::setting("KEYHOST_FIRST_SEED").unwrap_or(0);
     let seeds: Vec<_> = (first..first + count).collect();
-    runner::run(
+    runner::run::<S>(
         &seeds,
         thread::available_parallelism().map_or(1, usize::from),
     );
 }
 
 #[test]
+fn generated_age_sequences_keep_the_invariants() {
+    run_generated::<Age>();
+}
+
+#[test]
+fn generated_team_sequences_keep_the_invariants() {
+    run_generated::<Team>();
+}
+
+#[test]
 fn the_download_directory_does_not_change_the_readers() {
-    run_fixed(&[
+    run_fixed::<Age>(&[
         (2, coverage::DOWNLOAD_DECOY),
         (12, coverage::DOWNLOAD_NESTED),
         (17, coverage::DOWNLOAD_DEPENDENCY),
@@ -75,7 +92,7 @@ fn the_download_directory_does_not_change_the_readers() {
 
 #[test]
 fn an_edit_during_exec_does_not_lose_its_variables() {
-    run_fixed(&[
+    run_fixed::<Age>(&[
         (4, coverage::TOUCH_WITH_INPUT),
         (7, coverage::CHANGE_REFUSED),
         (9, coverage::TOUCH_WITH_INPUT),
@@ -84,7 +101,7 @@ fn an_edit_during_exec_does_not_lose_its_variables() {
 
 #[test]
 fn status_and_rekey_account_for_every_module() {
-    run_fixed(&[
+    run_fixed::<Age>(&[
         (6, coverage::UNKNOWN_BESIDE_UNIT),
         (6, coverage::CLONED_STACK),
         (11, coverage::REKEY_DECLARED),
@@ -93,7 +110,7 @@ fn status_and_rekey_account_for_every_module() {
 
 #[test]
 fn committed_blocks_and_workspaces_keep_their_readers() {
-    run_fixed(&[
+    run_fixed::<Age>(&[
         (8, coverage::PLAIN),
         (8, coverage::REKEY_BLOCK),
         (8, coverage::WORKSPACE_READERS),
@@ -102,9 +119,66 @@ fn committed_blocks_and_workspaces_keep_their_readers() {
 
 #[test]
 fn states_move_to_a_new_nested_configuration() {
-    run_fixed(&[
+    run_fixed::<Age>(&[
         (24, coverage::REKEY_PARENT_KEY),
         (38, coverage::PARENT_KEY_REFUSED),
         (38, coverage::MIGRATION),
+    ]);
+}
+
+#[test]
+fn a_removal_survives_stale_checkouts_and_forgeries() {
+    run_fixed::<Team>(&[
+        (233, team::coverage::NEWER_AFTER_REMOVAL),
+        (233, team::coverage::RETIRE),
+        (233, team::coverage::FORMER_RETIRED),
+        (233, team::coverage::OWN_TEAM),
+        (233, team::coverage::SWAPPED_RECOVERY),
+        (233, team::coverage::REKEY_RECOVERY),
+        (233, team::coverage::UPDATE_DURING_EXEC),
+    ]);
+}
+
+#[test]
+fn a_merge_keeps_retirements_of_a_nested_team() {
+    run_fixed::<Team>(&[
+        (467, team::coverage::FORKED),
+        (467, team::coverage::MERGE_RETIREMENT),
+        (467, team::coverage::NOT_MEMBER),
+        (467, team::coverage::TEAM_PARENT),
+        (467, team::coverage::UNIT),
+        (467, team::coverage::VERIFY_REFUSED),
+    ]);
+}
+
+#[test]
+fn a_merge_keeps_the_states_of_both_sides() {
+    run_fixed::<Team>(&[
+        (940, team::coverage::MERGE_STATES),
+        (940, team::coverage::STALE_CREATION),
+        (940, team::coverage::BLOCK),
+        (940, team::coverage::BLOCK_REFUSED),
+        (940, team::coverage::PLAINTEXT),
+        (940, team::coverage::PUBLIC_KEYS),
+    ]);
+}
+
+#[test]
+fn a_merge_keeps_the_removals_of_both_sides() {
+    run_fixed::<Team>(&[
+        (676, team::coverage::MERGE_REMOVALS),
+        (676, team::coverage::STALE_REKEY),
+        (676, team::coverage::RETIRE_EARLIER),
+        (676, team::coverage::FORMER_ACCEPTED),
+        (676, team::coverage::AGE_PARENT),
+    ]);
+}
+
+#[test]
+fn old_plans_and_copied_metadata_are_refused() {
+    run_fixed::<Team>(&[
+        (961, team::coverage::OLD_PLAN),
+        (961, team::coverage::COPIED_METADATA),
+        (961, team::coverage::WORKSPACE),
     ]);
 }

@@ -2,23 +2,40 @@
 
 #![allow(clippy::print_stdout)]
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 use std::mem::{Discriminant, discriminant};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use std::{env, panic, thread};
 
-use proptest::strategy::ValueTree;
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::{self, RngAlgorithm, TestRng, TestRunner};
 
-use crate::case::Case;
-use crate::coverage::{self, Situations};
-use crate::failure::Violation;
-use crate::plan::{Action, plan};
-use crate::world::{self, Counterexample};
-use crate::{describe, generate};
+use crate::failure::{Counterexample, Violation};
 
 // Each attempt at shrinking runs a whole sequence.
 const SHRINK_RUNS: u64 = 60;
 const SHRINK_TIME: Duration = Duration::from_secs(180);
+
+pub(crate) type Situations = BTreeSet<&'static str>;
+
+/// A kind of repository, with its own generator and model.
+pub(crate) trait Suite {
+    const NAME: &str;
+    type Case: Debug;
+    /// An action, and the model that must hold after it.
+    type Stage: PartialEq;
+    type Action;
+
+    fn cases() -> impl Strategy<Value = Self::Case>;
+    fn plan(case: &Self::Case) -> Vec<Self::Stage>;
+    fn action(stage: &Self::Stage) -> &Self::Action;
+    fn situations(stages: &[Self::Stage]) -> Situations;
+    fn run(stages: &[Self::Stage]) -> Result<(), Counterexample<Self::Stage>>;
+    /// The lines that describe the repository in a report.
+    fn describe(stages: &[Self::Stage]) -> Vec<String>;
+}
 
 pub(crate) fn setting(name: &str) -> Option<u64> {
     let value = env::var(name).ok()?;
@@ -29,12 +46,25 @@ pub(crate) fn setting(name: &str) -> Option<u64> {
     )
 }
 
-pub(crate) fn situations(seed: u64) -> Situations {
-    coverage::situations(&plan(&generate::tree(seed).current()))
+pub(crate) fn situations<S: Suite>(seed: u64) -> Situations {
+    S::situations(&S::plan(&tree::<S>(seed).current()))
+}
+
+/// The case of a seed, and its simplifications.
+fn tree<S: Suite>(seed: u64) -> impl ValueTree<Value = S::Case> {
+    let mut bytes = [0; 32];
+    bytes[..8].copy_from_slice(&seed.to_le_bytes());
+    let config = test_runner::Config {
+        failure_persistence: None,
+        ..test_runner::Config::default()
+    };
+    let random = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
+    let tree = S::cases().new_tree(&mut TestRunner::new_with_rng(config, random));
+    tree.expect("no strategy rejects a value")
 }
 
 /// Prints what the sequences covered. Starts no more of them after a failure, and then panics.
-pub(crate) fn run(seeds: &[u64], threads: usize) {
+pub(crate) fn run<S: Suite>(seeds: &[u64], threads: usize) {
     let (next, has_failed) = (AtomicUsize::new(0), AtomicBool::new(false));
     let started = Instant::now();
     let work = || {
@@ -43,10 +73,11 @@ pub(crate) fn run(seeds: &[u64], threads: usize) {
             && let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed))
         {
             // The harness panics if a command hangs, and the report still needs the seed.
-            let result = panic::catch_unwind(|| run_seed(seed));
-            let result = result.unwrap_or_else(|_| Err(format!("seed {seed} panicked")));
+            let result = panic::catch_unwind(|| run_seed::<S>(seed));
+            let result =
+                result.unwrap_or_else(|_| Err(format!("{} seed {seed} panicked", S::NAME)));
             has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
-            results.push(result.map(|()| situations(seed)));
+            results.push(result.map(|()| situations::<S>(seed)));
         }
         results
     };
@@ -60,39 +91,57 @@ pub(crate) fn run(seeds: &[u64], threads: usize) {
     let passed: Vec<_> = results.iter().flatten().cloned().collect();
     let (count, seconds) = (passed.len(), started.elapsed().as_secs());
     println!(
-        "{count} sequences passed in {seconds} s\n{}",
-        coverage::summary(&passed)
+        "{count} {} sequences passed in {seconds} s\n{}",
+        S::NAME,
+        summary(&passed)
     );
     let failures: Vec<_> = results.into_iter().filter_map(Result::err).collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-fn run_seed(seed: u64) -> Result<(), String> {
-    let (tree, started) = (generate::tree(seed), Instant::now());
-    let Err(example) = world::run(&plan(&tree.current())) else {
-        println!("seed {seed} passed in {:.1?}", started.elapsed());
+/// A table of how many of the sequences reached each situation.
+fn summary(sequences: &[Situations]) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for situation in sequences.iter().flatten() {
+        *counts.entry(situation).or_default() += 1;
+    }
+    counts
+        .iter()
+        .map(|(situation, count)| format!("{count:6}  {situation}\n"))
+        .collect()
+}
+
+fn run_seed<S: Suite>(seed: u64) -> Result<(), String> {
+    let (tree, started) = (tree::<S>(seed), Instant::now());
+    let name = format!("{} seed {seed}", S::NAME);
+    let Err(example) = S::run(&S::plan(&tree.current())) else {
+        println!("{name} passed in {:.1?}", started.elapsed());
         return Ok(());
     };
-    println!("seed {seed} failed, shrinking: {}", example.failure.message);
+    println!("{name} failed, shrinking: {}", example.failure.message);
+    let example = shrink::<S>(tree, example);
     Err(format!(
-        "seed {seed}: {}repeat it with KEYHOST_FIRST_SEED={seed} KEYHOST_SEQUENCES=1\n",
-        describe::counterexample(&shrink(tree, example))
+        "{name}: {}repeat this test with KEYHOST_FIRST_SEED={seed} KEYHOST_SEQUENCES=1\n",
+        example.report(&S::describe(&example.stages))
     ))
 }
 
-fn shrink(mut tree: impl ValueTree<Value = Case>, mut smallest: Counterexample) -> Counterexample {
+fn shrink<S: Suite>(
+    mut tree: impl ValueTree<Value = S::Case>,
+    mut smallest: Counterexample<S::Stage>,
+) -> Counterexample<S::Stage> {
     let mut runs = setting("KEYHOST_SHRINK_RUNS").unwrap_or(SHRINK_RUNS);
     let deadline = Instant::now() + SHRINK_TIME;
     let mut rejected = Vec::new();
     let mut has_candidate = tree.simplify();
     while has_candidate && runs > 0 && Instant::now() < deadline {
-        let stages = plan(&tree.current());
+        let stages = S::plan(&tree.current());
         // Most simplifications change an ignored choice or a step after the failure, and need no run.
         let mut fails = stages.starts_with(&smallest.stages);
         if !fails && !rejected.contains(&stages) {
             runs -= 1;
-            match world::run(&stages) {
-                Err(example) if kind(&example) == kind(&smallest) => {
+            match S::run(&stages) {
+                Err(example) if kind::<S>(&example) == kind::<S>(&smallest) => {
                     (smallest, fails) = (example, true);
                 }
                 _ => rejected.push(stages),
@@ -104,8 +153,10 @@ fn shrink(mut tree: impl ValueTree<Value = Case>, mut smallest: Counterexample) 
 }
 
 /// Shrinking keeps this, so that it does not slip to an unrelated failure.
-fn kind(example: &Counterexample) -> (Violation, Option<Discriminant<Action>>) {
+fn kind<S: Suite>(
+    example: &Counterexample<S::Stage>,
+) -> (Violation, Option<Discriminant<S::Action>>) {
     let last = example.stages.last();
-    let action = last.map(|stage| discriminant(&stage.action));
+    let action = last.map(|stage| discriminant(S::action(stage)));
     (example.failure.violation, action)
 }

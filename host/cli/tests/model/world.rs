@@ -1,36 +1,27 @@
 //! Performs the actions of a plan with the real programs, and compares each result with the model.
 
-mod report;
+pub(crate) mod report;
 mod states;
 
 use std::fs;
 
 use crate::case::{Download, Edit, Protection};
 use crate::commands;
-use crate::failure::{Checked, Failure, ensure};
+use crate::failure::{Checked, Counterexample, ensure};
 use crate::files::{self, Files};
 use crate::identities::Identities;
 use crate::model::{AUDITOR, DECOY, MEMBERS, Model, Readers};
 use crate::plan::{Action, Launch, Rekey, Stage};
 use crate::sandbox::{Output, Sandbox};
-
-/// A plan that failed.
-pub(crate) struct Counterexample {
-    /// The stages up to and including the one that failed.
-    pub(crate) stages: Vec<Stage>,
-    pub(crate) failure: Failure,
-    pub(crate) transcript: Vec<String>,
-    pub(crate) last_output: String,
-}
+use crate::transcript::Transcript;
 
 struct World {
     sandbox: Sandbox,
     identities: Identities,
-    transcript: Vec<String>,
-    last_output: String,
+    transcript: Transcript,
 }
 
-pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample> {
+pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
     let sandbox = Sandbox::new();
     let lists = stages.iter().flat_map(|stage| stage.model.lists.values());
     let mut names: Readers = lists.flatten().cloned().collect();
@@ -43,8 +34,7 @@ pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample> {
     let mut world = World {
         identities: Identities::generate(&sandbox.identities(), names),
         sandbox,
-        transcript: Vec::new(),
-        last_output: String::new(),
+        transcript: Transcript::default(),
     };
     for (index, stage) in stages.iter().enumerate() {
         if let Err(failure) = world.perform(stage) {
@@ -52,7 +42,6 @@ pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample> {
                 stages: stages[..=index].to_vec(),
                 failure,
                 transcript: world.transcript,
-                last_output: world.last_output,
             });
         }
     }
@@ -64,13 +53,13 @@ impl World {
         match action {
             Action::Create => self.create(model)?,
             Action::Write(change) => {
-                self.transcript.push(format!("# {change}"));
+                self.transcript.comment(change);
                 self.sandbox.write(&self.files(model));
             }
             Action::Touch => self.succeed(&commands::touch(&model.repository))?,
             Action::FreshClone => {
                 self.transcript
-                    .push("# commit, and continue in a fresh clone".to_owned());
+                    .comment("commit, and continue in a fresh clone");
                 self.sandbox.clone_checkout(model.clones);
             }
             Action::Deinitialize(module) => {
@@ -89,11 +78,7 @@ impl World {
     }
 
     fn shell(&mut self, command: &str) -> Output {
-        let output = self.sandbox.run(command);
-        let note = if output.succeeded { "" } else { "  # failed" };
-        self.transcript.push(format!("$ {command}{note}"));
-        self.last_output = format!("{}{}", output.stdout, output.stderr);
-        output
+        self.transcript.run(&self.sandbox, command)
     }
 
     fn succeed(&mut self, command: &str) -> Checked {
@@ -122,7 +107,7 @@ impl World {
                 self.succeed(&commands::print(repository, index, "hcl", "encryption.tf"))?;
             }
         }
-        self.transcript.clear();
+        self.transcript.lines.clear();
         Ok(())
     }
 
@@ -155,7 +140,7 @@ impl World {
             SideEffect,
             "a refused apply changed a state"
         );
-        let is_late = self.last_output.contains(" complete after ");
+        let is_late = self.transcript.changed_a_resource();
         ensure!(
             !is_late,
             SideEffect,

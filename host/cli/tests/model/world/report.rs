@@ -174,7 +174,7 @@ fn is_skipped(output: &Output, directory: &str) -> bool {
     output.stderr.contains(&format!("{directory}: skipped ("))
 }
 
-fn location(sandbox: &Sandbox, entry: &Value) -> Option<PathBuf> {
+pub(crate) fn location(sandbox: &Sandbox, entry: &Value) -> Option<PathBuf> {
     resolve(sandbox, entry["location"].as_str()?.strip_prefix("local ")?)
 }
 

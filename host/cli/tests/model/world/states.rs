@@ -91,7 +91,7 @@ impl World {
                 describe::state(repository, *id)
             );
             // A check that passes is not part of the story.
-            self.transcript.pop();
+            self.transcript.lines.pop();
         }
         Ok(())
     }

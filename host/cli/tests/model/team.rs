@@ -1,0 +1,75 @@
+//! The suite for repositories with team keys, whose checkouts share one backend.
+//!
+//! People change the key file, apply, merge and fall behind, and attackers plant states. Besides the
+//! invariants of the crate, the suite checks that:
+//!
+//! 4. A state of a newer, forked or retired generation is refused, and its bytes are unchanged.
+//! 5. Once a state has been written after a removal, the removed person never reads it again.
+//! 6. A planted state is refused and fails `status --check`. The exception is a former member's
+//!    forgery before `retire`, which only fails `status --check`.
+//! 7. `retire` succeeds exactly if every state of its key file is on the current generation.
+//! 8. A merged key file has the secrets, removals and retirements of both sides.
+
+mod case;
+mod commands;
+pub(crate) mod coverage;
+mod envelope;
+mod files;
+mod generate;
+mod key_file;
+mod model;
+mod oracle;
+mod plan;
+mod world;
+
+use proptest::strategy::Strategy;
+
+use self::case::Case;
+use self::plan::{Action, Stage};
+use crate::failure::Counterexample;
+use crate::runner::{Situations, Suite};
+
+pub(crate) struct Team;
+
+impl Suite for Team {
+    const NAME: &str = "team";
+    type Case = Case;
+    type Stage = Stage;
+    type Action = Action;
+
+    fn cases() -> impl Strategy<Value = Case> {
+        generate::case()
+    }
+
+    fn plan(case: &Case) -> Vec<Stage> {
+        plan::plan(case)
+    }
+
+    fn action(stage: &Stage) -> &Action {
+        &stage.action
+    }
+
+    fn situations(stages: &[Stage]) -> Situations {
+        coverage::situations(stages)
+    }
+
+    fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
+        world::run(stages)
+    }
+
+    fn describe(stages: &[Stage]) -> Vec<String> {
+        let repository = &stages[0].model.repository;
+        let mut lines = vec![format!(
+            "{:?}, {} checkouts",
+            repository.layout, repository.checkouts
+        )];
+        for (index, module) in repository.modules.iter().enumerate() {
+            lines.push(format!(
+                "{}: {:?}",
+                repository.directory(index),
+                module.kind
+            ));
+        }
+        lines
+    }
+}

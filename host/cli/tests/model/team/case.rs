@@ -1,0 +1,165 @@
+//! A generated case: a repository with team keys, and what people do in its checkouts.
+//!
+//! The first variant of each enum is the simplest, because shrinking moves towards it. Choices that
+//! do not fit the repository wrap around or are ignored.
+
+use crate::model::OPERATOR;
+
+pub(crate) type Name = &'static str;
+
+/// The operator is a member of every key file, and is never removed.
+pub(crate) const PEOPLE: [Name; 4] = [OPERATOR, "alice", "bob", "carol"];
+pub(crate) const RECOVERY_KEYS: [Name; 2] = ["safe", "vault"];
+/// Has all public keys and can write to the backend, but is never a member.
+pub(crate) const OUTSIDER: Name = "mallory";
+
+#[derive(Clone, Debug)]
+pub(crate) struct Case {
+    pub(crate) repository: Repository,
+    pub(crate) steps: Vec<Step>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Repository {
+    pub(crate) layout: Layout,
+    pub(crate) modules: Vec<Module>,
+    pub(crate) checkouts: usize,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Layout {
+    OneTeam,
+    /// The root has an `age` configuration, and `prod` has the team key and all modules.
+    AgeParent,
+    /// The root and `prod` each have a team key.
+    NestedTeam,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Module {
+    /// Steps refer to this number, so that they keep their module while shrinking removes others.
+    pub(crate) slot: usize,
+    /// The index of its key file in [`Repository::teams`].
+    pub(crate) team: usize,
+    pub(crate) kind: Kind,
+    pub(crate) has_workspaces: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Kind {
+    Guard,
+    /// Has a committed block from `keyhost init --print hcl`.
+    Block,
+    Unit,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Actor {
+    pub(crate) person: Name,
+    pub(crate) checkout: usize,
+}
+
+/// Commands on a key file use the one of the module in `slot`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Step {
+    pub(crate) actor: Actor,
+    pub(crate) slot: usize,
+    pub(crate) operation: Operation,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Operation {
+    Apply(Apply),
+    Change(Change),
+    Rekey,
+    Retire,
+    /// Merges the branch of the checkout with this number.
+    Pull(usize),
+    /// Runs `team verify` against every version of the key file.
+    Verify,
+    /// Saves a plan, changes the key file, and applies the plan.
+    SavedPlan(Apply, Change),
+    /// Plants a state, runs `status`, the probe and the apply, and then restores the state.
+    Plant(Forgery, Probe, Apply),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Apply {
+    pub(crate) workspace: usize,
+    pub(crate) start: Start,
+    pub(crate) runs_init: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Start {
+    InModule,
+    /// With `-chdir`, or Terragrunt's `--working-dir`.
+    FromRoot,
+    Script,
+    /// `exec` in the root starts `exec` in the module.
+    Nested,
+    /// `exec` starts with an earlier key file, and its script updates that before `tofu` starts.
+    Outdated,
+    /// Uses the committed block instead of `exec`.
+    Plain,
+}
+
+/// The planner replaces a name that does not fit the key file with one that does.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Change {
+    Rotate,
+    Add(Name),
+    AddRecovery(Name),
+    Remove(Name),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Forgery {
+    Plaintext,
+    /// Encrypted with an `age` configuration that has the members' public keys.
+    PublicKeys,
+    ParentKey,
+    /// Encrypted with the outsider's own key file, which lists the members too.
+    OwnTeam,
+    /// The genuine state, with the outsider's recovery entry.
+    SwappedRecovery,
+    /// The outsider's payload and recovery entry, with the genuine team metadata.
+    CopiedMetadata,
+    /// Encrypted by a removed member, with the last key file that listed them.
+    FormerMember,
+}
+
+/// A further command that meets a planted state.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Probe {
+    None,
+    Rekey,
+    Retire,
+}
+
+impl Repository {
+    /// The directories that have a key file.
+    pub(crate) fn teams(&self) -> &'static [&'static str] {
+        match self.layout {
+            Layout::OneTeam => &["."],
+            Layout::AgeParent => &["prod"],
+            Layout::NestedTeam => &[".", "prod"],
+        }
+    }
+
+    pub(crate) fn has_parent(&self, team: usize) -> bool {
+        self.teams()[team] != "."
+    }
+
+    /// The index of the module in `slot`, or of the first one if that slot is empty.
+    pub(crate) fn module_in(&self, slot: usize) -> usize {
+        let position = self.modules.iter().position(|module| module.slot == slot);
+        position.unwrap_or(0)
+    }
+
+    pub(crate) fn directory(&self, module: usize) -> String {
+        let Module { slot, team, .. } = self.modules[module];
+        let directory = format!("{}/app{slot}", self.teams()[team]);
+        directory.trim_start_matches("./").to_owned()
+    }
+}

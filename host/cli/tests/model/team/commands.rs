@@ -1,0 +1,132 @@
+//! The shell commands that a person would type in the root of a checkout.
+
+use super::case::{Change, Kind, Name, Repository, Start};
+use super::files::KEY_FILE;
+use super::key_file::{Names, Version};
+use super::model::{Model, StateId};
+use super::plan::{Launch, Verb};
+use crate::case::WORKSPACES;
+use crate::commands::quote;
+
+pub(crate) const GIT: &str = "git -c user.name=test -c user.email=test@example.com";
+const PLAN: &str = "$SANDBOX/saved.tfplan";
+
+pub(crate) fn as_person(person: Name, command: &str) -> String {
+    format!("export KEYHOST_AGE_IDENTITY_FILE=$SANDBOX/identities/{person}; {command}")
+}
+
+/// The copy that the test keeps of every key file.
+pub(crate) fn archived(version: Version) -> String {
+    format!("$SANDBOX/versions/{version}")
+}
+
+fn public_key(name: Name) -> String {
+    format!("$SANDBOX/identities/{name}.pub")
+}
+
+pub(crate) fn team(repository: &Repository, team: usize, arguments: &str) -> String {
+    format!(
+        "cd {} && keyhost team {arguments}",
+        repository.teams()[team]
+    )
+}
+
+pub(crate) fn init_arguments(members: &Names) -> String {
+    let keys: Vec<_> = members.iter().copied().map(public_key).collect();
+    format!("init {}", keys.join(" "))
+}
+
+pub(crate) fn change_arguments(change: Change) -> String {
+    match change {
+        Change::Rotate => "rotate".to_owned(),
+        Change::Add(name) => format!("add {}", public_key(name)),
+        Change::AddRecovery(name) => format!("add --recovery {}", public_key(name)),
+        Change::Remove(name) => format!("remove --revoked {name}"),
+    }
+}
+
+/// Writes the module's guard or committed block, and initializes it.
+pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<String> {
+    let (form, file) = match repository.modules[module].kind {
+        Kind::Guard => ("guard", "keyhost_override.tofu"),
+        Kind::Block => ("hcl", "encryption.tf"),
+        Kind::Unit => return None,
+    };
+    // keyhost reads the module, so the file must not exist before it has finished.
+    Some(format!(
+        "cd {} && keyhost init --print {form} >$SANDBOX/printed && mv $SANDBOX/printed {file} && \
+         keyhost exec -- tofu init",
+        repository.directory(module)
+    ))
+}
+
+/// Prints a state's revision with only the module's committed block.
+pub(crate) fn read_with_block(repository: &Repository, id: StateId) -> String {
+    let (directory, workspace) = (repository.directory(id.module), WORKSPACES[id.workspace]);
+    format!("cd {directory} && TF_WORKSPACE={workspace} tofu output -raw revision")
+}
+
+pub(crate) fn tofu(model: &Model, launch: &Launch) -> String {
+    let mut variables = Vec::new();
+    if launch.verb != Verb::ApplyPlan {
+        variables.push(format!("TF_VAR_revision={}", model.time));
+    }
+    if launch.state.workspace != 0 {
+        variables.push(format!(
+            "TF_WORKSPACE={}",
+            WORKSPACES[launch.state.workspace]
+        ));
+    }
+    let command = started(model, launch);
+    match variables.is_empty() {
+        true => command,
+        false => format!("export {}; {command}", variables.join(" ")),
+    }
+}
+
+/// Starts the launch's commands in the way that it prescribes.
+fn started(model: &Model, launch: &Launch) -> String {
+    let directory = model.repository.directory(launch.state.module);
+    let joined = |prefix: &str| {
+        let commands = invocations(&model.repository, launch).into_iter();
+        let commands: Vec<_> = commands
+            .map(|command| format!("{prefix}{command}"))
+            .collect();
+        commands.join(" && ")
+    };
+    let (plain, wrapped) = (joined(""), joined("keyhost exec -- "));
+    let script = |script: String| format!("keyhost exec -- sh -c {}", quote(&script));
+    match launch.start {
+        Start::InModule => format!("cd {directory} && {wrapped}"),
+        Start::FromRoot => wrapped,
+        Start::Script => script(format!("cd {directory} && {plain}")),
+        Start::Nested => script(format!("cd {directory} && {wrapped}")),
+        Start::Plain => format!("cd {directory} && {plain}"),
+        Start::Outdated => {
+            let outdated = archived(launch.outdated.expect("the planner chose a version"));
+            // File times are coarse. Without a pause the update could seem older than `exec`.
+            let update = format!("sleep 0.05 && git checkout -q ../{KEY_FILE} && {plain}");
+            format!(
+                "cd {directory} && cp {outdated} ../{KEY_FILE} && {}",
+                script(update)
+            )
+        }
+    }
+}
+
+fn invocations(repository: &Repository, launch: &Launch) -> Vec<String> {
+    let directory = repository.directory(launch.state.module);
+    let program = match (repository.modules[launch.state.module].kind, launch.start) {
+        (Kind::Unit, Start::FromRoot) => format!("terragrunt run --working-dir {directory} --"),
+        (Kind::Unit, _) => "terragrunt run --".to_owned(),
+        (_, Start::FromRoot) => format!("tofu -chdir={directory}"),
+        _ => "tofu".to_owned(),
+    };
+    let command = match launch.verb {
+        Verb::Apply => format!("{program} apply -auto-approve"),
+        Verb::SavePlan => format!("{program} plan -out={PLAN}"),
+        Verb::ApplyPlan => format!("{program} apply {PLAN}"),
+    };
+    let init = launch.runs_init.then(|| format!("{program} init"));
+    init.into_iter().chain([command]).collect()
+}

@@ -1,0 +1,238 @@
+//! Names the situations that a plan reaches. This needs only the model.
+
+use super::case::{Change, Forgery, Kind, Layout, Start};
+use super::key_file::KeyFile;
+use super::model::{Model, Refusal};
+use super::plan::{Action, Launch, Stage, Verb};
+use crate::runner::Situations;
+
+pub(crate) const NEWER_AFTER_REMOVAL: &str =
+    "apply: refused, stale checkout lists a removed reader";
+pub(crate) const FORKED: &str = "apply: refused, forked generation";
+pub(crate) const NOT_MEMBER: &str = "apply: refused, not a member";
+pub(crate) const BLOCK_REFUSED: &str = "apply: refused, committed block";
+pub(crate) const BLOCK: &str = "apply: committed block";
+pub(crate) const UNIT: &str = "apply: Terragrunt unit";
+pub(crate) const WORKSPACE: &str = "apply: second workspace";
+pub(crate) const UPDATE_DURING_EXEC: &str = "apply: new generation during exec";
+pub(crate) const STALE_CREATION: &str = "apply: stale checkout creates a state";
+pub(crate) const OLD_PLAN: &str = "plan: refused, earlier generation";
+pub(crate) const PLAINTEXT: &str = "planted: plaintext";
+pub(crate) const PUBLIC_KEYS: &str = "planted: age configuration";
+pub(crate) const AGE_PARENT: &str = "planted: parent's age key";
+pub(crate) const TEAM_PARENT: &str = "planted: parent's team key";
+pub(crate) const OWN_TEAM: &str = "planted: outsider's key file";
+pub(crate) const SWAPPED_RECOVERY: &str = "planted: swapped recovery entry";
+pub(crate) const COPIED_METADATA: &str = "planted: copied team metadata";
+pub(crate) const FORMER_ACCEPTED: &str = "planted: former member, before retire";
+pub(crate) const FORMER_RETIRED: &str = "planted: former member, after retire";
+pub(crate) const STALE_REKEY: &str = "rekey: refused, newer or forked generation";
+pub(crate) const REKEY_RECOVERY: &str = "rekey: to a new recovery key";
+pub(crate) const RETIRE: &str = "retire: succeeds";
+pub(crate) const RETIRE_EARLIER: &str = "retire: refused, earlier generation";
+pub(crate) const MERGE_STATES: &str = "merge: both sides have written states";
+pub(crate) const MERGE_REMOVALS: &str = "merge: both sides have removed someone";
+pub(crate) const MERGE_RETIREMENT: &str = "merge: one side has retired a generation";
+pub(crate) const VERIFY_REFUSED: &str = "verify: refused";
+
+pub(crate) fn situations(stages: &[Stage]) -> Situations {
+    let mut found = Situations::new();
+    for (before, stage) in stages.iter().zip(&stages[1..]) {
+        let (before, refusal) = (&before.model, stage.refusal);
+        let conditions = match &stage.action {
+            Action::Tofu(launch) if launch.verb == Verb::Apply => {
+                found.extend(planted(before, stage, launch));
+                apply(before, stage, launch)
+            }
+            Action::Tofu(launch) if launch.verb == Verb::ApplyPlan => vec![
+                (OLD_PLAN, refusal.is_some()),
+                ("plan: applied", refusal.is_none()),
+            ],
+            Action::Rekey => rekey(before, stage),
+            Action::Status => vec![
+                ("status: passes", refusal.is_none()),
+                ("status: fails", refusal.is_some()),
+            ],
+            Action::Change { change, .. } => vec![(self::change(*change, refusal), true)],
+            Action::Retire { .. } => retire(before, stage),
+            Action::Verify { .. } => vec![
+                (VERIFY_REFUSED, refusal == Some(Refusal::Diverged)),
+                ("verify: passes", refusal.is_none()),
+            ],
+            Action::Pull { .. } if refusal.is_some() => {
+                vec![("merge: refused, removed member", true)]
+            }
+            Action::Pull { from, conflicts } if !conflicts.is_empty() => {
+                let sides = [stage.actor.checkout, *from];
+                merge(
+                    before,
+                    sides.map(|checkout| before.file(checkout, conflicts[0])),
+                )
+            }
+            Action::Pull { .. } => vec![("merge: no conflict", true)],
+            _ => Vec::new(),
+        };
+        found.extend(
+            conditions
+                .into_iter()
+                .filter_map(|(name, holds)| holds.then_some(name)),
+        );
+    }
+    found
+}
+
+type Conditions = Vec<(&'static str, bool)>;
+
+fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
+    let (id, start, state) = (launch.state, launch.start, before.states.get(&launch.state));
+    let file = before.file(stage.actor.checkout, before.team_of(id));
+    if let Some(refusal) = stage.refusal {
+        let lists_removed = state.is_some_and(|state| !state.excluded.is_disjoint(&file.members));
+        return vec![
+            (
+                NEWER_AFTER_REMOVAL,
+                refusal == Refusal::Newer && lists_removed,
+            ),
+            (
+                "apply: refused, newer generation",
+                refusal == Refusal::Newer,
+            ),
+            (FORKED, refusal == Refusal::Forked),
+            (
+                "apply: refused, retired generation",
+                refusal == Refusal::Retired,
+            ),
+            (NOT_MEMBER, refusal == Refusal::NotMember),
+            (BLOCK_REFUSED, start == Start::Plain),
+        ];
+    }
+    let is_later = |other: &KeyFile| {
+        other.current != file.current && other.generations.contains(&file.current)
+    };
+    let outdated = launch.outdated.map(|version| &before.versions[version]);
+    vec![
+        (BLOCK, start == Start::Plain),
+        (
+            UNIT,
+            before.repository.modules[id.module].kind == Kind::Unit,
+        ),
+        (WORKSPACE, id.workspace != 0),
+        (
+            UPDATE_DURING_EXEC,
+            outdated.is_some_and(|old| old.current != file.current),
+        ),
+        (
+            STALE_CREATION,
+            state.is_none() && before.versions.iter().any(is_later),
+        ),
+        (
+            "apply: earlier generation",
+            before.mismatch(stage.actor.checkout, id).is_some(),
+        ),
+        ("apply: from the root", start == Start::FromRoot),
+        ("apply: script", start == Start::Script),
+        ("apply: nested exec", start == Start::Nested),
+    ]
+}
+
+fn planted(before: &Model, stage: &Stage, launch: &Launch) -> Option<&'static str> {
+    Some(match before.states.get(&launch.state)?.forgery? {
+        Forgery::Plaintext => PLAINTEXT,
+        Forgery::PublicKeys => PUBLIC_KEYS,
+        Forgery::ParentKey if before.repository.layout == Layout::AgeParent => AGE_PARENT,
+        Forgery::ParentKey => TEAM_PARENT,
+        Forgery::OwnTeam => OWN_TEAM,
+        Forgery::SwappedRecovery => SWAPPED_RECOVERY,
+        Forgery::CopiedMetadata => COPIED_METADATA,
+        Forgery::FormerMember if stage.refusal.is_none() => FORMER_ACCEPTED,
+        Forgery::FormerMember => FORMER_RETIRED,
+    })
+}
+
+fn rekey(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
+    let recovery =
+        |version: Option<usize>| version.map(|version| model.versions[version].recovery.len());
+    let mut states = before.states.values().zip(model.states.values());
+    vec![
+        (
+            STALE_REKEY,
+            matches!(refusal, Some(Refusal::Newer | Refusal::Forked)),
+        ),
+        (
+            "rekey: refused, planted state",
+            *refusal == Some(Refusal::Forged),
+        ),
+        (
+            "rekey: moves some states and refuses others",
+            refusal.is_some() && before.states != model.states,
+        ),
+        (
+            REKEY_RECOVERY,
+            states.any(|(old, new)| recovery(old.version) < recovery(new.version)),
+        ),
+        ("rekey: succeeds", refusal.is_none()),
+    ]
+}
+
+fn change(change: Change, refusal: Option<Refusal>) -> &'static str {
+    match (refusal, change) {
+        (Some(Refusal::SelfRemoval), _) => "change: refused, self-removal",
+        (Some(_), _) => "change: refused, not a member",
+        (None, Change::Rotate) => "change: rotate",
+        (None, Change::Add(_)) => "change: add",
+        (None, Change::AddRecovery(_)) => "change: add --recovery",
+        (None, Change::Remove(_)) => "change: remove",
+    }
+}
+
+fn retire(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
+    vec![
+        (
+            RETIRE,
+            model.versions.len() > before.versions.len() && !model.states.is_empty(),
+        ),
+        (RETIRE_EARLIER, *refusal == Some(Refusal::Earlier)),
+        (
+            "retire: refused, planted state",
+            *refusal == Some(Refusal::Forged),
+        ),
+        (
+            "retire: refused, newer or forked generation",
+            matches!(refusal, Some(Refusal::Newer | Refusal::Forked)),
+        ),
+    ]
+}
+
+fn merge(before: &Model, [ours, theirs]: [&KeyFile; 2]) -> Conditions {
+    let has_own_state = |side: &KeyFile, other: &KeyFile| {
+        let versions = before.states.values().filter_map(|state| state.version);
+        let own = &side.generations - &other.generations;
+        versions
+            .map(|version| before.versions[version].current)
+            .any(|generation| own.contains(&generation))
+    };
+    let (here, there) = (
+        &ours.removed_since(theirs) - &ours.members,
+        &theirs.removed_since(ours) - &theirs.members,
+    );
+    let has_returned = |side: &KeyFile| {
+        let mut removals = side.removals.iter();
+        removals.any(|(_, name)| side.members.contains(name))
+    };
+    vec![
+        (
+            MERGE_STATES,
+            has_own_state(ours, theirs) && has_own_state(theirs, ours),
+        ),
+        (
+            MERGE_REMOVALS,
+            !here.is_disjoint(&theirs.members) && !there.is_disjoint(&ours.members),
+        ),
+        (MERGE_RETIREMENT, ours.retired != theirs.retired),
+        (
+            "merge: someone was removed and added again",
+            has_returned(ours) || has_returned(theirs),
+        ),
+        ("merge: conflict", true),
+    ]
+}

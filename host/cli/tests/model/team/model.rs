@@ -1,0 +1,178 @@
+//! What the key files and the states should be at one moment. Nothing here runs a program.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::case::{Actor, Forgery, Name, PEOPLE, Repository};
+use super::key_file::{Generation, KeyFile, Names, Version};
+use crate::case::WORKSPACES;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct StateId {
+    pub(crate) module: usize,
+    pub(crate) workspace: usize,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct State {
+    /// The key file that encrypted it, unless it was forged without a team secret.
+    pub(crate) version: Option<Version>,
+    pub(crate) forgery: Option<Forgery>,
+    /// The number that the state holds as an output.
+    pub(crate) revision: usize,
+    /// The time of the last write. The file's bytes must not change unless this does.
+    pub(crate) written: usize,
+    /// Who was removed before any write of the state, and was not added again.
+    pub(crate) excluded: Names,
+}
+
+/// The only reasons for which a command may fail.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Refusal {
+    NotMember,
+    SelfRemoval,
+    /// The state's generation descends from the checkout's current one.
+    Newer,
+    Forked,
+    Retired,
+    Forged,
+    /// The plan, or for `status` and `retire` a state, has an accepted but earlier generation.
+    Earlier,
+    /// The key file does not extend the base of `team verify`.
+    Diverged,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Model {
+    pub(crate) repository: Repository,
+    pub(crate) versions: Vec<KeyFile>,
+    /// By checkout, then by team.
+    pub(crate) checkouts: Vec<Vec<Version>>,
+    pub(crate) states: BTreeMap<StateId, State>,
+    /// The removals that no `add` has followed in any checkout.
+    pub(crate) departures: BTreeSet<(Generation, Name)>,
+    pub(crate) time: usize,
+}
+
+impl Model {
+    pub(crate) fn new(repository: &Repository) -> Self {
+        let teams = 0..repository.teams().len();
+        // A nested team lacks one of its parent's members.
+        let file = |team| KeyFile::new(team, team, &PEOPLE[..3 - team]);
+        Self {
+            repository: repository.clone(),
+            versions: teams.clone().map(file).collect(),
+            checkouts: vec![teams.collect(); repository.checkouts],
+            states: BTreeMap::new(),
+            departures: BTreeSet::new(),
+            time: 0,
+        }
+    }
+
+    pub(crate) fn file(&self, checkout: usize, team: usize) -> &KeyFile {
+        &self.versions[self.checkouts[checkout][team]]
+    }
+
+    pub(crate) fn team_of(&self, id: StateId) -> usize {
+        self.repository.modules[id.module].team
+    }
+
+    pub(crate) fn is_member(&self, actor: Actor, team: usize) -> bool {
+        self.file(actor.checkout, team)
+            .members
+            .contains(actor.person)
+    }
+
+    /// Every place where a state can be, whether or not one exists.
+    pub(crate) fn locations(&self) -> Vec<StateId> {
+        let mut locations = Vec::new();
+        for (module, details) in self.repository.modules.iter().enumerate() {
+            let workspaces = 0..=usize::from(details.has_workspaces);
+            locations.extend(workspaces.map(|workspace| StateId { module, workspace }));
+        }
+        locations
+    }
+
+    pub(crate) fn states_of(&self, team: usize) -> impl Iterator<Item = StateId> {
+        self.states
+            .keys()
+            .copied()
+            .filter(move |id| self.team_of(*id) == team)
+    }
+
+    pub(crate) fn name(&self, id: StateId) -> String {
+        let directory = self.repository.directory(id.module);
+        format!(
+            "the state of {directory} in workspace {}",
+            WORKSPACES[id.workspace]
+        )
+    }
+
+    /// The first invariant: how a command was started is not an argument of this function.
+    pub(crate) fn write(&mut self, checkout: usize, id: StateId, revision: usize) {
+        let version = self.checkouts[checkout][self.team_of(id)];
+        let departures = self
+            .departures
+            .intersection(&self.versions[version].removals);
+        let mut excluded: Names = departures.map(|(_, name)| *name).collect();
+        excluded.extend(self.states.get(&id).iter().flat_map(|old| &old.excluded));
+        let state = State {
+            version: Some(version),
+            forgery: None,
+            revision,
+            written: self.time,
+            excluded,
+        };
+        self.states.insert(id, state);
+    }
+
+    /// Ends the guarantees of a removal, because someone added the name again.
+    pub(crate) fn readmit(&mut self, team: usize, name: Name) {
+        self.departures.retain(|(generation, other)| {
+            (self.versions[*generation].team, *other) != (team, name)
+        });
+        for (id, state) in &mut self.states {
+            if self.repository.modules[id.module].team == team {
+                state.excluded.remove(name);
+            }
+        }
+    }
+
+    /// The recipients of the recovery entry, and the members of any file that has the secret.
+    pub(crate) fn readers(&self, version: Version) -> Names {
+        let writer = &self.versions[version];
+        let files = self.versions.iter();
+        let files = files.filter(|file| file.generations.contains(&writer.current));
+        &files.flat_map(|file| file.members.clone()).collect() | &writer.names()
+    }
+
+    /// Why the actor cannot read or create the state.
+    pub(crate) fn refusal(&self, actor: Actor, id: StateId) -> Option<Refusal> {
+        if !self.is_member(actor, self.team_of(id)) {
+            return Some(Refusal::NotMember);
+        }
+        self.mismatch(actor.checkout, id)
+            .filter(|reason| *reason != Refusal::Earlier)
+    }
+
+    /// Why the state, if it exists, is not on the checkout's current generation.
+    pub(crate) fn mismatch(&self, checkout: usize, id: StateId) -> Option<Refusal> {
+        let Some(version) = self.states.get(&id)?.version else {
+            return Some(Refusal::Forged);
+        };
+        let (file, writer) = (
+            self.file(checkout, self.team_of(id)),
+            &self.versions[version],
+        );
+        if writer.current == file.current {
+            None
+        } else if file.retired.contains(&writer.current) {
+            Some(Refusal::Retired)
+        } else if file.generations.contains(&writer.current) {
+            Some(Refusal::Earlier)
+        } else if writer.generations.contains(&file.current) {
+            Some(Refusal::Newer)
+        } else {
+            Some(Refusal::Forked)
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Turns a case into concrete actions, each with its outcome and the model that must hold after it.
+
+mod apply;
+mod plant;
+mod team;
+
+use super::case::{Actor, Case, Change, Operation, Step};
+use super::key_file::Version;
+use super::model::{Model, Refusal, StateId};
+use crate::model::OPERATOR;
+
+pub(crate) use apply::{Launch, Verb};
+pub(crate) use plant::Plant;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Stage {
+    pub(crate) actor: Actor,
+    pub(crate) action: Action,
+    pub(crate) refusal: Option<Refusal>,
+    pub(crate) model: Model,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Action {
+    Create,
+    Tofu(Launch),
+    Rekey,
+    Status,
+    Change {
+        team: usize,
+        change: Change,
+    },
+    Retire {
+        team: usize,
+    },
+    Verify {
+        team: usize,
+        base: Version,
+    },
+    /// Runs `git merge`, and `team merge` for each team in `conflicts`.
+    Pull {
+        from: usize,
+        conflicts: Vec<usize>,
+    },
+    Plant(Plant),
+    /// Puts back the state that the last forgery replaced.
+    Restore(StateId),
+}
+
+struct Planner {
+    model: Model,
+    stages: Vec<Stage>,
+}
+
+pub(crate) fn plan(case: &Case) -> Vec<Stage> {
+    let mut planner = Planner {
+        model: Model::new(&case.repository),
+        stages: Vec::new(),
+    };
+    planner.push(operator(0), Action::Create, None);
+    for step in &case.steps {
+        planner.step(*step);
+    }
+    let last = case.steps.last().map_or(0, |step| step.actor.checkout);
+    planner.status(last % case.repository.checkouts);
+    planner.stages
+}
+
+pub(crate) fn operator(checkout: usize) -> Actor {
+    Actor {
+        person: OPERATOR,
+        checkout,
+    }
+}
+
+impl Planner {
+    fn push(&mut self, actor: Actor, action: Action, refusal: Option<Refusal>) {
+        let model = self.model.clone();
+        self.stages.push(Stage {
+            actor,
+            action,
+            refusal,
+            model,
+        });
+        self.model.time += 1;
+    }
+
+    fn step(
+        &mut self,
+        Step {
+            mut actor,
+            slot,
+            operation,
+        }: Step,
+    ) {
+        let repository = &self.model.repository;
+        let (module, checkouts) = (repository.module_in(slot), repository.checkouts);
+        let team = repository.modules[module].team;
+        actor.checkout %= checkouts;
+        match operation {
+            Operation::Apply(apply) => self.apply(actor, module, apply),
+            Operation::Change(change) => self.change(actor, team, change),
+            Operation::Rekey => self.rekey(actor),
+            Operation::Retire => self.retire(actor, team),
+            Operation::Pull(from) => self.pull(actor, from % checkouts),
+            Operation::Verify => self.verify(actor, team),
+            Operation::SavedPlan(apply, change) => self.saved_plan(actor, module, apply, change),
+            Operation::Plant(forgery, probe, apply) => {
+                self.plant(actor.checkout, module, forgery, probe, apply);
+            }
+        }
+    }
+
+    /// Moves every state that the actor can read, and fails if there is another.
+    fn rekey(&mut self, mut actor: Actor) {
+        let model = &mut self.model;
+        // It is not specified whether a module without a state needs its key.
+        let is_unclear = |team| !model.is_member(actor, team) && model.states_of(team).count() == 0;
+        if (0..model.repository.teams().len()).any(is_unclear) {
+            actor.person = OPERATOR;
+        }
+        let mut refusal = None;
+        for (id, state) in model.states.clone() {
+            match model.refusal(actor, id) {
+                None => model.write(actor.checkout, id, state.revision),
+                reason => refusal = reason,
+            }
+        }
+        self.push(actor, Action::Rekey, refusal);
+    }
+
+    /// `status` is the most expensive check, so only merges, forgeries and the end have one.
+    fn status(&mut self, checkout: usize) {
+        if self
+            .stages
+            .last()
+            .is_some_and(|last| last.action == Action::Status)
+        {
+            return;
+        }
+        let mut states = self.model.states.keys();
+        let refusal = states.find_map(|id| self.model.mismatch(checkout, *id));
+        self.push(operator(checkout), Action::Status, refusal);
+    }
+}

@@ -1,0 +1,217 @@
+//! Performs the actions of a plan with the real programs, and compares each result with the model.
+
+mod forge;
+mod key_files;
+mod states;
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use super::case::{Actor, OUTSIDER, PEOPLE, RECOVERY_KEYS, Start};
+use super::commands::{self, GIT};
+use super::files::{self, KEY_FILE};
+use super::key_file::Generation;
+use super::model::{Model, StateId};
+use super::oracle::Oracle;
+use super::plan::{Action, Launch, Stage};
+use crate::failure::{Checked, Counterexample, ensure};
+use crate::identities::Identities;
+use crate::model::OPERATOR;
+use crate::sandbox::{Output, Sandbox};
+use crate::transcript::Transcript;
+
+struct World {
+    sandbox: Sandbox,
+    oracle: Oracle,
+    transcript: Transcript,
+    /// The text of every key file, by version.
+    versions: Vec<String>,
+    generation_ids: BTreeMap<Generation, String>,
+    /// The bytes of each state, by its time of writing.
+    written: BTreeMap<(StateId, usize), Vec<u8>>,
+}
+
+pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
+    let mut world = World::new();
+    for (index, stage) in stages.iter().enumerate() {
+        if let Err(failure) = world.perform(stage) {
+            return Err(Counterexample {
+                stages: stages[..=index].to_vec(),
+                failure,
+                transcript: world.transcript,
+            });
+        }
+    }
+    Ok(())
+}
+
+impl World {
+    fn new() -> Self {
+        let sandbox = Sandbox::new();
+        let names = [&PEOPLE[..], &RECOVERY_KEYS, &[OUTSIDER]].concat();
+        let owned = names.iter().map(|name| (*name).to_owned()).collect();
+        let identities = Identities::generate(&sandbox.identities(), owned);
+        for name in names {
+            let path = sandbox.identities().join(format!("{name}.pub"));
+            fs::write(path, format!("{}\n", identities.recipient(name)))
+                .expect("write a public key");
+        }
+        fs::create_dir(sandbox.root.join("versions")).expect("create a directory");
+        Self {
+            sandbox,
+            oracle: Oracle::new(identities),
+            transcript: Transcript::default(),
+            versions: Vec::new(),
+            generation_ids: BTreeMap::new(),
+            written: BTreeMap::new(),
+        }
+    }
+
+    fn perform(&mut self, stage: &Stage) -> Checked {
+        let Stage {
+            actor,
+            action,
+            model,
+            ..
+        } = stage;
+        self.enter(actor.checkout);
+        let team_command =
+            |team: &usize, arguments: &str| commands::team(&model.repository, *team, arguments);
+        match action {
+            Action::Create => self.create(model)?,
+            Action::Tofu(launch) => self.tofu(stage, launch)?,
+            Action::Rekey => self.expect(stage, "keyhost rekey")?,
+            Action::Status => self.status(stage)?,
+            Action::Change { team, change } => {
+                self.expect(
+                    stage,
+                    &team_command(team, &commands::change_arguments(*change)),
+                )?;
+            }
+            Action::Retire { team } => self.expect(stage, &team_command(team, "retire"))?,
+            Action::Verify { team, base } => {
+                let arguments = format!("verify --base - <{}", commands::archived(*base));
+                self.expect(stage, &team_command(team, &arguments))?;
+                // A check that passes is not part of the story.
+                self.transcript.lines.pop();
+            }
+            Action::Pull { from, conflicts } => self.pull(stage, *from, conflicts)?,
+            Action::Plant(plant) => self.plant(stage, plant)?,
+            Action::Restore(id) => self.restore(model, *id),
+        }
+        self.check_key_files(model)?;
+        self.check_states(model)?;
+        // An apply with the block itself shows nothing new about the block.
+        let is_plain = matches!(action, Action::Tofu(launch) if launch.start == Start::Plain);
+        if !is_plain {
+            self.check_blocks(model)?;
+        }
+        if matches!(
+            action,
+            Action::Change { .. } | Action::Retire { .. } | Action::Pull { .. }
+        ) {
+            self.commit();
+        }
+        Ok(())
+    }
+
+    fn enter(&mut self, checkout: usize) {
+        let name = files::checkout_name(checkout);
+        if !self.sandbox.checkout.ends_with(&name) {
+            self.transcript.comment(&format!("in {name}"));
+            self.sandbox.checkout = self.sandbox.root.join(name);
+        }
+    }
+
+    fn shell(&mut self, actor: Actor, command: &str) -> Output {
+        match actor.person {
+            OPERATOR => self.transcript.run(&self.sandbox, command),
+            other => self
+                .transcript
+                .run(&self.sandbox, &commands::as_person(other, command)),
+        }
+    }
+
+    /// Runs a command that must fail exactly if the stage has a refusal.
+    fn expect(&mut self, stage: &Stage, command: &str) -> Checked {
+        let succeeded = self.shell(stage.actor, command).succeeded;
+        check_outcome(stage, succeeded)
+    }
+
+    fn commit(&self) {
+        self.sandbox.prepare(&format!(
+            "git add --all && {GIT} commit -q --allow-empty -m Update"
+        ));
+    }
+
+    fn create(&mut self, model: &Model) -> Checked {
+        let repository = &model.repository;
+        let files = files::render(repository, &self.sandbox.backend(), &self.oracle.identities);
+        self.sandbox.prepare("git init -q");
+        self.sandbox.write(&files);
+        let teams = model.versions.iter().map(|file| {
+            let init = commands::team(
+                repository,
+                file.team,
+                &commands::init_arguments(&file.members),
+            );
+            format!("mkdir -p {} && {init}", repository.teams()[file.team])
+        });
+        let modules = (0..repository.modules.len())
+            .filter_map(|module| commands::prepare_module(repository, module));
+        for command in teams.chain(modules) {
+            let output = self.transcript.run(&self.sandbox, &command);
+            ensure!(output.succeeded, UnexpectedFailure, "the setup failed");
+        }
+        self.commit();
+        // Unlike a clone, a copy is initialized. A later `init` would read the default workspace.
+        for checkout in 1..repository.checkouts {
+            self.sandbox
+                .prepare(&format!("cp -R . ../{}", files::checkout_name(checkout)));
+        }
+        Ok(())
+    }
+
+    fn tofu(&mut self, stage: &Stage, launch: &Launch) -> Checked {
+        self.expect(stage, &commands::tofu(&stage.model, launch))?;
+        ensure!(
+            stage.refusal.is_none() || !self.transcript.changed_a_resource(),
+            SideEffect,
+            "the refusal came after a resource had changed"
+        );
+        Ok(())
+    }
+
+    fn pull(&mut self, stage: &Stage, from: usize, conflicts: &[usize]) -> Checked {
+        let (repository, from) = (&stage.model.repository, files::checkout_name(from));
+        let merge = format!("git fetch -q ../{from} && {GIT} merge -q --no-edit FETCH_HEAD");
+        let is_clean = self.transcript.run(&self.sandbox, &merge).succeeded;
+        ensure!(
+            is_clean == conflicts.is_empty(),
+            WrongKeyFile,
+            "Git must report a conflict exactly if both sides changed a {KEY_FILE}"
+        );
+        let succeeded = conflicts.iter().all(|team| {
+            self.shell(stage.actor, &commands::team(repository, *team, "merge"))
+                .succeeded
+        });
+        check_outcome(stage, succeeded)?;
+        if !succeeded {
+            self.transcript.run(&self.sandbox, "git reset -q --hard");
+        }
+        Ok(())
+    }
+}
+
+fn check_outcome(stage: &Stage, succeeded: bool) -> Checked {
+    if let Some(refusal) = stage.refusal {
+        ensure!(
+            !succeeded,
+            MissingRefusal,
+            "the command must be refused: {refusal:?}"
+        );
+    } else {
+        ensure!(succeeded, UnexpectedFailure, "the command failed");
+    }
+    Ok(())
+}
