@@ -182,3 +182,11 @@ fn old_plans_and_copied_metadata_are_refused() {
         (961, team::coverage::WORKSPACE),
     ]);
 }
+
+#[test]
+fn a_member_of_another_checkout_is_reported() {
+    run_fixed::<Team>(&[
+        (626, team::coverage::UNLISTED_READER),
+        (626, team::coverage::RETIRE_UNLISTED),
+    ]);
+}

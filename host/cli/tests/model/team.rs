@@ -7,7 +7,8 @@
 //! 5. Once a state has been written after a removal, the removed person never reads it again.
 //! 6. A planted state is refused and fails `status --check`. The exception is a former member's
 //!    forgery before `retire`, which only fails `status --check`.
-//! 7. `retire` succeeds exactly if every state of its key file is on the current generation.
+//! 7. `retire` succeeds exactly if every state of its key file is on the current generation,
+//!    and lists only members that the file has.
 //! 8. A merged key file has the secrets, removals and retirements of both sides.
 
 mod case;

@@ -28,8 +28,10 @@ pub(crate) const FORMER_ACCEPTED: &str = "planted: former member, before retire"
 pub(crate) const FORMER_RETIRED: &str = "planted: former member, after retire";
 pub(crate) const STALE_REKEY: &str = "rekey: refused, newer or forked generation";
 pub(crate) const REKEY_RECOVERY: &str = "rekey: to a new recovery key";
+pub(crate) const UNLISTED_READER: &str = "status: fails, member of another checkout";
 pub(crate) const RETIRE: &str = "retire: succeeds";
 pub(crate) const RETIRE_EARLIER: &str = "retire: refused, earlier generation";
+pub(crate) const RETIRE_UNLISTED: &str = "retire: refused, member of another checkout";
 pub(crate) const MERGE_STATES: &str = "merge: both sides have written states";
 pub(crate) const MERGE_REMOVALS: &str = "merge: both sides have removed someone";
 pub(crate) const MERGE_RETIREMENT: &str = "merge: one side has retired a generation";
@@ -52,6 +54,7 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
             Action::Status => vec![
                 ("status: passes", refusal.is_none()),
                 ("status: fails", refusal.is_some()),
+                (UNLISTED_READER, refusal == Some(Refusal::UnlistedReader)),
             ],
             Action::Change { change, .. } => vec![(self::change(*change, refusal), true)],
             Action::Retire { .. } => retire(before, stage),
@@ -191,6 +194,7 @@ fn retire(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
             RETIRE,
             model.versions.len() > before.versions.len() && !model.states.is_empty(),
         ),
+        (RETIRE_UNLISTED, *refusal == Some(Refusal::UnlistedReader)),
         (RETIRE_EARLIER, *refusal == Some(Refusal::Earlier)),
         (
             "retire: refused, planted state",

@@ -37,6 +37,8 @@ pub(crate) enum Refusal {
     Forged,
     /// The plan, or for `status` and `retire` a state, has an accepted but earlier generation.
     Earlier,
+    /// For `status` and `retire`: the state lists a member whom only another checkout added.
+    UnlistedReader,
     /// The key file does not extend the base of `team verify`.
     Diverged,
 }
@@ -152,6 +154,17 @@ impl Model {
         }
         self.mismatch(actor.checkout, id)
             .filter(|reason| *reason != Refusal::Earlier)
+    }
+
+    /// Why the state must fail `status --check` and block `retire`.
+    pub(crate) fn problem(&self, checkout: usize, id: StateId) -> Option<Refusal> {
+        self.mismatch(checkout, id).or_else(|| {
+            let writer = &self.versions[self.states.get(&id)?.version?];
+            let is_listed = writer
+                .members
+                .is_subset(&self.file(checkout, writer.team).members);
+            (!is_listed).then_some(Refusal::UnlistedReader)
+        })
     }
 
     /// Why the state, if it exists, is not on the checkout's current generation.

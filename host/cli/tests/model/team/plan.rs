@@ -139,7 +139,7 @@ impl Planner {
             return;
         }
         let mut states = self.model.states.keys();
-        let refusal = states.find_map(|id| self.model.mismatch(checkout, *id));
+        let refusal = states.find_map(|id| self.model.problem(checkout, *id));
         self.push(operator(checkout), Action::Status, refusal);
     }
 }

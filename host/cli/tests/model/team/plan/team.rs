@@ -31,10 +31,10 @@ impl Planner {
 
     pub(super) fn retire(&mut self, actor: Actor, team: usize) {
         let model = &self.model;
-        let mismatch = model
+        let problem = model
             .states_of(team)
-            .find_map(|id| model.mismatch(actor.checkout, id));
-        let refusal = self.membership(actor, team).or(mismatch);
+            .find_map(|id| model.problem(actor.checkout, id));
+        let refusal = self.membership(actor, team).or(problem);
         let retired = model
             .file(actor.checkout, team)
             .after_retire(model.versions.len());

@@ -10,7 +10,7 @@ use super::{World, check_outcome};
 use crate::case::WORKSPACES;
 use crate::failure::{Checked, ensure};
 use crate::team::case::Kind;
-use crate::team::model::{Model, Refusal, State, StateId};
+use crate::team::model::{Model, State, StateId};
 use crate::team::plan::Stage;
 use crate::team::{commands, files};
 use crate::world::report::location;
@@ -132,14 +132,14 @@ impl World {
                 "{name} has {} entries",
                 own.len()
             );
-            let (entry, mismatch) = (own[0], model.mismatch(stage.actor.checkout, *id));
+            let (entry, problem) = (own[0], model.problem(stage.actor.checkout, *id));
             ensure!(
-                entry["matches"] == mismatch.is_none(),
+                entry["matches"] == problem.is_none(),
                 WrongReport,
-                "the mismatch of {name} is {mismatch:?}, but its entry is {entry}"
+                "the problem of {name} is {problem:?}, but its entry is {entry}"
             );
             ensure!(
-                entry["error"].is_null() || !matches!(mismatch, None | Some(Refusal::Earlier)),
+                entry["error"].is_null() || model.refusal(stage.actor, *id).is_some(),
                 Unreadable,
                 "status cannot read {name}"
             );
