@@ -128,6 +128,14 @@ impl Global {
         })
     }
 
+    /// The configuration for a command that touches no state, so that only its options set variables.
+    pub(crate) fn load_config_without_state(&self) -> anyhow::Result<Config> {
+        let inputs = self.inputs()?;
+        self.load_config_by(&inputs, |path, is_found| {
+            unit::load_config_without_state(path, is_found, &inputs, &self.workspace())
+        })
+    }
+
     /// The variables and `TF_ENCRYPTION`, from the environment and the command line.
     pub(crate) fn inputs(&self) -> anyhow::Result<Inputs> {
         Ok(Inputs {

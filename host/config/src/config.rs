@@ -282,8 +282,8 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] where a program or a file does not give its secret.
     pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
-        let is_needed = |name: &str| !self.is_only_for_members(name);
-        let variables = self.evaluator().variables(is_needed)?;
+        let skipped = self.variables_of_members();
+        let variables = self.evaluator().variables(|name| !skipped.contains(name))?;
         let json = |(name, value)| Some((name, serde_json::to_value(&value).ok()?));
         Ok(variables.into_iter().filter_map(json).collect())
     }

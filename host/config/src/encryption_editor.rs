@@ -25,9 +25,8 @@ impl EncryptionEditor {
 
     /// The source text of an attribute with its name, in the key provider or method at `address`.
     pub fn attribute(&self, address: &str, name: &str) -> Option<String> {
-        let (body, parts) = (self.text.parse().ok()?, Vec::from_iter(address.split('.')));
-        let mut blocks = encryption(&body)?.body.get_blocks(parts.first()?);
-        let block = blocks.find(|block| block.has_exact_labels(&parts[1..]))?;
+        let body = self.text.parse().ok()?;
+        let block = declaration(&body, address)?;
         let span = block.body.get_attribute(name)?.span()?;
         Some(self.text[span].replace('\r', ""))
     }
@@ -65,22 +64,47 @@ impl EncryptionEditor {
             }
             Some(replace(text, old, method))
         })?;
-        self.remove_fallbacks(name)?;
-        let fallback = format!("fallback {{\n  {}\n}}", fallback.replace('\n', "\n  "));
-        self.edit(|text, body| append(text, target(body, name)?, &fallback))
+        self.replace_fallback(name, Some(fallback_block(&fallback)))
     }
 
-    /// Leaves a target only its first method.
+    /// Replaces a target's fallbacks with these methods.
     ///
     /// # Errors
     /// [`ConfigError`] if the target is not in this file.
-    pub fn remove_fallbacks(&mut self, name: &TargetName) -> Result<(), ConfigError> {
+    pub fn set_fallbacks(
+        &mut self,
+        name: &TargetName,
+        methods: &[&str],
+    ) -> Result<(), ConfigError> {
+        let block = methods.iter().rfold(None, |inner, method| {
+            let inner = inner.map_or(String::new(), |block| format!("\n{block}"));
+            Some(fallback_block(&format!("method = {method}{inner}")))
+        });
+        self.replace_fallback(name, block)
+    }
+
+    fn replace_fallback(
+        &mut self,
+        name: &TargetName,
+        block: Option<String>,
+    ) -> Result<(), ConfigError> {
         self.edit(
             |text, body| match target(body, name)?.body.get_blocks("fallback").next() {
                 Some(fallback) => delete(text, fallback.span()?),
                 None => Some(text.to_owned()),
             },
-        )
+        )?;
+        block.map_or(Ok(()), |block| {
+            self.edit(|text, body| append(text, target(body, name)?, &block))
+        })
+    }
+
+    /// Deletes the key provider or method at `address`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if it is not in this file.
+    pub fn remove(&mut self, address: &str) -> Result<(), ConfigError> {
+        self.edit(|text, body| delete(text, declaration(body, address)?.span()?))
     }
 
     /// Returns the edited text.
@@ -100,10 +124,21 @@ impl EncryptionEditor {
     }
 }
 
+fn fallback_block(contents: &str) -> String {
+    format!("fallback {{\n  {}\n}}", contents.replace('\n', "\n  "))
+}
+
 fn encryption(body: &Body) -> Option<&Block> {
     let nested = body.get_blocks("terraform").map(|block| &block.body);
     let mut bodies = [body].into_iter().chain(nested);
     bodies.find_map(|body| body.get_blocks("encryption").next())
+}
+
+fn declaration<'a>(body: &'a Body, address: &str) -> Option<&'a Block> {
+    let parts = Vec::from_iter(address.split('.'));
+    let (kind, labels) = parts.split_first()?;
+    let mut blocks = encryption(body)?.body.blocks();
+    blocks.find(|block| block.has_ident(kind) && block.has_exact_labels(labels))
 }
 
 fn target<'a>(body: &'a Body, name: &TargetName) -> Option<&'a Block> {

@@ -75,6 +75,10 @@ impl Scope {
         self.known.variables.contains_key(name)
     }
 
+    pub(super) fn variable_names(&self) -> impl Iterator<Item = &str> {
+        self.known.variables.keys().map(String::as_str)
+    }
+
     pub(super) fn source(&self, variable: &str) -> Option<&SecretSource> {
         let (source, _) = self.known.variables.get(variable)?.source.as_ref()?;
         Some(source)

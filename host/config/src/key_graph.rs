@@ -57,16 +57,38 @@ impl Config {
         varying.map(|attribute| attribute.name.as_str()).collect()
     }
 
-    /// Whether only blocks that can be no more than members of a team key use a variable.
-    pub(super) fn is_only_for_members(&self, variable: &str) -> bool {
-        let uses = |address: &&Address| {
-            let mut attributes = self.attributes(address);
-            attributes.any(|it| self.evaluator().has_variable(&it.value, variable))
+    /// Whether an attribute of a block refers to a variable.
+    pub fn attribute_uses(&self, address: &Address, name: &str, variable: &str) -> bool {
+        let mut attributes = self.attributes(address);
+        attributes.any(|it| it.name == name && self.evaluator().has_variable(&it.value, variable))
+    }
+
+    /// The addresses of the blocks that take their keys directly from a provider.
+    pub fn users_of(&self, provider: &Address) -> Vec<String> {
+        let plugins = (self.blocks.iter()).map(|(address, it)| (address.to_string(), &it.block));
+        let methods = (self.encryption.iter()).map(|(name, (block, _))| (name.clone(), block));
+        let users = plugins.chain(methods).filter(|(_, block)| {
+            let mut attributes = block.body.attributes.iter();
+            attributes.any(|it| reference::address(&it.value).as_ref() == Some(provider))
+        });
+        users.map(|(name, _)| name).collect()
+    }
+
+    /// The variables that only blocks use which can be no more than members of a team key.
+    pub(super) fn variables_of_members(&self) -> BTreeSet<&str> {
+        let has_team = self.blocks.keys().any(|address| address.kind() == "team");
+        let Some(Ok(used)) = has_team.then(|| self.providers_in_use()) else {
+            return BTreeSet::new();
         };
-        let mut users = self.blocks.keys().filter(uses).peekable();
-        self.blocks.keys().any(|address| address.kind() == "team")
-            && users.peek().is_some()
-            && (self.providers_in_use()).is_ok_and(|used| users.all(|it| !used.contains(it)))
+        let is_only_for_members = |variable: &&str| {
+            let uses = |address: &&Address| {
+                let mut attributes = self.attributes(address);
+                attributes.any(|it| self.evaluator().has_variable(&it.value, variable))
+            };
+            let mut users = self.blocks.keys().filter(uses).peekable();
+            users.peek().is_some() && users.all(|address| !used.contains(address))
+        };
+        (self.scope.variable_names().filter(is_only_for_members)).collect()
     }
 
     fn attributes(&self, address: &Address) -> impl Iterator<Item = &Attribute> + use<'_> {

@@ -48,6 +48,9 @@ pub struct Status {
     #[doc(hidden)]
     #[serde(skip)]
     pub fallback_problems: usize,
+    /// Whether a fallback or another configuration decrypted it.
+    #[serde(skip)]
+    pub(crate) has_other_key: bool,
 }
 
 /// The team key of a state. Its age and SSH members are among the state's recipients.
@@ -126,7 +129,11 @@ impl Module<'_> {
                 format!("a configured key cannot read it; replace or remove that key\n  {reason}")
             }));
             if let Some(team) = providers.team_behind(address) {
-                status.add_team(&*providers.team(&team)?);
+                let team = providers.team(&team)?;
+                status.add_team(&team);
+                status
+                    .problems
+                    .extend(providers.changed_age_members(&team)?);
             }
         }
         Ok(status)
@@ -160,6 +167,7 @@ impl Module<'_> {
             problems: Vec::from_iter(read.failure.clone()),
             location,
             key_versions: key_versions(&read.stored),
+            has_other_key: matches!(read.method, Some((_, false))),
             ..Status::default()
         };
         Ok((status, read))

@@ -1,13 +1,17 @@
 //! The workflows behind `keyhost team`. They are for that program, and not part of the stable API.
 
 mod changes;
+mod cleanup;
 mod draft;
 mod edit;
+mod git;
 mod merge;
 mod new_member;
+mod remove;
 mod retire;
 mod setup;
 mod summary;
+mod users;
 mod verify;
 
 #[cfg(all(test, feature = "age"))]
@@ -29,13 +33,13 @@ use crate::key_provider::team::keys::PrivateKeys;
 use crate::key_provider::team::metadata::Stamp;
 
 pub use changes::Outcome;
-pub use edit::Confirm;
+pub use cleanup::Cleanup;
 pub use new_member::NewMember;
+pub use remove::Confirm;
 pub use retire::Retirement;
-pub use setup::{Setup, is_convertible};
+pub use setup::{Setup, consequences, is_convertible};
 pub use summary::{GenerationSummary, KeySummary, Summary};
 
-pub use crate::key_provider::team::FILE_NAME;
 pub use crate::key_provider::team::file::MAXIMUM_SIZE;
 pub use crate::key_provider::team::unlock::Unlocked;
 
@@ -78,6 +82,17 @@ impl<'a> TeamKey<'a> {
     fn new(providers: &'a KeyProviders<'a>, address: &Address) -> Result<Self> {
         let block = providers.team_block(address)?;
         Ok(Self { providers, block })
+    }
+
+    /// Whether the block stands for several files, chosen by a variable or the workspace.
+    pub fn varies(&self) -> bool {
+        let config = self.providers.config;
+        (config.varying_attributes(&self.block.address)).contains(&"file")
+    }
+
+    /// Whether a variable chooses the file.
+    pub fn depends_on(&self, variable: &str) -> bool {
+        (self.providers.config).attribute_uses(&self.block.address, "file", variable)
     }
 
     /// The key file.

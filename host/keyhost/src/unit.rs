@@ -26,4 +26,5 @@ pub use error::UnitError;
 #[doc(hidden)]
 pub use standalone::{
     enclosing_config, find_config, has_enclosing_files, load_config, load_config_for_tofu,
+    load_config_without_state,
 };

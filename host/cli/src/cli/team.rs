@@ -33,7 +33,7 @@ pub(crate) enum TeamCommand {
     Add(TeamAdd),
     /// Remove members or recovery keys, and start a new generation
     Remove {
-        /// A name, a fingerprint or key_provider.TYPE.NAME
+        /// A name, a fingerprint, a public key, a .pub file or key_provider.TYPE.NAME
         #[arg(required = true, value_name = "NAME")]
         names: Vec<String>,
         #[command(flatten)]
@@ -86,7 +86,7 @@ pub(crate) struct TeamAdd {
     /// Add them as recovery keys, which starts a new generation
     #[arg(long)]
     pub(crate) recovery: bool,
-    /// The name for the keys [default: that of a .pub file, or else the key's comment]
+    /// The name for the keys, also for existing ones [default: that of a .pub file, or else the key's comment]
     #[arg(long)]
     pub(crate) name: Option<String>,
 }

@@ -115,7 +115,7 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
         if providers.is_only_member(address) {
             report.note(
                 &address.to_string(),
-                "no method uses it; a team key tries it if it is a member",
+                "not checked, because it can only be a member of the team key",
             );
             continue;
         }

@@ -195,7 +195,7 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
 }
 
 /// A text in HCL.
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     in_quotes(&text.replace("${", "$${").replace("%{", "%%{"))
 }
 

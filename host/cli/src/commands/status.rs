@@ -51,7 +51,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     }
     for file in unretired {
         stderr::note(&format!(
-            "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{} team retire`",
+            "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{} team retire` for it",
             global.keyhost()
         ));
     }

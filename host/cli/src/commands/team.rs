@@ -39,7 +39,8 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             }
         }
         TeamCommand::Remove { names, revoked } => {
-            edit(&|key| key.remove(names, &|shared| confirm(revoked, shared)))
+            let names = identify(names)?;
+            edit(&|key| key.remove(&names, &|shared| confirm(revoked, shared)))
         }
         TeamCommand::Rotate => edit(&|key| key.rotate()),
         TeamCommand::Merge { other, revoked } => {
@@ -65,7 +66,7 @@ fn with_key(
     team: &Team,
     work: impl FnOnce(&TeamKey<'_>) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let config = global.load_config()?;
+    let config = global.load_config_without_state()?;
     let providers = providers(global, &config);
     work(&TeamKey::find(&providers, team.key.as_ref())?)
 }
@@ -105,21 +106,54 @@ fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
 
 /// Says what changed, and what to do next.
 fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Result<()> {
-    let (file, keyhost) = (files::shown(key.path()), global.keyhost());
+    let file = files::shown(key.path());
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
     }
+    let keyhost = same_key(global, key);
     let next = match outcome.needs_rekey {
         false => format!("Commit {file}. No state has to change.\n"),
         true => format!(
             "Commit {file}. Once that is merged, move the states to the new generation:
-  {keyhost} rekey
+  {}
 Then stop accepting the earlier ones:
-  {keyhost} team retire
-"
+  {} team retire
+",
+            rekey_command(global, &keyhost),
+            keyhost
         ),
     };
-    files::print(format!("{}\n{next}", changes(key, outcome)))
+    let others = match key.varies() {
+        true => {
+            "the configuration has key files for other workspaces or variables, which did not change\n"
+        }
+        false => "",
+    };
+    files::print(format!("{}{others}\n{next}", changes(key, outcome)))
+}
+
+/// What a command to paste begins with, if it is to use the same key file.
+fn same_key(global: &Global, key: &TeamKey<'_>) -> String {
+    let mut words = global.keyhost();
+    let is_needed = |text: &&String| text.split_once('=').is_some_and(|it| key.depends_on(it.0));
+    for value in global.var.iter().filter(is_needed) {
+        words += &format!(" --var {}", files::in_shell(value.as_ref()));
+    }
+    for file in global.var_file.iter().filter(|_| key.varies()) {
+        words += &format!(" --var-file {}", files::in_shell(file));
+    }
+    words
+}
+
+/// The `rekey` that reaches all modules below the configuration.
+fn rekey_command(global: &Global, keyhost: &str) -> String {
+    let config = global.config_path();
+    match files::parent(&config) {
+        there if there == Path::new(".") || global.named_config().is_some() => {
+            format!("{keyhost} rekey")
+        }
+        there => format!("{keyhost} rekey {}", files::in_shell(there)),
+    }
 }
 
 fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
@@ -143,12 +177,11 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
     for path in arguments {
         // A file's name wins over any other meaning.
         let text = path.to_str().filter(|_| !path.exists()).unwrap_or_default();
-        let is_key = text.contains(" AAAA") || text.starts_with("age1") && !text.contains('.');
         if text.starts_with("key_provider.") {
             let address = Address::parse(PluginKind::KeyProvider, text);
             let address = address.map_err(|error| UsageError(error.to_string()))?;
             members.push(NewMember::provider(address));
-        } else if is_key {
+        } else if is_key(text) {
             members.push(NewMember::key(text)?);
         } else {
             let bytes = files::read_up_to(path, MAXIMUM_SIZE);
@@ -156,6 +189,23 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
         }
     }
     Ok(members)
+}
+
+fn is_key(text: &str) -> bool {
+    text.contains(" AAAA") || text.starts_with("age1") && !text.contains('.')
+}
+
+/// Replaces public keys and `.pub` files by their fingerprints.
+fn identify(arguments: &[String]) -> anyhow::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for text in arguments {
+        let is_file = text.ends_with(".pub") && Path::new(text).is_file();
+        match is_file || is_key(text) {
+            true => names.extend(members(&[text.into()])?.iter().map(NewMember::id)),
+            false => names.push(text.clone()),
+        }
+    }
+    Ok(names)
 }
 
 fn confirm(option: &Revoked, shared: &[String]) -> bool {

@@ -22,6 +22,7 @@ use super::sessions::Agent;
 use crate::error::{Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::DecryptionKey;
+use crate::key_provider::team::metadata::Stamp;
 use crate::method;
 use crate::unit::lookup::Origin;
 use crate::unit::resolver::Unit;
@@ -88,7 +89,7 @@ impl Agent {
             );
             found.plaintext
         };
-        let causes = match self.try_methods(session, call, &candidates, data) {
+        let mut causes = match self.try_methods(session, call, &candidates, data) {
             Ok(found) => return Ok(report(session, found)),
             Err(causes) => causes,
         };
@@ -99,7 +100,12 @@ impl Agent {
         let is_dependency = unit.site.origin == Origin::Dependency;
         let (others, has_skipped) = self.other_sessions(resolved);
         for other in others {
-            if let Ok(found) = self.try_methods(&other, call, &candidates, data) {
+            let result = self.try_methods(&other, call, &candidates, data);
+            if let (Err(more), Keys::WithParents) = (&result, call.keys) {
+                let parent = shown_text::path(other.path());
+                causes.extend(more.iter().map(|cause| format!("{parent}: {cause}")));
+            }
+            if let Ok(found) = result {
                 if call.target == TargetName::State && !is_dependency {
                     let owner = match other.identity() == session.identity() {
                         true if other.config().depends_on_workspace() => {
@@ -116,6 +122,10 @@ impl Agent {
             }
         }
         let mut message = explain(&subject, &config, call, &causes);
+        let has_team_key = candidates.iter().any(|it| Stamp::of(it).is_some());
+        if matches!(call.target, TargetName::Remote(_)) && (has_team_key || session.has_team()) {
+            message += "\nhelp: if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`";
+        }
         if has_skipped && call.target == TargetName::State && call.keys == Keys::Usual {
             let reason = if session.has_team() {
                 "has a team key"

@@ -9,6 +9,7 @@ use super::sessions::Agent;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::team::error::TeamError;
 use crate::readers::Readers;
 use crate::unit::UnitError;
 use crate::unit::caller::Caller;
@@ -38,7 +39,7 @@ impl Agent {
         ));
     }
 
-    /// Applies `refuse_reader_changes` to the metadata that `tofu` has read, under any name.
+    /// Checks the metadata that `tofu` has read for a state, under any name.
     pub(super) fn check_readers(
         &self,
         resolved: &Resolved<'_>,
@@ -49,12 +50,26 @@ impl Agent {
         let address = target
             .ok()
             .and_then(|it| it.methods[0].method.key_provider().cloned());
-        let Some(address) = address.filter(|_| call.target == TargetName::State && !call.is_rekey)
-        else {
+        let Some(address) = address.filter(|_| call.target == TargetName::State) else {
             return Ok(());
         };
         let new = || Ok(self.encryption_key(&session, &address)?.metadata);
-        (session.providers()).check_readers(&address, resolved.caller, stored, new)
+        match call.is_rekey {
+            true if session.has_team() => check_rekey(stored, &new()?),
+            true => Ok(()),
+            false => (session.providers()).check_readers(&address, resolved.caller, stored, new),
+        }
+    }
+}
+
+/// Whoever was a member on another branch has the secret, so a new data key would only hide them.
+fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
+    let (stored, new) = (Readers::of(stored), Readers::of(new));
+    match stored.without(&new).labels().first() {
+        Some(reader) if stored.generation == new.generation => {
+            Err(TeamError::UnlistedReader(reader.clone()).into())
+        }
+        _ => Ok(()),
     }
 }
 
@@ -104,7 +119,7 @@ impl KeyProviders<'_> {
 
     fn blocks_with_setting(&self, address: &Address) -> Vec<Address> {
         let chain = self.config.providers_behind(address).into_iter();
-        let blocks = chain.filter(|it| it.kind() == "age" && self.registered(it).is_some());
+        let blocks = chain.filter(|it| self.is_age(it));
         blocks
             .filter(|it| self.config.has_attribute(it, SETTING))
             .collect()

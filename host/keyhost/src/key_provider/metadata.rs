@@ -92,11 +92,16 @@ fn have(found: &[String]) -> String {
     if found.is_empty() {
         return "no metadata is stored".to_owned();
     }
-    format!(
-        "found only {}\n\
-         help: add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias",
-        listed(found)
-    )
+    let help = match found
+        .iter()
+        .any(|key| key.starts_with("key_provider.team."))
+    {
+        true => "the data has a team key; if this configuration should too, update your checkout",
+        false => {
+            "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias"
+        }
+    };
+    format!("found only {}\nhelp: {help}", listed(found))
 }
 
 /// Metadata keys, fit to be shown; of many the first.

@@ -54,6 +54,11 @@ impl KeyProviders<'_> {
         self.registry.get(address.kind()).filter(|_| !is_replaced)
     }
 
+    /// Whether a block has the built-in type `age`.
+    pub(crate) fn is_age(&self, address: &Address) -> bool {
+        address.kind() == "age" && self.registered(address).is_some()
+    }
+
     /// The metadata keys of the `key_provider "external"` blocks. OpenTofu stores their
     /// metadata inside an `external_data` field.
     pub(crate) fn external_metadata_keys(&self) -> Vec<String> {

@@ -36,7 +36,7 @@ use unlock::Effort;
 pub(crate) const NAME: &str = "team";
 
 /// The default name of the key file.
-pub const FILE_NAME: &str = "keyhost.team";
+const FILE_NAME: &str = "keyhost.team";
 
 pub(super) fn attributes() -> Vec<Attribute> {
     let attribute = |name: &str, kind, description: &str| Attribute {

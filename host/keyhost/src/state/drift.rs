@@ -7,6 +7,7 @@ use serde_json::Value;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::key_provider::team::error::TeamError;
 use crate::readers::Readers;
 use crate::recovery;
 
@@ -61,7 +62,11 @@ impl Drift {
             false => providers.provide(address, &Purpose::Encrypt)?.metadata,
         };
         let configured = match team {
-            Some(team) => providers.team(&team)?.file.contents.readers(),
+            Some(team) => {
+                let team = providers.team(&team)?;
+                providers.check_recovery_block(&team)?;
+                team.file.contents.readers()
+            }
             None => Readers {
                 recovery: recovery::recipients(providers.config)?,
                 ..Readers::of(&new)
@@ -90,9 +95,8 @@ impl Drift {
         {
             // A new member reads through the key file, so only the extra readers matter.
             if stored == current {
-                lines.extend(extra.iter().map(|reader| format!(
-                    "{reader} can read it, but is not in the key file\nhelp: update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
-                )));
+                let unlisted = extra.into_iter().map(TeamError::UnlistedReader);
+                lines.extend(unlisted.map(|error| error.to_string()));
             } else if stored.number < current.number {
                 lines.push(format!(
                     "it uses generation {}, but the current one is {}",

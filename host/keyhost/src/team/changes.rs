@@ -1,9 +1,9 @@
 //! Describes how two versions of a key file differ.
 
-use std::collections::BTreeSet;
+use std::iter;
 
 use crate::file::Warning;
-use crate::key_provider::team::contents::Contents;
+use crate::key_provider::team::contents::{Contents, Holder};
 
 /// The result of a command that may change the key file.
 #[non_exhaustive]
@@ -30,25 +30,23 @@ impl Outcome {
 /// `old` is empty for a new file.
 pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
     let mut lines = Vec::new();
-    let (before, after) = (labels(old), labels(new));
+    let (before, after) = (entries(old), entries(new));
+    let has = |entries: &[Entry], key| entries.iter().any(|(other, _)| other == key);
     for (verb, these, others) in [("added", &after, &before), ("removed", &before, &after)] {
-        let others: BTreeSet<_> = others.iter().collect();
-        let changed = these.iter().filter(|it| !others.contains(it));
-        lines.extend(changed.map(|(_, label)| format!("{verb} {label}")));
+        let changed = these.iter().filter(|(key, _)| !has(others, key));
+        lines.extend(changed.map(|((role, _), holder)| format!("{verb} {role} {holder}")));
     }
-    let is_same_generation = old.generations.last() == new.generations.last();
+    for (key, holder) in &after {
+        let earlier = before.iter().find(|(other, _)| other == key);
+        if let Some((_, earlier)) = earlier.filter(|(_, it)| it.name() != holder.name()) {
+            lines.push(format!("renamed {earlier} to {}", holder.name()));
+        }
+    }
     for provider in new.providers() {
-        let mut earlier = old.providers();
-        match earlier.find(|it| it.address == provider.address) {
-            Some(it) if it.services != provider.services => lines.push(format!(
-                "member {} now gets its key from {}",
-                provider.address,
-                provider.services.join(", ")
-            )),
-            Some(it) if is_same_generation && it.metadata != provider.metadata => {
-                lines.push(format!("renewed member {}", provider.address));
-            }
-            _ => {}
+        let (address, services) = (&provider.address, &provider.services);
+        if (old.providers()).any(|it| it.address == *address && it.services != *services) {
+            let services = services.join(", ");
+            lines.push(format!("member {address} now gets its key from {services}"));
         }
     }
     for generation in new.generations.iter().filter(|_| !old.members.is_empty()) {
@@ -64,10 +62,12 @@ pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
     lines
 }
 
-/// The ID and description of each member and recovery key.
-fn labels(contents: &Contents) -> Vec<(String, String)> {
-    let members = contents.members.iter().map(|it| &it.holder);
-    let members = members.map(|holder| (holder.id(), format!("member {holder}")));
-    let recovery = (contents.recovery.iter()).map(|key| (key.id(), format!("recovery key {key}")));
-    members.chain(recovery).collect()
+/// A member or recovery key, by its role and ID.
+type Entry = ((&'static str, String), Holder);
+
+fn entries(contents: &Contents) -> Vec<Entry> {
+    let roles =
+        iter::repeat_n("member", contents.members.len()).chain(iter::repeat("recovery key"));
+    let entries = roles.zip(contents.holders());
+    (entries.map(|(role, holder)| ((role, holder.id()), holder))).collect()
 }

@@ -1,20 +1,15 @@
 //! Merges two versions of a key file.
 
-use std::ffi::OsString;
-use std::path::Path;
-use std::process::{Command, Stdio};
-
 use keyhost_secrets::secret::Secret;
 
-use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::Draft;
-use super::edit::Confirm;
+use super::remove::Confirm;
+use super::{TeamKey, git};
 use crate::error::{Error, Result};
-use crate::key_provider::team::contents::{Contents, Member};
+use crate::key_provider::team::contents::{Contents, Holder, Member, Removal};
 use crate::key_provider::team::error::{TeamError, refused};
 use crate::key_provider::team::file::KeyFile;
-use crate::unit::caller::canonical;
 
 impl TeamKey<'_> {
     /// Merges another version into the file, and starts a generation. `other` is its contents and
@@ -41,29 +36,37 @@ impl TeamKey<'_> {
         }
         let (one, two) = self.open_both(&ours, &theirs)?;
         let mut draft = merge_generations(&one, &two);
-        let (mut leaving, contents) = (Vec::new(), &mut draft.contents);
-        for (side, other) in [(&one, &two), (&two, &one)] {
-            for member in &side.contents.members {
-                match is_removed(&member.holder.id(), &side.contents, &other.contents) {
+        let (mut leaving, mut dropped, contents) = (Vec::new(), Vec::new(), &mut draft.contents);
+        let sides = [
+            (&one.contents, &two.contents),
+            (&two.contents, &one.contents),
+        ];
+        for (side, other) in sides {
+            for member in &side.members {
+                match is_removed(&member.holder, side, other) {
                     true => leaving.push(member),
                     false => self.keep(&mut contents.members, member, &draft.secrets),
                 }
             }
         }
-        for (side, other) in [(&one, &two), (&two, &one)] {
-            for key in &side.contents.recovery {
-                let id = key.id();
-                if !is_removed(&id, &side.contents, &other.contents)
-                    && contents.ids().all(|known| known != id)
-                {
+        for (side, other) in sides {
+            for key in &side.recovery {
+                let holder = Holder::Key(key.clone());
+                if is_removed(&holder, side, other) {
+                    dropped.push(holder.removal());
+                } else if contents.ids().all(|known| known != key.id()) {
                     contents.recovery.push(key.clone());
                 }
             }
         }
-        // One side may have removed a member and added it again.
+        // One side may have removed a key and added it again.
         leaving.retain(|member| contents.ids().all(|id| id != member.holder.id()));
         self.check_departure(&leaving, &Vec::from_iter(&contents.members), confirm)?;
-        self.start_generation(&mut draft, Vec::new())?;
+        dropped.extend(leaving.iter().map(|member| member.holder.removal()));
+        let recorded = contents.generations.iter().flat_map(|it| &it.removed);
+        let known: Vec<_> = (contents.ids().chain(recorded.map(|it| it.id.clone()))).collect();
+        dropped.retain(|removal| !known.contains(&removal.id));
+        self.start_generation(&mut draft, dropped)?;
         self.commit(&lock, &ours.contents, &draft)
     }
 
@@ -104,23 +107,20 @@ impl TeamKey<'_> {
 
     /// One side of a conflict, from Git's index.
     fn staged(&self, stage: u8, side: &str) -> Result<KeyFile> {
-        let (path, name) = (self.path(), self.block.name());
-        let mut object = OsString::from(format!(":{stage}:./"));
-        object.push(path.file_name().unwrap_or_default());
-        let mut git = Command::new("git");
-        // Git would otherwise run programs that the repository names.
-        git.args(["-c", "core.fsmonitor=false", "cat-file", "blob"])
-            .arg(object);
-        git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
-        git.current_dir(canonical(path.parent().unwrap_or(Path::new(""))));
-        let output = git.stdin(Stdio::null()).output().ok();
-        let output = output.filter(|it| it.status.success()).ok_or_else(|| {
+        let name = self.block.name();
+        // A merge would keep the member whose addition is being reverted.
+        if git::is_reverting(self.path()) {
+            return Err(refused(format!(
+                "a revert cannot undo a change of {name}\nhelp: restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
+            )));
+        }
+        let bytes = git::staged(self.path(), stage).ok_or_else(|| {
             refused(format!(
                 "Git has no merge conflict for {name}\nhelp: restore one version of the file, and pass the other: `keyhost team merge FILE`"
             ))
         })?;
         Ok(KeyFile::parse(
-            &output.stdout,
+            &bytes,
             &format!("{side} version of {name}"),
         )?)
     }
@@ -154,10 +154,12 @@ fn merge_generations(one: &Draft, two: &Draft) -> Draft {
     draft
 }
 
-/// Whether the other side has removed a key in a generation that this side has not seen.
-fn is_removed(id: &str, side: &Contents, other: &Contents) -> bool {
-    other.generations.iter().any(|generation| {
-        generation.removed.iter().any(|removal| removal.id == id)
-            && side.position(&generation.stamp).is_none()
-    })
+/// Whether the other side has removed a key, or everyone of its name, in a generation that this
+/// side has not seen.
+fn is_removed(holder: &Holder, side: &Contents, other: &Contents) -> bool {
+    let Removal { id, name } = holder.removal();
+    let has_name = other.holders().any(|it| it.name() == name);
+    let unseen = (other.generations.iter()).filter(|it| side.position(&it.stamp).is_none());
+    let mut removals = unseen.flat_map(|generation| &generation.removed);
+    removals.any(|removal| removal.id == id || removal.name == name && !has_name)
 }

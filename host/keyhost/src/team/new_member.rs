@@ -22,6 +22,8 @@ pub struct NewMember(pub(super) Candidate);
 #[derive(Clone, Debug)]
 pub(super) enum Candidate {
     Key(NamedKey),
+    /// A key whose name the user chose, which replaces any other that it has.
+    Named(NamedKey),
     Provider(Address),
 }
 
@@ -66,10 +68,10 @@ impl NewMember {
     /// If the name is invalid, or this is a provider.
     pub fn named(self, name: &str) -> Result<Self> {
         match self.0 {
-            Candidate::Key(key) if is_name(name) => {
-                Ok(Self(Candidate::Key(NamedKey::new(name, key.0))))
+            Candidate::Key(key) | Candidate::Named(key) if is_name(name) => {
+                Ok(Self(Candidate::Named(NamedKey::new(name, key.0))))
             }
-            Candidate::Key(_) => Err(refused(format!(
+            Candidate::Key(_) | Candidate::Named(_) => Err(refused(format!(
                 "the name is invalid\nhelp: use up to {MAXIMUM_NAME_LENGTH} letters, digits and characters of @._+-"
             ))),
             Candidate::Provider(address) => Err(refused(format!(
@@ -92,9 +94,9 @@ impl NewMember {
     }
 
     /// A key's fingerprint, or a provider's address.
-    pub(super) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         match &self.0 {
-            Candidate::Key(key) => key.id(),
+            Candidate::Key(key) | Candidate::Named(key) => key.id(),
             Candidate::Provider(address) => address.to_string(),
         }
     }

@@ -1,7 +1,6 @@
 //! Stops accepting earlier generations, once no state needs them.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use keyhost_config::lookup::relative;
 use keyhost_config::target::TargetName;
@@ -9,20 +8,22 @@ use keyhost_config::workspace;
 use keyhost_secrets::message;
 use keyhost_secrets::shown_text::fit;
 
-use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
+use super::users::Use;
+use super::{TeamKey, git};
 use crate::agent::{Agent, Session};
 use crate::error::Result;
 use crate::inventory::{Entry, Inventory, Location, Verdict};
 use crate::key_provider::team::error::refused;
 use crate::state::fallbacks;
-use crate::tofu::Module;
-use crate::unit::caller::{canonical, directory_of, identity};
+use crate::tofu::{Module, Status};
+use crate::unit::caller::{canonical, identity};
 use crate::unit::environment::Environment;
 use crate::unit::error::{module_name, shown};
 use crate::unit::lookup::Lookup;
 use crate::unit::resolver::Unit;
+use crate::unit::tree::repository;
 
 /// A retirement in progress. The key file stays locked meanwhile.
 pub struct Retirement<'a> {
@@ -59,29 +60,61 @@ impl<'a> TeamKey<'a> {
 }
 
 impl Retirement<'_> {
-    /// The directory that has to be examined: the repository of the configuration at `config`.
-    pub fn repository(config: &Path) -> PathBuf {
-        let top = relative(&Lookup::new(Environment::current(), Some(config), true).top());
+    /// The directory that has to be examined: the repository of the configuration at `config`, or
+    /// of the working directory if the configuration was named rather than found.
+    pub fn repository(config: &Path, is_found: bool) -> PathBuf {
+        let top = relative(&Lookup::new(Environment::current(), Some(config), is_found).top());
         match top.as_os_str().is_empty() {
             true => ".".into(),
             false => top,
         }
     }
 
-    /// Examines the states of one entry, if they can use the file.
-    pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) {
-        let name = module_name(&canonical(&entry.directory));
-        let result = match entry.verdict {
-            Verdict::Skipped(_) => Ok(()),
-            Verdict::Covered(location) => self.location(inventory, &location, &name),
-            Verdict::Unknown(error) => match inventory.unit_in(&entry.directory) {
-                Ok((agent, unit)) if !self.may_use(agent, &unit) => Ok(()),
-                _ => Err(error),
-            },
+    /// Whether a directory is in a repository. Otherwise its neighbors may use the file too.
+    pub fn is_in_repository(directory: &Path) -> bool {
+        repository(&canonical(directory)).is_some()
+    }
+
+    /// Checks that a directory which is to be searched has all of its modules.
+    pub fn require_complete(&mut self, directory: &Path) {
+        self.blockers.extend(git::missing_module(directory).map(|file| {
+            format!(
+                "the sparse checkout lacks {}\nhelp: run `git sparse-checkout disable`, or use a full clone",
+                fit(&file)
+            )
+        }));
+    }
+
+    /// Examines the states of one entry, if they can use the file. Returns a warning.
+    pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
+        let (name, key) = (module_name(&canonical(&entry.directory)), self.key);
+        let find_use = |found: Result<(&Agent, Unit)>| {
+            found.map_or(Use::Direct, |(agent, unit)| key.use_by(agent, &unit, true))
         };
-        if let Err(error) = result {
-            self.blockers.push(format!("{name}: {error}"));
+        let (usage, location) = match entry.verdict {
+            Verdict::Skipped(_) => return None,
+            Verdict::Covered(location) => (find_use(inventory.unit_at(&location)), Ok(location)),
+            Verdict::Unknown(error) => (find_use(inventory.unit_in(&entry.directory)), Err(error)),
+        };
+        if usage == Use::None {
+            return None;
         }
+        let examined = location.and_then(|location| {
+            let warning = location.warning().filter(|_| usage == Use::Direct);
+            self.blockers.extend(warning.map(str::to_owned));
+            self.location(inventory, &location, &name)
+        });
+        let error = examined.err()?;
+        // This user may have no access to another team's backend.
+        if usage == Use::OnRequest {
+            let (cause, file) = (error.to_string(), key.block.name());
+            let cause = cause.lines().next().unwrap_or_default();
+            return Some(format!(
+                "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
+            ));
+        }
+        self.blockers.push(format!("{name}: {error}"));
+        None
     }
 
     /// Returns the number of states on the current generation.
@@ -91,11 +124,14 @@ impl Retirement<'_> {
     pub fn check(&self) -> Result<usize> {
         match self.blockers.is_empty() {
             true => Ok(self.states),
-            false => Err(self.refusal(
-                &self.blockers,
-                "once every module can be examined, run `keyhost rekey`",
-            )),
+            false => Err(self.refusal(&self.blockers, "run `keyhost rekey` on these directories")),
         }
+    }
+
+    /// Describes the fallbacks that still accept data from outside the team, if there is no
+    /// generation for them to hold up.
+    pub fn remaining_fallbacks(&self) -> Option<&[String]> {
+        (self.draft.contents.accepted().next().is_none()).then_some(&self.fallbacks)
     }
 
     /// Retires the earlier generations.
@@ -120,7 +156,7 @@ impl Retirement<'_> {
     fn refusal(&self, causes: &[String], help: &str) -> crate::Error {
         let causes = causes.iter().map(|cause| cause.replace("\n  ", "\n    "));
         let (file, causes) = (self.key.block.name(), Vec::from_iter(causes).join("\n  "));
-        let text = format!("cannot retire the earlier generations of {file}\n  {causes}");
+        let text = format!("cannot retire earlier keys for {file}\n  {causes}");
         refused(message::with_help(&text, Some(help)))
     }
 
@@ -130,12 +166,6 @@ impl Retirement<'_> {
         location: &Location,
         name: &str,
     ) -> Result<()> {
-        let (agent, unit) = inventory.unit_at(location)?;
-        // This user may have no access to another team's backend.
-        if !self.may_use(agent, &unit) {
-            return Ok(());
-        }
-        self.blockers.extend(location.warning().map(str::to_owned));
         let module = inventory.open(location)?;
         for workspace in module.workspaces()? {
             let name = match workspace.as_str() {
@@ -149,18 +179,18 @@ impl Retirement<'_> {
 
     fn state(&mut self, module: &Module<'_>, workspace: &str, name: &str) -> Result<()> {
         let (agent, unit) = (module.runner.agent(), module.unit(workspace)?);
-        let session = agent.session(&unit.loaded);
-        let providers = session.providers();
-        if !(readers(agent, &unit).iter()).any(|it| self.uses(it, false)) {
+        if self.key.use_by(agent, &unit, false) == Use::None {
             return Ok(());
         }
-        let status = module.compare(workspace, &session)?;
+        let session = agent.session(&unit.loaded);
+        let (status, providers) = (module.compare(workspace, &session)?, session.providers());
         let team = providers.team_of(&TargetName::State);
         let team = team.map(|it| providers.team_block(&it)).transpose()?;
-        if !team.is_some_and(|block| self.is_own_file(&block.path)) {
-            let mut accepted = self.draft.contents.accepted();
-            if accepted.any(|it| Some(it.stamp) == status.readers.generation) {
-                (self.blockers).push(format!("{name}: it still uses an earlier generation"));
+        if !team.is_some_and(|block| self.key.has_path(&block.path)) {
+            if self.needs_what_is_retired(&status, &session)? {
+                self.blockers.push(format!(
+                    "{name}: it has not moved to its own key\nhelp: run `keyhost rekey --migrate-from parent` there"
+                ));
             }
             return Ok(());
         }
@@ -173,10 +203,27 @@ impl Retirement<'_> {
             }
         }
         if let Some(problem) = fallbacks::of_module(providers, &unit.site.working) {
-            let module = module_name(unit.site.source());
-            self.add_fallback(format!("{module}: {problem}"));
+            self.add_fallback(format!("{}: {problem}", module_name(unit.site.source())));
         }
         Ok(())
+    }
+
+    /// Whether the state of a module with another key is still under an earlier generation, or may
+    /// be under a fallback that is being removed.
+    fn needs_what_is_retired(&self, status: &Status, session: &Session) -> Result<bool> {
+        let mut accepted = self.draft.contents.accepted();
+        if accepted.any(|it| Some(it.stamp) == status.readers.generation) {
+            return Ok(true);
+        }
+        let (config, is_edited) = (session.config(), self.edited.is_some());
+        if !is_edited || status.providers.is_empty() || status.readers.generation.is_some() {
+            return Ok(false);
+        }
+        let own = config.target(&TargetName::State)?.methods.remove(0).method;
+        let own = own.key_provider().map(|it| config.metadata_key(it));
+        let has_own_metadata = |key: &str| status.providers.iter().any(|it| it == key);
+        Ok(status.has_other_key
+            || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
     }
 
     fn add_fallback(&mut self, problem: String) {
@@ -184,39 +231,4 @@ impl Retirement<'_> {
             self.fallbacks.push(problem);
         }
     }
-
-    /// Whether the file may decrypt a module's states in any workspace.
-    fn may_use(&self, agent: &Agent, unit: &Unit) -> bool {
-        readers(agent, unit).iter().any(|it| self.uses(it, true))
-    }
-
-    /// Whether a configuration decrypts states with the file. In doubt it does.
-    fn uses(&self, session: &Session, in_any_variant: bool) -> bool {
-        let (providers, config) = (session.providers(), session.config());
-        let Ok(target) = config.target(&TargetName::State) else {
-            return config.has_target(&TargetName::State);
-        };
-        let mut teams = (target.methods.iter()).filter_map(|named| providers.team_of_method(named));
-        teams.any(|team| {
-            in_any_variant && config.varying_attributes(&team).contains(&"file")
-                || (providers.team_block(&team)).map_or(true, |it| self.is_own_file(&it.path))
-        })
-    }
-
-    fn is_own_file(&self, path: &Path) -> bool {
-        path.canonicalize().ok() == self.key.path().canonicalize().ok()
-    }
-}
-
-/// The configurations whose keys decrypt a unit's state: its own, and maybe those of its parents.
-fn readers(agent: &Agent, unit: &Unit) -> Vec<Arc<Session>> {
-    let own = agent.session(&unit.loaded);
-    let is_enforced = (own.config().target(&TargetName::State)).is_ok_and(|it| it.enforced);
-    if is_enforced || own.has_team() {
-        return vec![own];
-    }
-    let (resolver, source) = (&agent.resolver, canonical(unit.site.source()));
-    let others = resolver.predecessors(&resolver.lookup, unit).into_iter();
-    let parents = others.filter(|it| source.starts_with(directory_of(&it.variant.identity)));
-    parents.map(|it| agent.session(&it)).chain([own]).collect()
 }

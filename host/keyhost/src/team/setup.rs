@@ -1,4 +1,6 @@
-//! Adds a team key to the text of a configuration, and removes the old methods later.
+//! Adds a team key to the text of a configuration.
+
+use std::path::Path;
 
 use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::reference::Address;
@@ -7,12 +9,14 @@ use keyhost_native::Settings;
 use serde_json::Value;
 
 use super::new_member::NewMember;
-use super::{FILE_NAME, TeamKey};
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::team::error::refused;
 use crate::key_provider::team::keys::Key;
-use crate::state::fallbacks;
+use crate::unit::environment::Environment;
+use crate::unit::lookup::Lookup;
+use crate::unit::survey::Survey;
+use crate::unit::tree::Listing;
 
 /// These choose the user's credentials, not the key.
 const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
@@ -30,11 +34,11 @@ pub struct Setup {
 
 impl Setup {
     /// Makes a team key encrypt what the state's method did. `text` is that of the providers'
-    /// configuration, which has no team key yet.
+    /// configuration, which has no team key yet. `file` is an HCL expression.
     ///
     /// # Errors
     /// If one key file cannot stand for the present readers, or the text cannot be edited.
-    pub fn new(providers: &KeyProviders<'_>, text: &str) -> Result<Self> {
+    pub fn new(providers: &KeyProviders<'_>, text: &str, file: &str) -> Result<Self> {
         let (config, mut editor) = (providers.config, EncryptionEditor::new(text));
         let state = config.has_target(&TargetName::State);
         let state = state
@@ -48,13 +52,13 @@ impl Setup {
             let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
             lines.map(|line| format!("  {line}\n")).collect()
         };
-        let age = provider.filter(|address| is_age(providers, address));
+        let age = provider.filter(|address| providers.is_age(address));
         let identity = copy(age.map(Address::to_string), &IDENTITY_ATTRIBUTES);
         let aad = copy(old.map(|named| named.address.clone()), &["aad"]);
         let name = unused_method_name(providers, old);
         let method = format!("method.aes_gcm.{name}");
         editor.add_block(&format!(
-            "key_provider \"team\" \"main\" {{\n  file = \"{FILE_NAME}\"\n{identity}}}"
+            "key_provider \"team\" \"main\" {{\n  file = {file}\n{identity}}}"
         ))?;
         editor.add_block(&format!(
             "method \"aes_gcm\" \"{name}\" {{\n  keys = key_provider.team.main\n{aad}}}"
@@ -84,35 +88,29 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
     let target = providers.config.target(&TargetName::State);
     target.is_ok_and(|target| {
         let address = target.methods[0].method.key_provider();
-        address.is_some_and(|address| is_age(providers, address))
+        address.is_some_and(|address| providers.is_age(address))
     })
 }
 
-impl TeamKey<'_> {
-    /// Describes the configuration's fallbacks that accept data from outside the team.
-    ///
-    /// # Errors
-    /// If a target or one of its providers is invalid.
-    pub fn forgeable_fallbacks(&self) -> Result<Vec<String>> {
-        let found = fallbacks::forgeable(self.providers)?;
-        Ok(found.iter().map(fallbacks::describe).collect())
-    }
-
-    /// The configuration's `text`, without the fallbacks of the targets that have such a one.
-    ///
-    /// # Errors
-    /// If the text cannot be edited.
-    pub fn without_fallbacks(&self, text: &str) -> Result<String> {
-        let mut editor = EncryptionEditor::new(text);
-        for (target, _) in fallbacks::forgeable(self.providers)? {
-            editor.remove_fallbacks(&target)?;
-        }
-        Ok(editor.finish())
-    }
-}
-
-fn is_age(providers: &KeyProviders<'_>, address: &Address) -> bool {
-    address.kind() == "age" && providers.registered(address).is_some()
+/// What else in the repository a conversion of the configuration at `path` can affect.
+pub fn consequences(path: &Path) -> Vec<&'static str> {
+    let (tree, mut survey) = (
+        Lookup::new(Environment::current(), Some(path), true).tree(),
+        Survey::default(),
+    );
+    tree.listings.iter().for_each(|listing| survey.add(listing));
+    let notes = [
+        (
+            survey.reads_remote_state,
+            "a terraform_remote_state that reads across configurations, or reads an unencrypted state, now needs a method in `remote_state_data_sources`",
+        ),
+        (
+            tree.configs.len() > 1 && tree.listings.iter().any(Listing::is_unit),
+            "with TG_DOWNLOAD_DIR, configurations without a team key now have to initialize their dependencies first",
+        ),
+    ];
+    let notes = notes.into_iter().filter(|(applies, _)| *applies);
+    notes.map(|(_, note)| note).collect()
 }
 
 /// The recipients of an `age` block, or any other provider itself.
@@ -120,7 +118,7 @@ fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMem
     for block in providers.config.providers_behind(address) {
         refuse_varying(providers, &block)?;
     }
-    if !is_age(providers, address) {
+    if !providers.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
     }
     let settings = Settings {

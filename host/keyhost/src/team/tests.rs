@@ -81,6 +81,17 @@ fn a_recovery_key_needs_a_new_generation() {
 }
 
 #[test]
+fn another_key_for_a_provider_needs_a_new_generation() {
+    with_team(|key, mut draft| {
+        let address = "key_provider.static.ci".parse().expect("address");
+        let member = key.providers.wrap_for_provider(&address, &draft.secrets[1]);
+        draft.contents.members[0] = member.expect("wrapped");
+        let base = overwrite(key.path(), &draft);
+        assert!(verification_error(key, &base).contains("changes the key of"));
+    });
+}
+
+#[test]
 fn the_record_of_a_removal_cannot_be_dropped() {
     with_team(|key, _| {
         key.remove(&["bob".to_owned()], &|_| true).expect("removed");

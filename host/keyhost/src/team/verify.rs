@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{TeamKey, changes};
 use crate::error::Result;
-use crate::key_provider::team::contents::Contents;
+use crate::key_provider::team::contents::{Contents, Holder};
 use crate::key_provider::team::error::refused;
 use crate::key_provider::team::file::KeyFile;
 
@@ -63,6 +63,15 @@ fn violations(base: &Contents, file: &Contents) -> Vec<String> {
         causes.push(format!("it lacks {label}, whom no new generation removes"));
     }
     if base.position(&file.current().stamp).is_some() {
+        for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
+            let (id, mut members) = (old.holder.id(), file.members.iter());
+            if members.any(|new| new.holder.id() == id && new.secret != old.secret) {
+                causes.push(format!(
+                    "it changes the key of {} without a new generation",
+                    old.holder
+                ));
+            }
+        }
         let is_new = |id: String| base.recovery.iter().all(|key| key.id() != id);
         for key in file.recovery.iter().filter(|key| is_new(key.id())) {
             causes.push(format!(

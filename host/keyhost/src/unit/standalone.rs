@@ -85,6 +85,23 @@ pub fn load_config_for_tofu(path: &Path, is_found: bool, inputs: &Inputs) -> Res
     )
 }
 
+/// Like [`load_config`], for a command that touches no state. The location that the module is
+/// initialized with sets no variable.
+///
+/// # Errors
+/// As for [`load_config`].
+pub fn load_config_without_state(
+    path: &Path,
+    is_found: bool,
+    inputs: &Inputs,
+    workspace: &str,
+) -> Result<Config> {
+    let enclosing = Enclosing::of(&Environment::current());
+    let context = Context::default().workspace(workspace);
+    let context = prepare(context, path, is_found, enclosing.as_ref());
+    Ok(Config::load_in(&context, path, inputs)?)
+}
+
 fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result<Config> {
     let (site, enclosing) = (
         Site::of(&lookup, caller)?,

@@ -1,7 +1,7 @@
 # State encryption for this module. `keyhost team` manages who can decrypt.
 encryption {
   key_provider "team" "main" {
-    file = "keyhost.team"
+    file = FILE
   }
   method "aes_gcm" "main" {
     keys = key_provider.team.main

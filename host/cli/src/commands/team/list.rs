@@ -58,8 +58,12 @@ fn text(summary: &Summary, keyhost: &str) -> String {
 fn details(key: &KeySummary) -> String {
     match (&key.key, &key.fingerprint) {
         (Some(text), Some(fingerprint)) => {
-            let kind = text.split_once(' ').map_or("age", |(kind, _)| kind);
-            format!("{kind} {fingerprint}")
+            match text.split_once(' ') {
+                Some((kind, _)) => format!("{kind} {fingerprint}"),
+                // Those of plugins can be very long.
+                None if text.len() > 80 => format!("{text:.20}... {fingerprint}"),
+                None => text.clone(),
+            }
         }
         _ => {
             let own = format!("{} ", key.name);

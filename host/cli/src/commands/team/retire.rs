@@ -1,18 +1,18 @@
 //! `keyhost team retire`.
 
-use keyhost::team::{Retirement, TeamKey};
+use keyhost::team::{Cleanup, Retirement, TeamKey};
 use keyhost::tofu::Migration;
 
 use super::setup::Editable;
 use crate::cli::Global;
 use crate::cli::team::TeamRetire;
 use crate::error::UsageError;
-use crate::{files, modules};
+use crate::{files, modules, stderr};
 
 pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::Result<()> {
     let (config, file) = (global.config_path(), files::shown(key.path()));
     let directories = match (&command.directories[..], global.named_config()) {
-        ([], _) => vec![Retirement::repository(&config)],
+        ([], named) => vec![Retirement::repository(&config, named.is_none())],
         (directories, Some(_)) => directories.to_vec(),
         (_, None) => {
             let message = "`retire` examines the whole repository, unless --config names the configuration\n\
@@ -20,6 +20,12 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
             return Err(UsageError(message.to_owned()).into());
         }
     };
+    if command.directories.is_empty() && !Retirement::is_in_repository(&directories[0]) {
+        stderr::note(&format!(
+            "note: outside a Git repository, only the modules below {} are examined",
+            files::shown(&directories[0])
+        ));
+    }
     let removed = key.forgeable_fallbacks()?;
     let is_edited = command.remove_fallbacks && !removed.is_empty();
     let edited = is_edited.then(|| Editable::read(&config)).transpose()?;
@@ -28,17 +34,29 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     let (mut inventory, entries) =
         modules::scan(global, &directories, encryption, Migration::None)?;
     let check_interrupt = modules::defer_interrupts()?;
+    for directory in &directories {
+        retirement.require_complete(directory);
+    }
     for entry in entries {
-        retirement.examine(&mut inventory, entry);
+        let warning = retirement.examine(&mut inventory, entry);
+        warning.iter().for_each(|text| stderr::warning(text));
         check_interrupt()?;
     }
     let states = modules::count(retirement.check()?);
     files::print(format!("{states} on the current generation\n"))?;
     let mut changed = Vec::new();
     if let Some(edited) = edited {
-        edited.replace(&key.without_fallbacks(&edited.text)?)?;
-        changed.push(files::shown(&config));
-        files::print(format!("removed the fallbacks from {}\n", changed[0]))?;
+        let (cleanup, name) = (key.remove_fallbacks(&edited.text)?, files::shown(&config));
+        edited.replace(&cleanup.text)?;
+        files::print(describe(&cleanup, &name))?;
+        // A committed block can be regenerated only from the edited configuration.
+        if let Some(fallbacks @ [_, ..]) = retirement.remaining_fallbacks() {
+            fallbacks.iter().for_each(|text| stderr::warning(text));
+            return files::print(format!(
+                "\n`status --check` fails until that is done too. Then commit it with {name}.\n"
+            ));
+        }
+        changed.push(name);
     }
     let outcome = retirement.finish()?;
     changed.extend((!outcome.changes.is_empty()).then(|| file.clone()));
@@ -50,4 +68,18 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
             changed.join(" and ")
         ),
     })
+}
+
+fn describe(cleanup: &Cleanup, config: &str) -> String {
+    let mut text = format!("removed the fallbacks from {config}\n");
+    if !cleanup.deleted.is_empty() {
+        text += &format!(
+            "removed {}, which old backups still need\n",
+            cleanup.deleted.join(" and ")
+        );
+    }
+    for file in &cleanup.recipients_files {
+        text += &format!("{file} no longer decides who can read: delete it\n");
+    }
+    text
 }

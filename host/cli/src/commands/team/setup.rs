@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use keyhost::team::{NewMember, Setup, TeamKey};
+use keyhost::team::{NewMember, Setup, TeamKey, consequences};
 use keyhost::tofu::{find_root_modules, guard::own_method};
 use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
@@ -15,18 +15,22 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 
-use super::{changes, members, providers};
+use super::{changes, members, providers, rekey_command};
 use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
-use crate::commands::init::{guard, invocation, next_steps, own_config};
+use crate::commands::init::{guard, invocation, next_steps, own_config, quoted};
 use crate::files::{self, Access};
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
+const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
 
 pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::Result<()> {
     let (members, recovery) = (members(&command.members)?, members(&command.recovery)?);
     let (own, nearest) = (own_config(global), global.config_path());
-    let config = nearest.exists().then(|| global.load_config()).transpose()?;
+    let config = nearest
+        .exists()
+        .then(|| global.load_config_without_state())
+        .transpose()?;
     let providers = config.as_ref().map(|config| providers(global, config));
     if let Some(providers) = providers.as_ref().filter(|it| TeamKey::is_configured(it)) {
         let key = TeamKey::find(providers, team.key.as_ref())?;
@@ -37,7 +41,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
             if own.exists() {
                 report += &guard::install_chosen(&own, &command.guards)?;
             }
-            if is_new {
+            if is_new && !key.varies() {
                 report += &format!(
                     "\nIf states use a key file that is lost, move them with a former member's private key:\n  {} rekey --recovery-identity FILE\n",
                     global.keyhost()
@@ -60,7 +64,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         }
         Some(providers) => {
             let file = Editable::read(&own)?;
-            let text = Setup::new(providers, &file.text)?.text;
+            let text = Setup::new(providers, &file.text, &key_file(&own))?.text;
             let report = create_for(global, &own, &text, &members, &recovery)?;
             file.replace(&text)?;
             report + &format!("added the team key to {name}: commit it\n")
@@ -71,8 +75,9 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
                 global.named_config().is_some() || !own.with_extension("json").exists(),
                 "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
             );
-            let report = create_for(global, &own, TEMPLATE, &members, &recovery)?;
-            files::create(&own, TEMPLATE.as_bytes(), 0o644)?;
+            let text = TEMPLATE.replace("FILE", &key_file(&own));
+            let report = create_for(global, &own, &text, &members, &recovery)?;
+            files::create(&own, text.as_bytes(), 0o644)?;
             report + &format!("wrote {name}: commit it\n")
         }
     };
@@ -87,7 +92,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
 }
 
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
-    let (config, path) = (global.load_config()?, global.config_path());
+    let (config, path) = (global.load_config_without_state()?, global.config_path());
     let (providers, name, keyhost) = (
         providers(global, &config),
         files::shown(&path),
@@ -102,7 +107,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         "TF_ENCRYPTION overrides {name}\nhelp: unset it, so that the file's own key is converted"
     );
     let file = Editable::read(&path)?;
-    let mut setup = Setup::new(&providers, &file.text)?;
+    let mut setup = Setup::new(&providers, &file.text, &key_file(&path))?;
     let fallback = setup.fallback.with_context(|| {
         format!("{name} does not encrypt states\nhelp: run `{keyhost} team init`")
     })?;
@@ -112,24 +117,37 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         "{fallback} has no key provider that could be a member\nhelp: pass the members' public keys"
     );
     let mut report = create_for(global, &path, &setup.text, &setup.members, &[])?;
-    file.replace(&setup.text)?;
+    let [old, new] = [AGE_TEMPLATE, TEMPLATE].map(|text| text.lines().next().unwrap_or_default());
+    file.replace(&setup.text.replacen(old, new, 1))?;
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
     for module in find_root_modules(files::parent(&path)).unwrap_or_default() {
         if own_method(&Outline::read(&module, &Inputs::default())).is_some() {
+            let short = module
+                .strip_prefix(".")
+                .ok()
+                .filter(|it| !it.as_os_str().is_empty());
             report += &format!(
                 "the module in {} has its own `encryption` block: regenerate it with `keyhost init --print hcl`\n",
-                files::shown(module.strip_prefix(".").unwrap_or(&module))
+                files::shown(short.unwrap_or(&module))
             );
         }
     }
+    report.extend(consequences(&path).iter().map(|note| format!("{note}\n")));
+    let rekey = rekey_command(global, &keyhost);
     files::print(format!(
         "{report}
 Once that is merged, move the states to the team key:
-  {keyhost} rekey
+  {rekey}
 Until you then remove the fallback, it still accepts states from outside the team:
   {keyhost} team retire --remove-fallbacks
 "
     ))
+}
+
+/// The key file's name in HCL. Configurations in one directory must not share a file by accident.
+fn key_file(config: &Path) -> String {
+    let stem = config.file_stem().unwrap_or_default().to_string_lossy();
+    quoted(&format!("{stem}.team"))
 }
 
 /// Creates the key file for a configuration that is about to be written to `path`.

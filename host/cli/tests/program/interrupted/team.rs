@@ -37,7 +37,12 @@ fn interrupt_change(prepare: impl Fn(&Scene), arguments: &[&str], change: &str) 
 
 #[test]
 fn a_member_is_added() {
-    interrupt_change(converted, &["team", "add", MEMBER], "renewed member");
+    let prepare = |scene: &Scene| {
+        converted(scene);
+        scene.done(&["team", "remove", "bob", "--revoked"], "");
+        fs::copy(scene.path("keyhost.team"), scene.path("base")).expect("copy");
+    };
+    interrupt_change(prepare, &["team", "add", &public_key()], "added member");
 }
 
 #[test]
@@ -58,7 +63,8 @@ fn two_versions_are_merged() {
 #[test]
 fn a_setup_is_converted() {
     interrupt(encrypted, &["team", "convert"], "", |scene, is_done| {
-        assert!(is_encrypted(scene, "a"));
+        let decrypted = || scene.run(&["state", "decrypt", "a"], "").stdout;
+        assert_eq!(decrypted(), STATE);
         let written = fs::read(scene.path("keyhost.team")).ok();
         if !scene.read("keyhost.hcl").contains("\"team\"") {
             assert!(!is_done);
@@ -66,7 +72,7 @@ fn a_setup_is_converted() {
         }
         assert!(written.is_none_or(|bytes| bytes == scene.read("keyhost.team").as_bytes()));
         scene.done(&["team", "verify"], "");
-        assert!(is_encrypted(scene, "a"));
+        assert_eq!(decrypted(), STATE);
     });
 }
 

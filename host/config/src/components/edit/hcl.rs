@@ -25,13 +25,18 @@ pub(super) fn set(
             None => return retry(append(text, block, &format!("{nested} {{}}"))?),
         }
     }
-    let value = literal(
-        value,
-        &format!("{}  ", indentation(text, block.span()?.start)),
-    );
+    let indent = format!("{}  ", indentation(text, block.span()?.start));
     match block.body.get_attribute(attribute) {
-        Some(existing) => Some(replace(text, existing.value.span()?, &value)),
-        None => append(text, block, &format!("{attribute} = {value}")),
+        Some(existing) => Some(replace(
+            text,
+            existing.value.span()?,
+            &literal(value, &indent),
+        )),
+        None => append(
+            text,
+            block,
+            &format!("{attribute} = {}", literal(value, "")),
+        ),
     }
 }
 

@@ -109,7 +109,13 @@ impl Contents {
         })
     }
 
-    /// The IDs of all members and recovery keys.
+    /// All members and recovery keys.
+    pub(crate) fn holders(&self) -> impl Iterator<Item = Holder> {
+        let members = self.members.iter().map(|it| it.holder.clone());
+        members.chain(self.recovery.iter().cloned().map(Holder::Key))
+    }
+
+    /// Their IDs.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
         let members = self.members.iter().map(|it| it.holder.id());
         members.chain(self.recovery.iter().map(NamedKey::id))
@@ -164,6 +170,11 @@ impl Holder {
             Self::Key(key) => key.id(),
             Self::Provider(provider) => provider.address.to_string(),
         }
+    }
+
+    pub(crate) fn removal(&self) -> Removal {
+        let (id, name) = (self.id(), self.name());
+        Removal { id, name }
     }
 
     pub(crate) fn name(&self) -> String {

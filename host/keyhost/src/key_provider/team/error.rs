@@ -93,6 +93,11 @@ pub enum TeamError {
         "the team key's metadata or the recovery entry was modified\nhelp: find out who wrote to the backend, and restore the previous version"
     )]
     ModifiedMetadata,
+    /// A state of the current generation has a reader that the file does not list.
+    #[error(
+        "{0} can read it, but is not in the key file\nhelp: update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
+    )]
+    UnlistedReader(String),
     /// A team key is configured for data that `rekey` does not reach.
     #[error(
         "{0} can protect only states and plans\n  `keyhost rekey` does not reach other data, so `keyhost team retire` would lock it\nhelp: use a passphrase or a KMS key here"

@@ -5,6 +5,7 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text::is_harmless;
 
+use super::Team;
 use super::contents::{Holder, Member, ProviderKey};
 use super::secrets::Label;
 use crate::error::{Error, Result};
@@ -40,6 +41,24 @@ impl KeyProviders<'_> {
                 key.address
             ))
         })
+    }
+
+    /// Describes the `age` blocks among the members whose recipients were edited, which has no
+    /// effect by itself. Other providers cannot be compared without their credentials.
+    pub(crate) fn changed_age_members(&self, team: &Team) -> Result<Vec<String>> {
+        let mut problems = Vec::new();
+        for ProviderKey {
+            address, services, ..
+        } in team.file.contents.providers()
+        {
+            let is_declared = self.config.metadata_key(address).is_ok();
+            if is_declared && self.is_age(address) && self.services(address)? != *services {
+                problems.push(format!(
+                    "the recipients of the member {address} have changed\nhelp: run `keyhost team add {address}`"
+                ));
+            }
+        }
+        Ok(problems)
     }
 
     /// Where each block of a provider's chain gets new keys from.

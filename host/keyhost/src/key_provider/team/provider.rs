@@ -74,27 +74,12 @@ impl<'a> TeamProvider<'a> {
             metadata,
         }
     }
-
-    /// An old checkout's `recovery` block must not add a reader.
-    fn check_recovery_block(&self) -> Result<()> {
-        let contents = &self.team.file.contents;
-        let is_listed = |key: &Key| {
-            let mut listed = contents.member_keys().chain(&contents.recovery);
-            listed.any(|other| other.0.encoded() == key.encoded())
-        };
-        let keys = self.providers.recovery_block()?;
-        let Some(key) = keys.iter().find(|key| !is_listed(key)) else {
-            return Ok(());
-        };
-        let (file, key) = (self.team.block.name(), key.description().to_string());
-        Err(TeamError::RecoveryBlock { file, key }.into())
-    }
 }
 
 impl Provider for TeamProvider<'_> {
     fn provide(&self, request: Request<'_>, _: &[Input], _: &Keyring) -> Result<Response> {
         let Request::Stored(stored) = request else {
-            self.check_recovery_block()?;
+            self.providers.check_recovery_block(&self.team)?;
             let contents = &self.team.file.contents;
             let secret = self.secret(contents.generations.len() - 1)?;
             let entry = Entry::generate(contents.current().stamp)?;
@@ -144,6 +129,21 @@ impl KeyProviders<'_> {
             true => Ok(()),
             false => Err(TeamError::OldPlan(stamp.number).into()),
         }
+    }
+
+    /// An old checkout's `recovery` block must not add a reader.
+    pub(crate) fn check_recovery_block(&self, team: &Team) -> Result<()> {
+        let contents = &team.file.contents;
+        let is_listed = |key: &Key| {
+            let mut listed = contents.member_keys().chain(&contents.recovery);
+            listed.any(|other| other.0.encoded() == key.encoded())
+        };
+        let keys = self.recovery_block()?;
+        let Some(key) = keys.iter().find(|key| !is_listed(key)) else {
+            return Ok(());
+        };
+        let (file, key) = (team.block.name(), key.description().to_string());
+        Err(TeamError::RecoveryBlock { file, key }.into())
     }
 
     /// The keys of the configuration's `recovery` block.

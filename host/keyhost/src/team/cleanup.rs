@@ -1,0 +1,78 @@
+//! Removes what a conversion has left in a configuration.
+
+use std::collections::BTreeSet;
+
+use keyhost_config::encryption_editor::EncryptionEditor;
+use keyhost_config::reference::Address;
+use keyhost_config::target::NamedMethod;
+use keyhost_secrets::shown_text::fit;
+
+use super::TeamKey;
+use crate::error::Result;
+use crate::key_provider::team::file::KeyFile;
+use crate::state::fallbacks;
+
+/// A configuration without its forgeable fallbacks.
+#[non_exhaustive]
+pub struct Cleanup {
+    /// Its text.
+    pub text: String,
+    /// The addresses of the blocks that were deleted with them.
+    pub deleted: Vec<String>,
+    /// The files of recipients that those blocks had.
+    pub recipients_files: Vec<String>,
+}
+
+impl TeamKey<'_> {
+    /// Describes the configuration's fallbacks that accept data from outside the team.
+    ///
+    /// # Errors
+    /// If a target or one of its providers is invalid.
+    pub fn forgeable_fallbacks(&self) -> Result<Vec<String>> {
+        let found = fallbacks::forgeable(self.providers)?;
+        Ok(found.iter().map(fallbacks::describe).collect())
+    }
+
+    /// Removes those fallbacks from the configuration's `text`, and the methods that only they used.
+    /// Unused `age` blocks go too, or removing someone from their recipients would seem to work.
+    ///
+    /// # Errors
+    /// If the text cannot be edited.
+    pub fn remove_fallbacks(&self, text: &str) -> Result<Cleanup> {
+        let (config, mut editor) = (self.providers.config, EncryptionEditor::new(text));
+        let forgeable = fallbacks::forgeable(self.providers)?;
+        let (mut kept, mut unused) = (BTreeSet::new(), Vec::<NamedMethod>::new());
+        for name in config.targets() {
+            let methods = config.target(&name)?.methods.into_iter();
+            let (removed, methods): (Vec<_>, Vec<_>) =
+                methods.partition(|it| forgeable.contains(&(name.clone(), it.address.clone())));
+            if !removed.is_empty() {
+                let others = methods.iter().skip(1).map(|it| it.address.as_str());
+                editor.set_fallbacks(&name, &Vec::from_iter(others))?;
+            }
+            unused.extend(removed);
+            kept.extend(methods.into_iter().map(|named| named.address));
+        }
+        unused.retain(|named| kept.insert(named.address.clone()));
+        let mut deleted: Vec<_> = unused.iter().map(|named| named.address.clone()).collect();
+        let (file, mut recipients_files) = (KeyFile::read(self.path())?, Vec::new());
+        let providers = unused.iter().filter_map(|it| it.method.key_provider());
+        for address in providers.collect::<BTreeSet<&Address>>() {
+            if self.providers.is_age(address)
+                && (config.users_of(address).iter()).all(|user| deleted.contains(user))
+                && file.contents.providers().all(|it| it.address != *address)
+            {
+                let attributes = self.providers.plain_attributes(address)?;
+                let path = attributes.get("recipients_file").and_then(|it| it.as_str());
+                recipients_files.extend(path.map(fit));
+                deleted.push(address.to_string());
+            }
+        }
+        deleted.iter().try_for_each(|it| editor.remove(it))?;
+        Ok(Cleanup {
+            text: editor.finish(),
+            deleted,
+            recipients_files,
+        })
+    }
+}

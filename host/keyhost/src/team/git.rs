@@ -1,0 +1,48 @@
+//! What the team commands need to know from Git.
+
+use std::ffi::{OsStr, OsString};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use keyhost_config::module::is_module_file;
+
+use crate::unit::caller::{canonical, directory_of};
+
+/// One side of a file's conflict: stage 2 is ours, and 3 is theirs.
+pub(super) fn staged(file: &Path, stage: u8) -> Option<Vec<u8>> {
+    let mut object = OsString::from(format!(":{stage}:./"));
+    object.push(file.file_name()?);
+    let arguments = [OsStr::new("cat-file"), OsStr::new("blob"), &object];
+    run(&directory_of(file), &arguments)
+}
+
+/// Whether a `git revert` is in progress in the file's repository.
+pub(super) fn is_reverting(file: &Path) -> bool {
+    let arguments = ["rev-parse", "--quiet", "--verify", "REVERT_HEAD"];
+    run(&directory_of(file), &arguments).is_some()
+}
+
+/// A module's or unit's file that a sparse checkout of `directory` leaves out.
+pub(super) fn missing_module(directory: &Path) -> Option<String> {
+    let list = run(&canonical(directory), &["ls-files", "-t", "-z"])?;
+    let list = String::from_utf8_lossy(&list);
+    let mut skipped = list.split('\0').filter_map(|it| it.strip_prefix("S "));
+    let found = skipped.find(|path| {
+        let name = path.rsplit('/').next().unwrap_or(path);
+        (is_module_file(name) || name.starts_with("terragrunt.")) && !directory.join(path).exists()
+    });
+    found.map(str::to_owned)
+}
+
+fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {
+    let mut git = Command::new("git");
+    // It would run programs that the repository names: to look for changes, and to fetch.
+    git.args(["-c", "core.fsmonitor=false"]).args(arguments);
+    git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
+    let output = git
+        .current_dir(directory)
+        .stdin(Stdio::null())
+        .output()
+        .ok()?;
+    output.status.success().then_some(output.stdout)
+}

@@ -1,0 +1,60 @@
+//! Which modules can have a state under a key file.
+
+use std::path::Path;
+
+use keyhost_config::target::TargetName;
+
+use super::TeamKey;
+use crate::agent::{Agent, Session};
+use crate::unit::caller::{canonical, directory_of};
+use crate::unit::resolver::Unit;
+
+/// How a module's configurations relate to a key file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Use {
+    /// Its own configuration or a parent decrypts its states with the file.
+    Direct,
+    /// Only a parent has the file, and that key is used only with `--migrate-from parent`.
+    OnRequest,
+    None,
+}
+
+impl TeamKey<'_> {
+    /// With `in_any_variant`, the result also holds for other workspaces and variables.
+    pub(super) fn use_by(&self, agent: &Agent, unit: &Unit, in_any_variant: bool) -> Use {
+        let own = agent.session(&unit.loaded);
+        if self.is_in(&own, in_any_variant) {
+            return Use::Direct;
+        }
+        let (resolver, source) = (&agent.resolver, canonical(unit.site.source()));
+        let mut others = resolver.predecessors(&resolver.lookup, unit).into_iter();
+        let is_in_parent = others.any(|other| {
+            other.variant.identity != own.identity()
+                && source.starts_with(directory_of(&other.variant.identity))
+                && self.is_in(&agent.session(&other), in_any_variant)
+        });
+        let is_enforced = (own.config().target(&TargetName::State)).is_ok_and(|it| it.enforced);
+        match (is_in_parent, is_enforced || own.has_team()) {
+            (false, _) => Use::None,
+            (true, true) => Use::OnRequest,
+            (true, false) => Use::Direct,
+        }
+    }
+
+    pub(super) fn has_path(&self, path: &Path) -> bool {
+        path.canonicalize().ok() == self.path().canonicalize().ok()
+    }
+
+    /// Whether a configuration decrypts states with the file. In doubt it does.
+    fn is_in(&self, session: &Session, in_any_variant: bool) -> bool {
+        let (providers, config) = (session.providers(), session.config());
+        let Ok(target) = config.target(&TargetName::State) else {
+            return config.has_target(&TargetName::State);
+        };
+        let mut teams = (target.methods.iter()).filter_map(|named| providers.team_of_method(named));
+        teams.any(|team| {
+            in_any_variant && config.varying_attributes(&team).contains(&"file")
+                || (providers.team_block(&team)).map_or(true, |it| self.has_path(&it.path))
+        })
+    }
+}
