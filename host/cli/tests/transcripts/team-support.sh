@@ -68,3 +68,7 @@ changes() {
 
 # cause COMMAND...: prints why the team key refused some data.
 cause() { "$@" 2>&1 | sed -nE 's/^ *(method.aes_gcm.[a-z]*|error): (the (data|plan|team key).*)/\2/p' | sort -u; }
+
+# first PATTERN: prints the first match. It reads to the end, because a closed pipe would kill
+# `tofu` while it holds the lock.
+first() { grep -oE "$1" | sed -n 1p; }

@@ -8,6 +8,7 @@ use keyhost_config::target::NamedMethod;
 use keyhost_secrets::shown_text::fit;
 
 use super::TeamKey;
+use super::setup::recipients;
 use crate::error::Result;
 use crate::key_provider::team::file::KeyFile;
 use crate::state::fallbacks;
@@ -21,6 +22,8 @@ pub struct Cleanup {
     pub deleted: Vec<String>,
     /// The files of recipients that those blocks had.
     pub recipients_files: Vec<String>,
+    /// The members that those blocks did not list. A removal there may have raced the conversion.
+    pub other_members: Vec<String>,
 }
 
 impl TeamKey<'_> {
@@ -56,6 +59,7 @@ impl TeamKey<'_> {
         unused.retain(|named| kept.insert(named.address.clone()));
         let mut deleted: Vec<_> = unused.iter().map(|named| named.address.clone()).collect();
         let (file, mut recipients_files) = (KeyFile::read(self.path())?, Vec::new());
+        let mut other_members = BTreeSet::new();
         let providers = unused.iter().filter_map(|it| it.method.key_provider());
         for address in providers.collect::<BTreeSet<&Address>>() {
             if self.providers.is_age(address)
@@ -66,6 +70,13 @@ impl TeamKey<'_> {
                 let path = attributes.get("recipients_file").and_then(|it| it.as_str());
                 recipients_files.extend(path.map(fit));
                 deleted.push(address.to_string());
+                // Its file may have been deleted already.
+                if let Ok(keys) = recipients(self.providers, address) {
+                    let members = file.contents.member_keys();
+                    let others =
+                        members.filter(|it| keys.iter().all(|key| key.encoded() != it.0.encoded()));
+                    other_members.extend(others.map(|it| it.name().to_owned()));
+                }
             }
         }
         deleted.iter().try_for_each(|it| editor.remove(it))?;
@@ -73,6 +84,7 @@ impl TeamKey<'_> {
             text: editor.finish(),
             deleted,
             recipients_files,
+            other_members: other_members.into_iter().collect(),
         })
     }
 }

@@ -10,6 +10,7 @@ use crate::unit::caller::{canonical, directory_of};
 
 /// One side of a file's conflict: stage 2 is ours, and 3 is theirs.
 pub(super) fn staged(file: &Path, stage: u8) -> Option<Vec<u8>> {
+    let file = &file.canonicalize().ok()?;
     let mut object = OsString::from(format!(":{stage}:./"));
     object.push(file.file_name()?);
     let arguments = [OsStr::new("cat-file"), OsStr::new("blob"), &object];

@@ -9,7 +9,7 @@ use super::new_member::NewMember;
 use crate::error::Result;
 use crate::key_provider::team::contents::{Contents, Holder, Member, Removal};
 use crate::key_provider::team::error::{TeamError, refused};
-use crate::key_provider::team::unlock::Effort;
+use crate::key_provider::team::unlock::{Effort, has_private_key};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
 
@@ -66,7 +66,7 @@ impl TeamKey<'_> {
                 "no member would be left\nhelp: add another member first",
             ));
         }
-        if self.providers.has_private_key(&self.block, leaving) {
+        if has_private_key(&self.block, leaving) {
             return Err(refused(format!(
                 "you cannot remove your own key, because you would learn the new secret\nhelp: {ASK_ANOTHER}\n\
                  help: to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"

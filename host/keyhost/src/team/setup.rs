@@ -121,6 +121,12 @@ fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMem
     if !providers.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
     }
+    let keys = recipients(providers, address)?.into_iter();
+    Ok(keys.map(|key| NewMember::of_key(key, "")).collect())
+}
+
+/// The keys of an `age` block.
+pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<Key>> {
     let settings = Settings {
         attributes: providers.plain_attributes(address)?,
         directory: providers.config.directory().to_owned(),
@@ -137,14 +143,11 @@ fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMem
         .get("recipients_file")
         .and_then(Value::as_str);
     let file = (file.filter(|path| !path.is_empty())).map(|path| settings.path(path));
-    let keys = Key::of_block(&inline, file.as_deref()).map_err(|error| {
+    Key::of_block(&inline, file.as_deref()).map_err(|error| {
         refused(format!(
             "cannot make the recipients of {address} members\n  {error}\nhelp: replace or remove that key"
         ))
-    })?;
-    Ok(Vec::from_iter(
-        keys.into_iter().map(|key| NewMember::of_key(key, "")),
-    ))
+    })
 }
 
 /// One file for all environments would give the readers of one access to the others.

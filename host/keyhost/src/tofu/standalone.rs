@@ -1,5 +1,6 @@
 //! Settings with which `tofu` starts `keyhost external` itself, without an agent.
 
+use std::iter;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks};
-use super::targets::targets;
+use super::targets::{AesGcm, Target, targets};
 use super::{guard, names};
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
@@ -55,25 +56,36 @@ pub fn standalone(
                 methods.push(blocks.unencrypted()?);
                 continue;
             };
-            let mut name = names::provider_name(&method.address);
             let mut command = keyhost.to_vec();
             command.extend(["external".to_owned(), method.provider.to_string()]);
-            let mut attributes = Vec::new();
             // `tofu` does not tell a key provider what the key is for.
-            if let Some(purpose) = purpose(&providers, &target.name, &method.provider) {
-                name = format!("{name}-{purpose}");
-                command.extend(["--for".to_owned(), purpose.to_owned()]);
-                let key = names::metadata_key(&method.address);
-                attributes.push((METADATA_ALIAS_ATTRIBUTE, key.into()));
+            let purpose = purpose(&providers, &target.name, &method.provider);
+            command.extend(
+                purpose
+                    .iter()
+                    .flat_map(|it| ["--for".into(), it.to_string()]),
+            );
+            let own = names::provider_name(&method.address);
+            for writer in writers(&providers, &target, method) {
+                let other = (writer != method.address).then_some(writer);
+                let name: Vec<_> = iter::once(own.as_str())
+                    .chain(purpose)
+                    .chain(other)
+                    .collect();
+                let name = name.join("-");
+                let alias = (name != own).then(|| names::metadata_key(writer).into());
+                let mut attributes = vec![("command", command.clone().into())];
+                attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
+                let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
+                // Declaring the method that the guard refers to lets the guard stay in place.
+                let is_first = target.name == TargetName::State && methods.is_empty();
+                let name = if is_guarded && is_first {
+                    guard::METHOD_NAME
+                } else {
+                    &name
+                };
+                methods.push(blocks.aes_gcm(name, keys, &method.aad)?);
             }
-            attributes.insert(0, ("command", command.into()));
-            let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
-            // Declaring the method that the guard refers to lets the guard stay in place.
-            let name = match is_guarded && target.name == TargetName::State && methods.is_empty() {
-                true => guard::METHOD_NAME,
-                false => &name,
-            };
-            methods.push(blocks.aes_gcm(name, keys, &method.aad)?);
         }
         blocks.target(&target.name, target.enforced, methods);
     }
@@ -97,4 +109,20 @@ fn purpose(
         TargetName::Remote(_) if may_refuse => Some("remote"),
         _ => None,
     }
+}
+
+/// The methods under whose names `tofu` has to look for a method's metadata. Another team's state
+/// probably has a name that `keyhost team` chose, which this configuration uses for its own key.
+fn writers<'a>(providers: &KeyProviders<'_>, target: &Target, method: &'a AesGcm) -> Vec<&'a str> {
+    let team = providers.team_behind(&method.provider);
+    let is_foreign = matches!(target.name, TargetName::Remote(_))
+        && team.is_some()
+        && team != providers.team_of(&TargetName::State)
+        && target.methods.len() == 1;
+    let is_other =
+        |name: &&str| names::provider_name(name) != names::provider_name(&method.address);
+    let usual = ["main", "team"].into_iter().filter(|_| is_foreign);
+    iter::once(method.address.as_str())
+        .chain(usual.filter(is_other))
+        .collect()
 }

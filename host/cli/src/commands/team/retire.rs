@@ -81,5 +81,10 @@ fn describe(cleanup: &Cleanup, config: &str) -> String {
     for file in &cleanup.recipients_files {
         text += &format!("{file} no longer decides who can read: delete it\n");
     }
+    for name in &cleanup.other_members {
+        text += &format!(
+            "{name} is a member, but not one of the old recipients; if that was a removal, run `keyhost team remove {name}`\n"
+        );
+    }
     text
 }

@@ -16,19 +16,12 @@ use super::metadata::Id;
 use super::secrets::Secrets;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
-use crate::key_provider::cache::{Cache, lock};
+use crate::key_provider::cache::lock;
 
-/// The team secrets and private keys that one user has unlocked. Clones share them.
+/// The team secrets that one user has unlocked. Clones share them. The mutex is held during an
+/// unlock, so that concurrent requests cause one prompt.
 #[derive(Clone, Default)]
-pub struct Unlocked(Arc<Shared>);
-
-#[derive(Default)]
-struct Shared {
-    /// Held during an unlock, so that concurrent requests cause one prompt.
-    attempts: Mutex<Attempts>,
-    /// By the block's `identity` and `identity_file`.
-    private_keys: Cache<(Option<Secret>, Option<PathBuf>), Arc<PrivateKeys>>,
-}
+pub struct Unlocked(Arc<Mutex<Attempts>>);
 
 #[derive(Default)]
 struct Attempts {
@@ -40,7 +33,7 @@ struct Attempts {
 impl Unlocked {
     /// Lets the next request prompt again.
     pub(crate) fn forget_failures(&self) {
-        lock(&self.0.attempts).failures.clear();
+        lock(&self.0).failures.clear();
     }
 }
 
@@ -62,7 +55,7 @@ impl KeyProviders<'_> {
         most: Effort,
     ) -> Result<Secrets> {
         let id = file.contents.current().stamp.id;
-        let mut attempts = lock(&self.unlocked.0.attempts);
+        let mut attempts = lock(&self.unlocked.0);
         if let Some(secret) = attempts.secrets.get(&id) {
             return file.open(secret);
         }
@@ -97,7 +90,7 @@ impl KeyProviders<'_> {
         for effort in efforts.filter(|effort| *effort <= most) {
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
-                match self.private_keys(block).unwrap_secret(&files, may_prompt) {
+                match private_keys(block).unwrap_secret(&files, may_prompt) {
                     Ok(secret) => return Ok(secret),
                     Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
                     Err(error) if may_prompt => reasons.insert(0, error.to_string()),
@@ -119,21 +112,6 @@ impl KeyProviders<'_> {
         Err(TeamError::Locked { file, reasons })
     }
 
-    /// Whether this user has the private key of one of the members. It never prompts.
-    pub(crate) fn has_private_key(&self, block: &TeamBlock, members: &[&Member]) -> bool {
-        self.private_keys(block).fit(&age_files(members))
-    }
-
-    fn private_keys(&self, block: &TeamBlock) -> Arc<PrivateKeys> {
-        let source = (block.identity.clone(), block.identity_file.clone());
-        let find = || {
-            let (value, file) = source.clone();
-            Ok::<_, std::convert::Infallible>(Arc::new(PrivateKeys::of_user(value, file)))
-        };
-        let Ok(keys) = (self.unlocked.0.private_keys).get_or_try_insert(&source, find);
-        keys
-    }
-
     fn effort(&self, key: &ProviderKey) -> Effort {
         let chain = self.config.providers_behind(&key.address);
         if !chain.iter().all(|address| self.is_offline(address)) {
@@ -144,6 +122,15 @@ impl KeyProviders<'_> {
             Effort::Silent
         }
     }
+}
+
+/// Whether this user has the private key of one of the members. It never prompts.
+pub(crate) fn has_private_key(block: &TeamBlock, members: &[&Member]) -> bool {
+    private_keys(block).fit(&age_files(members))
+}
+
+fn private_keys(block: &TeamBlock) -> PrivateKeys {
+    PrivateKeys::of_user(block.identity.clone(), block.identity_file.clone())
 }
 
 fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {

@@ -5,9 +5,10 @@ use std::iter;
 
 use age::armor::ArmoredReader;
 use age::{DecryptError, Decryptor, IdentityFile};
+use keyhost_secrets::sha256::Digest;
 use zeroize::Zeroizing;
 
-use super::prompt::{self, PluginPrompts};
+use super::prompt::{Decrypted, PluginPrompts};
 use super::ssh_key;
 use crate::age::public_key::{PublicKey, Rejected};
 use crate::age::text::{self, one_line};
@@ -54,6 +55,8 @@ impl KeyFile {
 
     /// Parses a file, after asking for its passphrase if `age --passphrase` encrypted it.
     pub(super) fn unlock(bytes: &[u8], name: &str) -> Result<Self, String> {
+        static DECRYPTED: Decrypted<Zeroizing<Vec<u8>>> = Decrypted::new();
+
         let text = text::decode(bytes);
         let lines: Vec<_> = text::lines(&text).map(|(_, line)| line).collect();
         let armor;
@@ -69,17 +72,18 @@ impl KeyFile {
         if !file.is_scrypt() {
             return Err("it is encrypted to a public key, not with a passphrase".to_owned());
         }
-        let mut identity =
-            age::scrypt::Identity::new(prompt::passphrase(&format!("Passphrase of {name}"))?);
-        identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
-        let mut reader = file
-            .decrypt(iter::once(&identity as _))
-            .map_err(|error| match error {
+        let plaintext = DECRYPTED.get(Digest::of(bytes), name, |passphrase| {
+            let mut identity = age::scrypt::Identity::new(passphrase);
+            identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
+            let reader = file.decrypt(iter::once(&identity as _));
+            let mut reader = reader.map_err(|error| match error {
                 DecryptError::DecryptionFailed => "wrong passphrase".to_owned(),
                 other => one_line(other),
             })?;
-        let mut plaintext = Zeroizing::new(Vec::with_capacity(bytes.len()));
-        reader.read_to_end(&mut plaintext).map_err(one_line)?;
+            let mut plaintext = Zeroizing::new(Vec::with_capacity(bytes.len()));
+            reader.read_to_end(&mut plaintext).map_err(one_line)?;
+            Ok(plaintext)
+        })?;
         Ok(Self::parse(&text::decode(&plaintext), name))
     }
 

@@ -1,7 +1,6 @@
 //! SSH private keys in OpenSSH, PKCS#1 and PKCS#8 format.
 
 use std::io;
-use std::sync::OnceLock;
 
 use age::DecryptError;
 use age::ssh::{EncryptedKey, Identity, ParseRecipientKeyError, Recipient, UnsupportedKey};
@@ -13,7 +12,7 @@ use pkcs8::{ObjectIdentifier, PrivateKeyInfo};
 use zeroize::Zeroizing;
 
 use super::key_file::{PrivateKey, Prompt};
-use super::prompt;
+use super::prompt::Decrypted;
 use crate::age::public_key::{unsupported_type, wire_format};
 
 /// `rsaEncryption`, from RFC 8017, appendix A.1.
@@ -56,7 +55,7 @@ pub(super) fn parse(block: &str, name: &str) -> Result<PrivateKey, String> {
                 encrypted: encrypted.clone(),
                 tag: stanza_tag(key)?,
                 name: name.to_owned(),
-                key: OnceLock::new(),
+                digest: Digest::of(&der),
             };
             Ok(PrivateKey {
                 prompt: Prompt::ForTag(key.tag.clone()),
@@ -93,20 +92,17 @@ struct LockedKey {
     encrypted: EncryptedKey,
     tag: String,
     name: String,
-    key: OnceLock<Identity>,
+    digest: Digest,
 }
 
 impl LockedKey {
-    fn unlock(&self) -> Result<&Identity, String> {
-        if let Some(key) = self.key.get() {
-            return Ok(key);
-        }
-        let passphrase = prompt::passphrase(&format!("Passphrase of {}", self.name))?;
-        let key = self
-            .encrypted
-            .decrypt(passphrase)
-            .map_err(|_| "wrong passphrase")?;
-        Ok(self.key.get_or_init(|| key.into()))
+    fn unlock(&self) -> Result<Identity, String> {
+        static DECRYPTED: Decrypted<Identity> = Decrypted::new();
+
+        DECRYPTED.get(self.digest, &self.name, |passphrase| {
+            let key = self.encrypted.decrypt(passphrase);
+            Ok(key.map_err(|_| "wrong passphrase")?.into())
+        })
     }
 }
 
