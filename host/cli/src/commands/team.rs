@@ -1,5 +1,6 @@
 //! `keyhost team`.
 
+mod editable;
 mod list;
 mod retire;
 mod setup;

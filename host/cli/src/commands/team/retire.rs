@@ -3,7 +3,7 @@
 use keyhost::team::{Cleanup, Retirement, TeamKey};
 use keyhost::tofu::Migration;
 
-use super::setup::Editable;
+use super::editable::Editable;
 use crate::cli::Global;
 use crate::cli::team::TeamRetire;
 use crate::error::UsageError;

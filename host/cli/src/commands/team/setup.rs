@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use keyhost::team::{NewMember, Setup, TeamKey, consequences};
 use keyhost::tofu::{find_root_modules, guard::own_method};
 use keyhost_config::Config;
@@ -15,80 +15,102 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 
+use super::editable::Editable;
 use super::{changes, members, providers, rekey_command};
 use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
 use crate::commands::init::{guard, invocation, next_steps, own_config, quoted};
-use crate::files::{self, Access};
+use crate::files;
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
 
+/// The keys of a new file.
+struct Keys {
+    members: Vec<NewMember>,
+    recovery: Vec<NewMember>,
+}
+
 pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::Result<()> {
-    let (members, recovery) = (members(&command.members)?, members(&command.recovery)?);
+    let keys = Keys {
+        members: members(&command.members)?,
+        recovery: members(&command.recovery)?,
+    };
     let (own, nearest) = (own_config(global), global.config_path());
-    let config = nearest
-        .exists()
-        .then(|| global.load_config_without_state())
-        .transpose()?;
+    let config = nearest.exists().then(|| global.load_config_without_state());
+    let config = config.transpose()?;
     let providers = config.as_ref().map(|config| providers(global, config));
     if let Some(providers) = providers.as_ref().filter(|it| TeamKey::is_configured(it)) {
         let key = TeamKey::find(providers, team.key.as_ref())?;
         // A subdirectory gets its own key, unless the inherited one has lost its file.
         if own.exists() || !key.path().exists() {
-            let is_new = !key.path().exists();
-            let mut report = create(&key, &members, &recovery)?;
-            if own.exists() {
-                report += &guard::install_chosen(&own, &command.guards)?;
-            }
-            if is_new && !key.varies() {
-                report += &format!(
-                    "\nIf states use a key file that is lost, move them with a former member's private key:\n  {} rekey --recovery-identity FILE\n",
-                    global.keyhost()
-                );
-            }
-            return files::print(report);
+            return files::print(create_configured(global, &key, &keys, command)?);
         }
     }
-    let (name, keyhost) = (files::shown(&own), invocation(global, &own));
-    let mut report = match providers.as_ref().filter(|_| own.exists()) {
-        Some(_)
-            if config
-                .as_ref()
-                .is_some_and(|it| it.has_target(&TargetName::State)) =>
-        {
-            bail!(
-                "{name} already has a key\nhelp: run `{} team convert`",
-                global.keyhost()
-            )
-        }
-        Some(providers) => {
-            let file = Editable::read(&own)?;
-            let text = Setup::new(providers, &file.text, &key_file(&own))?.text;
-            let report = create_for(global, &own, &text, &members, &recovery)?;
-            file.replace(&text)?;
-            report + &format!("added the team key to {name}: commit it\n")
-        }
-        None => {
-            Editable::check(&own)?;
-            ensure!(
-                global.named_config().is_some() || !own.with_extension("json").exists(),
-                "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
-            );
-            let text = TEMPLATE.replace("FILE", &key_file(&own));
-            let report = create_for(global, &own, &text, &members, &recovery)?;
-            files::create(&own, text.as_bytes(), 0o644)?;
-            report + &format!("wrote {name}: commit it\n")
-        }
-    };
-    if config.is_some() && nearest != own && !files::are_one(&nearest, &own) && !nearest.is_dir() {
-        report += &format!(
-            "it overrides {} in this directory; move existing states with `keyhost rekey --migrate-from parent`\n",
+    let mut report = match &config {
+        Some(config) if own.exists() => extend_config(global, &own, config, &keys)?,
+        Some(_) => format!(
+            "{}it overrides {} in this directory; move existing states with `keyhost rekey --migrate-from parent`\n",
+            write_config(global, &own, &keys)?,
             files::shown(&nearest)
+        ),
+        None => write_config(global, &own, &keys)?,
+    };
+    report += &guard::install_chosen(&own, &command.guards)?;
+    files::print(report + &next_steps(&own, &invocation(global, &own)))
+}
+
+/// Creates the file of a team key that the configuration already has.
+fn create_configured(
+    global: &Global,
+    key: &TeamKey<'_>,
+    keys: &Keys,
+    command: &TeamInit,
+) -> anyhow::Result<String> {
+    let (may_be_lost, own) = (!key.path().exists() && !key.varies(), own_config(global));
+    let mut report = create(key, keys)?;
+    if own.exists() {
+        report += &guard::install_chosen(&own, &command.guards)?;
+    }
+    if may_be_lost {
+        report += &format!(
+            "\nIf states use a key file that is lost, move them with the private key of one of its members:\n  {} rekey --recovery-identity FILE\n",
+            global.keyhost()
         );
     }
-    report += &guard::install_chosen(&own, &command.guards)?;
-    files::print(report + &next_steps(&own, &keyhost))
+    Ok(report)
+}
+
+/// Adds a team key to a configuration that does not encrypt states yet.
+fn extend_config(
+    global: &Global,
+    path: &Path,
+    config: &Config,
+    keys: &Keys,
+) -> anyhow::Result<String> {
+    let name = files::shown(path);
+    ensure!(
+        !config.has_target(&TargetName::State),
+        "{name} already has a key\nhelp: run `{} team convert`",
+        global.keyhost()
+    );
+    let file = Editable::read(path)?;
+    let text = Setup::new(&providers(global, config), &file.text, &key_file(path))?.text;
+    let report = create_for(global, path, &text, keys)?;
+    file.replace(&text)?;
+    Ok(report + &format!("added the team key to {name}: commit it\n"))
+}
+
+fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<String> {
+    Editable::check(path)?;
+    ensure!(
+        global.named_config().is_some() || !path.with_extension("json").exists(),
+        "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
+    );
+    let text = TEMPLATE.replace("FILE", &key_file(path));
+    let report = create_for(global, path, &text, keys)?;
+    files::create(path, text.as_bytes(), 0o644)?;
+    Ok(report + &format!("wrote {}: commit it\n", files::shown(path)))
 }
 
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
@@ -116,7 +138,11 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         !setup.members.is_empty(),
         "{fallback} has no key provider that could be a member\nhelp: pass the members' public keys"
     );
-    let mut report = create_for(global, &path, &setup.text, &setup.members, &[])?;
+    let keys = Keys {
+        members: setup.members,
+        recovery: Vec::new(),
+    };
+    let mut report = create_for(global, &path, &setup.text, &keys)?;
     let [old, new] = [AGE_TEMPLATE, TEMPLATE].map(|text| text.lines().next().unwrap_or_default());
     file.replace(&setup.text.replacen(old, new, 1))?;
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
@@ -151,13 +177,7 @@ fn key_file(config: &Path) -> String {
 }
 
 /// Creates the key file for a configuration that is about to be written to `path`.
-fn create_for(
-    global: &Global,
-    path: &Path,
-    text: &str,
-    members: &[NewMember],
-    recovery: &[NewMember],
-) -> anyhow::Result<String> {
+fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::Result<String> {
     let text = text.trim_start_matches('\u{feff}').to_owned();
     let inputs = Inputs {
         encryption: None,
@@ -165,19 +185,14 @@ fn create_for(
     };
     let (source, directory) = (Source::new(files::shown(path), text), path.parent());
     let config = Config::parse(source, Syntax::Hcl, directory.unwrap_or(path), &inputs)?;
-    create(
-        &TeamKey::find(&providers(global, &config), None)?,
-        members,
-        recovery,
-    )
+    create(&TeamKey::find(&providers(global, &config), None)?, keys)
 }
 
-fn create(
-    key: &TeamKey<'_>,
-    members: &[NewMember],
-    recovery: &[NewMember],
-) -> anyhow::Result<String> {
-    let (outcome, file) = (key.create(members, recovery)?, files::shown(key.path()));
+fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {
+    let (outcome, file) = (
+        key.create(&keys.members, &keys.recovery)?,
+        files::shown(key.path()),
+    );
     let verb = if outcome.changes.is_empty() {
         "kept the existing"
     } else {
@@ -188,40 +203,4 @@ fn create(
         "{}{verb} {file}: commit it\n{ignored}",
         changes(key, &outcome)
     ))
-}
-
-/// A configuration file that keyhost can edit.
-pub(super) struct Editable<'a> {
-    path: &'a Path,
-    pub(super) text: String,
-}
-
-impl<'a> Editable<'a> {
-    fn check(path: &Path) -> anyhow::Result<()> {
-        ensure!(
-            Syntax::of(path) == Syntax::Hcl
-                && !files::is_standard_stream(path)
-                && (path.is_file() || path.symlink_metadata().is_err()),
-            "keyhost cannot edit {}, because it is not an HCL file\n\
-             help: make the change by hand; `keyhost team init` creates the file of a `key_provider \"team\"` block",
-            files::name(path)
-        );
-        Ok(())
-    }
-
-    pub(super) fn read(path: &'a Path) -> anyhow::Result<Self> {
-        Self::check(path)?;
-        let text = String::from_utf8(files::read(path)?.to_vec());
-        let text = text.context("the configuration is not UTF-8")?;
-        Ok(Self { path, text })
-    }
-
-    pub(super) fn replace(&self, text: &str) -> anyhow::Result<()> {
-        ensure!(
-            *files::read(self.path)? == self.text.as_bytes(),
-            "{} changed in the meantime\nhelp: run the command again",
-            files::shown(self.path)
-        );
-        files::replace(self.path, text.as_bytes(), Access::Kept(0o644))
-    }
 }

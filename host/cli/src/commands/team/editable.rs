@@ -1,0 +1,44 @@
+//! Reads and replaces the configuration file that a team command edits.
+
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use keyhost_config::syntax::Syntax;
+
+use crate::files::{self, Access};
+
+/// A configuration file that keyhost can edit.
+pub(super) struct Editable<'a> {
+    path: &'a Path,
+    pub(super) text: String,
+}
+
+impl<'a> Editable<'a> {
+    pub(super) fn check(path: &Path) -> anyhow::Result<()> {
+        ensure!(
+            Syntax::of(path) == Syntax::Hcl
+                && !files::is_standard_stream(path)
+                && (path.is_file() || path.symlink_metadata().is_err()),
+            "keyhost cannot edit {}, because it is not an HCL file\n\
+             help: make the change by hand; `keyhost team init` creates the file of a `key_provider \"team\"` block",
+            files::name(path)
+        );
+        Ok(())
+    }
+
+    pub(super) fn read(path: &'a Path) -> anyhow::Result<Self> {
+        Self::check(path)?;
+        let text = String::from_utf8(files::read(path)?.to_vec());
+        let text = text.context("the configuration is not UTF-8")?;
+        Ok(Self { path, text })
+    }
+
+    pub(super) fn replace(&self, text: &str) -> anyhow::Result<()> {
+        ensure!(
+            *files::read(self.path)? == self.text.as_bytes(),
+            "{} changed in the meantime\nhelp: run the command again",
+            files::shown(self.path)
+        );
+        files::replace(self.path, text.as_bytes(), Access::Kept(0o644))
+    }
+}
