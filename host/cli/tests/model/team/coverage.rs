@@ -162,6 +162,10 @@ fn rekey(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
             matches!(refusal, Some(Refusal::Newer | Refusal::Forked)),
         ),
         (
+            "rekey: refused, member of another checkout",
+            *refusal == Some(Refusal::UnlistedReader),
+        ),
+        (
             "rekey: refused, planted state",
             *refusal == Some(Refusal::Forged),
         ),

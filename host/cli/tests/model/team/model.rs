@@ -37,7 +37,7 @@ pub(crate) enum Refusal {
     Forged,
     /// The plan, or for `status` and `retire` a state, has an accepted but earlier generation.
     Earlier,
-    /// For `status` and `retire`: the state lists a member whom only another checkout added.
+    /// For `status`, `rekey` and `retire`: the state lists a member whom only another checkout added.
     UnlistedReader,
     /// The key file does not extend the base of `team verify`.
     Diverged,

@@ -111,7 +111,7 @@ impl Planner {
         }
     }
 
-    /// Moves every state that the actor can read, and fails if there is another.
+    /// Moves every state that the actor can read and that has no unlisted reader. Any other fails.
     fn rekey(&mut self, mut actor: Actor) {
         let model = &mut self.model;
         // It is not specified whether a module without a state needs its key.
@@ -121,7 +121,9 @@ impl Planner {
         }
         let mut refusal = None;
         for (id, state) in model.states.clone() {
-            match model.refusal(actor, id) {
+            let problem = model.problem(actor.checkout, id);
+            let unlisted = problem.filter(|reason| *reason == Refusal::UnlistedReader);
+            match model.refusal(actor, id).or(unlisted) {
                 None => model.write(actor.checkout, id, state.revision),
                 reason => refusal = reason,
             }
