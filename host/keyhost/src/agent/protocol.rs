@@ -79,7 +79,8 @@ pub(crate) struct Call {
 /// Which keys [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {
-    /// Those of the unit's configuration and, unless that is enforced or has a team key, of its parents.
+    /// Those of the unit's configuration and, unless that is enforced or has a team key, of its
+    /// parents.
     #[default]
     Usual,
     /// Those of the parents too.
