@@ -188,5 +188,6 @@ fn a_member_of_another_checkout_is_reported() {
     run_fixed::<Team>(&[
         (626, team::coverage::UNLISTED_READER),
         (626, team::coverage::RETIRE_UNLISTED),
+        (195, team::coverage::REKEY_UNLISTED),
     ]);
 }

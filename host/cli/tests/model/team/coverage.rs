@@ -27,6 +27,7 @@ pub(crate) const COPIED_METADATA: &str = "planted: copied team metadata";
 pub(crate) const FORMER_ACCEPTED: &str = "planted: former member, before retire";
 pub(crate) const FORMER_RETIRED: &str = "planted: former member, after retire";
 pub(crate) const STALE_REKEY: &str = "rekey: refused, newer or forked generation";
+pub(crate) const REKEY_UNLISTED: &str = "rekey: refused, member of another checkout";
 pub(crate) const REKEY_RECOVERY: &str = "rekey: to a new recovery key";
 pub(crate) const UNLISTED_READER: &str = "status: fails, member of another checkout";
 pub(crate) const RETIRE: &str = "retire: succeeds";
@@ -161,10 +162,7 @@ fn rekey(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
             STALE_REKEY,
             matches!(refusal, Some(Refusal::Newer | Refusal::Forked)),
         ),
-        (
-            "rekey: refused, member of another checkout",
-            *refusal == Some(Refusal::UnlistedReader),
-        ),
+        (REKEY_UNLISTED, *refusal == Some(Refusal::UnlistedReader)),
         (
             "rekey: refused, planted state",
             *refusal == Some(Refusal::Forged),
