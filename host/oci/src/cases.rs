@@ -6,12 +6,11 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_secrets::sha256::Digest;
-use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_TITLE;
-use oci_client::manifest::{OCI_IMAGE_MEDIA_TYPE, OciDescriptor};
 use serde_json::{Value, json};
 
 use crate::error::{ErrorKind, Result, optional};
 use crate::layout::{Layout, MAX_CASES_SIZE};
+use crate::manifest::{Descriptor, MANIFEST_TYPE, TITLE};
 use crate::reference::parse_digest;
 use crate::referrers;
 use crate::repository::{Repository, check_digest, descriptor};
@@ -36,17 +35,16 @@ pub(crate) fn attach(
     cases: &[u8],
 ) -> Result<()> {
     let mut layer = repository.put_blob(MEDIA_TYPE, cases)?;
-    layer["annotations"] =
-        json!({ ORG_OPENCONTAINERS_IMAGE_TITLE: format!("{name}.compliance.toml") });
+    layer["annotations"] = json!({ TITLE: format!("{name}.compliance.toml") });
     let mut portable = json!({
         "schemaVersion": 2,
-        "mediaType": OCI_IMAGE_MEDIA_TYPE,
+        "mediaType": MANIFEST_TYPE,
         "config": repository.put_blob("application/vnd.oci.empty.v1+json", b"{}")?,
         "layers": [layer],
     });
     let mut referrer = portable.clone();
     referrer["artifactType"] = MEDIA_TYPE.into();
-    referrer["subject"] = descriptor(OCI_IMAGE_MEDIA_TYPE, subject);
+    referrer["subject"] = descriptor(MANIFEST_TYPE, subject);
     portable["config"]["mediaType"] = "application/vnd.unknown.config.v1+json".into();
     portable["layers"][0]["mediaType"] = "application/octet-stream".into();
 
@@ -75,7 +73,7 @@ pub(crate) fn download(repository: &mut Repository, layout: &Layout) -> Result<O
     Ok(Some(cases))
 }
 
-fn embedded(repository: &mut Repository, config: &OciDescriptor) -> Result<Option<Vec<u8>>> {
+fn embedded(repository: &mut Repository, config: &Descriptor) -> Result<Option<Vec<u8>>> {
     let config = optional(repository.blob(config, "the config", MAX_CONFIG_SIZE, &|_| {}))?;
     let config: Value = serde_json::from_slice(&config.unwrap_or_default()).unwrap_or_default();
     let encoded = config[CONFIG_FIELD].as_str();

@@ -3,21 +3,19 @@
 //! The layout allows one layer, so the case file is [stored separately](crate::cases). The
 //! manifest names its digest and size in annotations, so a signature covers both files.
 
-use oci_client::annotations::ORG_OPENCONTAINERS_IMAGE_TITLE;
-use oci_client::manifest::{
-    IMAGE_CONFIG_MEDIA_TYPE, IMAGE_DOCKER_CONFIG_MEDIA_TYPE, IMAGE_LAYER_MEDIA_TYPE, OciDescriptor,
-    OciImageManifest, WASM_LAYER_MEDIA_TYPE,
-};
 use serde_json::Value;
 
 use crate::error::{Error, ErrorKind, Result};
+use crate::manifest::{
+    DOCKER_CONFIG_TYPE, Descriptor, IMAGE_CONFIG_TYPE, IMAGE_LAYER_TYPE, Manifest, TITLE,
+};
 use crate::repository::parse;
 
 pub(crate) const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
 pub(crate) const LAYER_TYPE: &str = "application/wasm";
 /// The types that predate the CNCF layout, which GitLab.com's allowlist includes.
 pub(crate) const PORTABLE_CONFIG_TYPE: &str = "application/vnd.wasm.config.v1+json";
-pub(crate) const PORTABLE_LAYER_TYPE: &str = WASM_LAYER_MEDIA_TYPE;
+pub(crate) const PORTABLE_LAYER_TYPE: &str = "application/vnd.wasm.content.layer.v1+wasm";
 pub(crate) const CASES_DIGEST: &str = "vnd.keyhost.compliance-cases.digest";
 pub(crate) const CASES_SIZE: &str = "vnd.keyhost.compliance-cases.size";
 
@@ -27,9 +25,9 @@ pub const MAX_CASES_SIZE: usize = 1 << 20;
 /// The blobs that a component's manifest names. The config blob is only the publisher's claim
 /// about the component, so it is read only for its copy of the case file.
 pub(crate) struct Layout {
-    pub(crate) component: OciDescriptor,
-    pub(crate) config: OciDescriptor,
-    pub(crate) cases: Option<OciDescriptor>,
+    pub(crate) component: Descriptor,
+    pub(crate) config: Descriptor,
+    pub(crate) cases: Option<Descriptor>,
 }
 
 impl Layout {
@@ -50,10 +48,10 @@ impl Layout {
                 "it is an index, such as a multi-platform container image",
             ));
         }
-        let manifest: OciImageManifest = parse(manifest, "the manifest")?;
+        let manifest: Manifest = parse(manifest, "the manifest")?;
         if matches!(
             &*manifest.config.media_type,
-            IMAGE_CONFIG_MEDIA_TYPE | IMAGE_DOCKER_CONFIG_MEDIA_TYPE
+            IMAGE_CONFIG_TYPE | DOCKER_CONFIG_TYPE
         ) {
             return Err(refuse("it is a container image"));
         }
@@ -78,10 +76,10 @@ impl Layout {
             .and_then(|size| size.parse().ok());
         let cases = match (annotations.remove(CASES_DIGEST), size) {
             (None, _) => None,
-            (Some(digest), Some(size)) => Some(OciDescriptor {
+            (Some(digest), Some(size)) => Some(Descriptor {
                 digest,
                 size,
-                ..OciDescriptor::default()
+                ..Descriptor::default()
             }),
             (Some(_), None) => {
                 return Err(refuse(&format!(
@@ -97,16 +95,16 @@ impl Layout {
     }
 }
 
-fn is_wasm(layer: &OciDescriptor) -> bool {
+fn is_wasm(layer: &Descriptor) -> bool {
     match &*layer.media_type {
         LAYER_TYPE
-        | WASM_LAYER_MEDIA_TYPE
+        | PORTABLE_LAYER_TYPE
         | "application/vnd.bytecodealliance.wasm.component.layer.v0+wasm" => true,
         // `oras push` gives this type to any file, without archiving it.
-        IMAGE_LAYER_MEDIA_TYPE => layer
+        IMAGE_LAYER_TYPE => layer
             .annotations
             .as_ref()
-            .and_then(|annotations| annotations.get(ORG_OPENCONTAINERS_IMAGE_TITLE))
+            .and_then(|annotations| annotations.get(TITLE))
             .is_some_and(|title| title.ends_with(".wasm")),
         _ => false,
     }

@@ -25,6 +25,7 @@ mod credentials;
 mod error;
 mod grants;
 mod layout;
+mod manifest;
 mod package;
 mod reference;
 mod referrers;

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use chrono::{DateTime, Datelike, SecondsFormat};
 use keyhost_secrets::sha256::Digest;
-use oci_client::annotations::{ORG_OPENCONTAINERS_IMAGE_CREATED, ORG_OPENCONTAINERS_IMAGE_TITLE};
-use oci_client::manifest::OCI_IMAGE_MEDIA_TYPE;
 use serde_json::json;
 
 use crate::cases;
@@ -14,6 +12,7 @@ use crate::error::{Error, ErrorKind, Result};
 use crate::layout::{
     CASES_DIGEST, CASES_SIZE, CONFIG_TYPE, LAYER_TYPE, PORTABLE_CONFIG_TYPE, PORTABLE_LAYER_TYPE,
 };
+use crate::manifest::{CREATED, MANIFEST_TYPE, TITLE};
 use crate::reference::Reference;
 use crate::repository::Repository;
 
@@ -80,8 +79,7 @@ impl<'a> Package<'a> {
     /// Uploads the layer, the config and the untagged manifest, and returns the manifest.
     fn upload_component(&self, repository: &mut Repository, created: &str) -> Result<Vec<u8>> {
         let mut layer = repository.put_blob(LAYER_TYPE, self.component)?;
-        layer["annotations"] =
-            json!({ ORG_OPENCONTAINERS_IMAGE_TITLE: format!("{}.wasm", self.name) });
+        layer["annotations"] = json!({ TITLE: format!("{}.wasm", self.name) });
         let mut config = json!({
             "created": created,
             "architecture": "wasm",
@@ -91,7 +89,7 @@ impl<'a> Package<'a> {
         });
         let mut annotations = self.annotations.clone();
         annotations
-            .entry(ORG_OPENCONTAINERS_IMAGE_CREATED.to_owned())
+            .entry(CREATED.to_owned())
             .or_insert(created.to_owned());
         if let Some(cases) = self.cases {
             cases::embed(&mut config, cases);
@@ -103,7 +101,7 @@ impl<'a> Package<'a> {
         }
         let manifest = json!({
             "schemaVersion": 2,
-            "mediaType": OCI_IMAGE_MEDIA_TYPE,
+            "mediaType": MANIFEST_TYPE,
             "config": repository.put_blob(CONFIG_TYPE, config.to_string().as_bytes())?,
             "layers": [layer],
             "annotations": annotations,

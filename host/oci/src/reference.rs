@@ -2,12 +2,26 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::sync::LazyLock;
 
 use keyhost_secrets::sha256::Digest;
+use regex_lite::Regex;
 
 use crate::error::{Error, ErrorKind, Result};
 
 const MAX_LENGTH: usize = 1024;
+const MAX_REPOSITORY_LENGTH: usize = 255;
+
+/// Captures the registry, repository, tag and digest, as the distribution specification defines
+/// them. Hosts may contain underscores, as Docker Compose's service names do.
+static GRAMMAR: LazyLock<Regex> = LazyLock::new(|| {
+    let label = r"[a-zA-Z0-9](?:[\w-]*[a-zA-Z0-9])?";
+    let segment = "[a-z0-9]+(?:(?:[._]|__|-+)[a-z0-9]+)*";
+    let registry = format!(r"{label}(?:\.{label})*(?::[0-9]+)?");
+    let tag = r"\w[\w.-]{0,127}";
+    let reference = format!("^({registry})/({segment}(?:/{segment})*)(?::({tag}))?(?:@(.*))?$");
+    Regex::new(&reference).expect("the pattern is valid")
+});
 
 /// An artifact in a registry. If there is a digest, the tag is only informative.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,18 +73,35 @@ impl FromStr for Reference {
             return Err(invalid("it must not contain credentials")
                 .with_help("use `docker login` or `oras login`"));
         }
-        // The parser would silently resolve such a name on Docker Hub.
+        // Docker would silently resolve such a name on Docker Hub.
         if !host.contains(['.', ':']) && host != "localhost" {
             return Err(invalid("it must name a registry host and a repository"));
         }
-        let parsed =
-            oci_client::Reference::try_from(text).map_err(|error| invalid(&error.to_string()))?;
-        let digest = parsed.digest().map(parse_digest).transpose();
+        let parts = GRAMMAR
+            .captures(text)
+            .ok_or_else(|| invalid("invalid reference format"))?;
+        let part = |index| parts.get(index).map(|part| part.as_str());
+        let (registry, repository) = match (&parts[1], &parts[2]) {
+            ("docker.io" | "index.docker.io", name) if !name.contains('/') => {
+                ("docker.io", format!("library/{name}"))
+            }
+            ("index.docker.io", name) => ("docker.io", name.to_owned()),
+            (registry, name) => (registry, name.to_owned()),
+        };
+        if repository.len() > MAX_REPOSITORY_LENGTH {
+            return Err(invalid(&format!(
+                "repository name must not be more than {MAX_REPOSITORY_LENGTH} characters"
+            )));
+        }
+        let digest = part(4).map(parse_digest).transpose().map_err(|_| {
+            invalid("only sha256 digests are supported, with 64 hexadecimal digits")
+        })?;
+        let default_tag = digest.is_none().then_some("latest");
         Ok(Self {
-            registry: parsed.registry().to_owned(),
-            repository: parsed.repository().to_owned(),
-            tag: parsed.tag().map(str::to_owned),
-            digest: digest.map_err(|_| invalid("only sha256 digests are supported"))?,
+            registry: registry.to_owned(),
+            repository,
+            tag: part(3).or(default_tag).map(str::to_owned),
+            digest,
         })
     }
 }

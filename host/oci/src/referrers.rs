@@ -1,11 +1,11 @@
 //! Lists the manifests that are attached to another, such as its signatures.
 
 use keyhost_secrets::sha256::Digest;
-use oci_client::manifest::{OCI_IMAGE_INDEX_MEDIA_TYPE, OciImageIndex};
 use reqwest::blocking::Response;
 use url::Url;
 
 use crate::error::{Error, ErrorKind, Result, optional};
+use crate::manifest::{INDEX_TYPE, Index};
 use crate::reference::parse_digest;
 use crate::repository::{MAX_MANIFEST_SIZE, Repository, parse};
 use crate::transport::{Request, bad_response, header, read_body};
@@ -36,7 +36,7 @@ pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<V
     let mut referrers = Vec::new();
     let mut url = repository.0.url(&format!("referrers/sha256:{subject}"));
     for page in 0..MAX_PAGES {
-        let request = Request::get(url.clone(), OCI_IMAGE_INDEX_MEDIA_TYPE);
+        let request = Request::get(url.clone(), INDEX_TYPE);
         let response = match repository.0.send(&request, WHAT) {
             Err(error) if page == 0 && is_unsupported(&error) => return Ok(referrers),
             response => response?,
@@ -59,7 +59,7 @@ fn is_unsupported(error: &Error) -> bool {
 }
 
 fn digests(index: &[u8]) -> Result<Vec<Digest>> {
-    let entries = parse::<OciImageIndex>(index, WHAT)?.manifests;
+    let entries = parse::<Index>(index, WHAT)?.manifests;
     let digests = entries.iter().map(|entry| parse_digest(&entry.digest));
     Ok(digests.flatten().collect())
 }

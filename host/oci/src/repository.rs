@@ -1,10 +1,6 @@
 //! Manifests and blobs: the OCI distribution API for one repository.
 
 use keyhost_secrets::sha256::Digest;
-use oci_client::manifest::{
-    IMAGE_MANIFEST_LIST_MEDIA_TYPE, IMAGE_MANIFEST_MEDIA_TYPE, OCI_IMAGE_INDEX_MEDIA_TYPE,
-    OCI_IMAGE_MEDIA_TYPE, OciDescriptor,
-};
 use reqwest::Method;
 use reqwest::blocking::Response;
 use serde::de::DeserializeOwned;
@@ -12,6 +8,9 @@ use serde_json::{Value, json};
 
 use crate::credentials::Credentials;
 use crate::error::{Error, ErrorKind, Result};
+use crate::manifest::{
+    DOCKER_LIST_TYPE, DOCKER_MANIFEST_TYPE, Descriptor, INDEX_TYPE, MANIFEST_TYPE,
+};
 use crate::reference::{Reference, parse_digest};
 use crate::session::Session;
 use crate::transport::{Request, header, location, read_body};
@@ -38,10 +37,10 @@ impl Repository {
     fn get_manifest(&mut self, name: &str, what: &str, digest: Option<Digest>) -> Result<Vec<u8>> {
         // Container images are accepted too, so that the error can say what was found.
         let accept = [
-            OCI_IMAGE_MEDIA_TYPE,
-            OCI_IMAGE_INDEX_MEDIA_TYPE,
-            IMAGE_MANIFEST_MEDIA_TYPE,
-            IMAGE_MANIFEST_LIST_MEDIA_TYPE,
+            MANIFEST_TYPE,
+            INDEX_TYPE,
+            DOCKER_MANIFEST_TYPE,
+            DOCKER_LIST_TYPE,
         ]
         .join(", ");
         let url = self.0.url(&format!("manifests/{name}"));
@@ -58,7 +57,7 @@ impl Repository {
     /// Downloads and checks a blob. The descriptor's `urls` are deliberately ignored.
     pub(crate) fn blob(
         &mut self,
-        descriptor: &OciDescriptor,
+        descriptor: &Descriptor,
         what: &str,
         limit: u64,
         progress: &dyn Fn(u64),
@@ -142,7 +141,7 @@ impl Repository {
 
     fn put(&mut self, name: &str, manifest: &[u8]) -> Result<Response> {
         let url = self.0.url(&format!("manifests/{name}"));
-        let request = Request::new(Method::PUT, url, OCI_IMAGE_MEDIA_TYPE, manifest);
+        let request = Request::new(Method::PUT, url, MANIFEST_TYPE, manifest);
         self.0.send(&request, "the manifest upload")
     }
 }

@@ -1,12 +1,13 @@
 //! Finds an artifact's signatures and explains why none is acceptable.
 
 mod bundle;
+mod crypto;
 mod policy;
 
 use keyhost_secrets::sha256::Digest;
-use oci_client::manifest::{OciDescriptor, OciManifest};
 
 use crate::error::{Error, ErrorKind, Result, optional};
+use crate::manifest::{Descriptor, Manifest};
 use crate::reference::Reference;
 use crate::referrers;
 use crate::repository::Repository;
@@ -83,11 +84,10 @@ fn check_referrer(
     subject: Digest,
     policy: &Policy,
 ) -> Result<Option<std::result::Result<(), Rejection>>> {
-    let Ok(OciManifest::Image(manifest)) = serde_json::from_slice(&repository.manifest(digest)?)
-    else {
+    let Ok(manifest) = serde_json::from_slice::<Manifest>(&repository.manifest(digest)?) else {
         return Ok(None);
     };
-    let Some(layer @ OciDescriptor { media_type, .. }) = manifest.layers.first() else {
+    let Some(layer @ Descriptor { media_type, .. }) = manifest.layers.first() else {
         return Ok(None);
     };
     let unsupported = |format: &str| Some(Err(Rejection::Unsupported(format.to_owned())));

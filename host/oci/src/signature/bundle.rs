@@ -46,6 +46,7 @@ impl fmt::Display for Rejection {
 
 /// Checks that a bundle is a signature of the manifest `subject` by the policy's signer.
 pub(crate) fn check(bytes: &[u8], subject: Digest, policy: &Policy) -> Result<(), Rejection> {
+    super::crypto::install();
     let bundle = parse(bytes)?;
     let subject = Sha256Hash::new(*subject.as_bytes());
     let envelope = signature_envelope(&bundle, &subject)?;

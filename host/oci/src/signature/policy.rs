@@ -32,6 +32,7 @@ impl Policy {
     /// # Errors
     /// [`ErrorKind::InvalidInput`] if the key or the trusted root is unusable.
     pub fn new(signer: &Signer, directory: &Path) -> Result<Self> {
+        super::crypto::install();
         let requirement = match signer {
             Signer::PublicKey(text) => {
                 let (key, scheme) = parse_key(text, "`public_key`")?;

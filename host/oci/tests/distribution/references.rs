@@ -18,11 +18,33 @@ fn rejects_ambiguous_references() {
         ("oci://registry.example/../a", "invalid reference format"),
         ("oci://registry.example/a:é", "ASCII"),
         (
+            &format!("oci://registry.example/{:0256}", 0),
+            "more than 255",
+        ),
+        (
             &format!("oci://registry.example/a@sha512:{:0128}", 0),
             "only sha256",
         ),
     ] {
         assert_fails(text.parse::<Reference>(), ErrorKind::InvalidInput, message);
+    }
+}
+
+#[test]
+fn normalizes_references_as_docker_does() {
+    let pin = digest("");
+    for (text, normalized) in [
+        ("localhost/a", "localhost/a:latest"),
+        (
+            "my_registry:5000/a__b/c--d:V1.0",
+            "my_registry:5000/a__b/c--d:V1.0",
+        ),
+        ("docker.io/a:1", "docker.io/library/a:1"),
+        ("index.docker.io/a/b:1", "docker.io/a/b:1"),
+        (&format!("r.example/a@{pin}"), &format!("r.example/a@{pin}")),
+    ] {
+        let reference: Reference = format!("oci://{text}").parse().expect(text);
+        assert_eq!(reference.to_string(), format!("oci://{normalized}"));
     }
 }
 
