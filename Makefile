@@ -9,7 +9,11 @@
 # make endurance      run the tests that take hours
 # make bench          measure the release build and write docs/benchmarks.md; see also bench-smoke
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
-# make deb            write a Debian package to target/release-files; see also archive, sbom
+# make dist           write the static archive, Debian package and wheel to target/release-files
+# make deb            write a Debian package for this system's C library; see also archive, sbom
+# make check-dist     install those of `make dist`, and run the quick start with each
+# make check-macos    type-check and lint the workspace for Apple silicon
+# make check-arm      decrypt the fixtures with an aarch64 build, under QEMU
 # make check-deb      run the quick start and both tutorials with the Debian package
 # make check-install  run the quick start with the program from `cargo install --git`
 # make packed         check that the packaged crates compile
@@ -99,7 +103,7 @@ guests: tools keyhost
 components: bindings
 	$(MAKE) guests
 	cd $(GUESTS) && cp $(OFFICIAL) "$(CURDIR)/host/components/"
-	rustc=$$(command -v /usr/bin/rustc || echo rustc); $$rustc --version > host/components/COMPILER
+	sh guest-providers/provenance.sh record $(GUESTS) $(OFFICIAL)
 	UPDATE=1 $(CARGO) test --locked --workspace --lib the_bytecode_is_that_of_the_component
 
 # Regenerates the Rust SDK's bindings from wit/.
@@ -140,9 +144,7 @@ check-dependencies: setup
 		echo "error: the keyhost library must not depend on these crates by default" >&2; exit 1; fi
 
 check-components: guests
-	@for name in $(OFFICIAL); do cmp host/components/$$name $(GUESTS)/$$name || { \
-		echo "error: the bundled $$name differs from a build of its source" >&2; \
-		echo "help: run \`make components\`, or build with $$(cat host/components/COMPILER)" >&2; exit 1; }; done
+	@sh guest-providers/provenance.sh check $(GUESTS) $(OFFICIAL)
 
 compat: setup
 	$(INSTALL_TOOLS) cargo-semver-checks

@@ -70,6 +70,7 @@ packages="-p keyhost-guest-static -p keyhost-guest-pbkdf2 -p keyhost-guest-xor"
 $CARGO build --quiet --locked --profile bundled --target $target $build_std $packages
 modules="$CARGO_TARGET_DIR/$target/bundled"
 mkdir -p "$output"
+${RUSTC:-rustc} --version >"$output/COMPILER"
 for module in "$modules"/*_provider.wasm "$modules"/*_helper.wasm "$modules"/*_resource.wasm; do
     [ -e "$module" ] || continue
     guest=$(basename "${module%_*}")

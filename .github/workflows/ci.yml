@@ -28,6 +28,7 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       # The image has rustup's minimal profile.
       - run: rustup component add rustfmt clippy
+      - run: rustup target add aarch64-apple-darwin
       - run: python3 host/test-support/install_tools.py /usr/local terraform
       - run: bash .ci/run
 

@@ -20,27 +20,18 @@ jobs:
   build:
     strategy:
       matrix:
-        include:
-          # An old container, because users need at least its version of glibc.
-          - { runner: ubuntu-24.04, container: "rust:1.95-bullseye" }
-          - { runner: ubuntu-24.04-arm, container: "rust:1.95-bullseye" }
-          - { runner: macos-15 }
-          - { runner: macos-15-intel }
+        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel]
     runs-on: ${{ matrix.runner }}
-    container: ${{ matrix.container }}
     permissions:
       contents: read
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - if: runner.os == 'macOS'
-        run: rustup default 1.95
-      - run: make archive
-      - if: runner.os == 'Linux'
-        run: make deb
+      - run: rustup default 1.95
       - if: matrix.runner == 'ubuntu-24.04'
         run: make sbom
+      - run: make dist
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
@@ -57,10 +48,15 @@ jobs:
     steps:
       - uses: actions/download-artifact@v8
         with:
-          path: files
-          merge-multiple: true
-      - run: sha256sum -- * | tee ../SHA256SUMS && mv ../SHA256SUMS .
-        working-directory: files
+          path: builds
+      - name: Verify and merge the builds
+        run: |
+          mkdir files
+          for build in builds/*; do
+            (cd "$build" && sha256sum --check SHA256SUMS)
+            cp "$build"/*keyhost* files
+            cat "$build/SHA256SUMS" >> files/SHA256SUMS
+          done
       - uses: actions/attest@v4
         with:
           subject-path: files/*

@@ -1,12 +1,13 @@
 #!/bin/sh
 # Makes a Debian package of an installed tree.
 #
-# Usage: deb.sh TREE VERSION OUTPUT_DIRECTORY
+# Usage: deb.sh TREE VERSION OUTPUT_DIRECTORY NOTICES
 set -eu
 
 tree=$1
 version=$2
 output=$3
+notices=$4
 here=$(dirname "$0")
 architecture=$(dpkg --print-architecture)
 umask 022
@@ -14,7 +15,7 @@ umask 022
 documents=$tree/usr/share/doc/keyhost
 mkdir -p "$documents" "$tree/DEBIAN"
 cp -R "$here/copyright" README.md CHANGELOG.md docs "$documents"
-python3 "$here/notices.py" >"$documents/NOTICES"
+cp "$notices" "$documents/NOTICES"
 printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
     "$version" "$(sed -n 's/^Maintainer: //p' "$here/control")" "$(date -R -r CHANGELOG.md)" |
     gzip -9n >"$documents/changelog.gz"
@@ -32,6 +33,6 @@ rm -r "$tree/debian"
     echo "Version: $version"
     echo "Architecture: $architecture"
     echo "Installed-Size: $(du -sk "$tree/usr" | cut -f 1)"
-    echo "Depends: ${depends#shlibs:Depends=}"
+    [ -z "$depends" ] || echo "Depends: ${depends#shlibs:Depends=}"
 } >"$tree/DEBIAN/control"
 dpkg-deb --root-owner-group --build "$tree" "$output/keyhost_${version}_$architecture.deb"

@@ -3,10 +3,15 @@
 PREFIX = /usr/local
 # The tests use PROFILE=dev to avoid a second build.
 PROFILE = release
-BUILT = $(CURDIR)/target/$(patsubst dev,debug,$(PROFILE))
+# A target triple to build for with Zig. The programs must be able to run on this machine.
+CROSS =
+BUILT = $(CURDIR)/target/$(CROSS)/$(patsubst dev,debug,$(PROFILE))
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 ARCHIVE := keyhost-$(VERSION)-$(shell uname -s)-$(shell uname -m)
 FILES = $(CURDIR)/target/release-files
+IS_LINUX := $(filter Linux,$(shell uname -s))
+PACKAGING = $(TOOLS)/packaging
+CROSS_CARGO = sh host/packaging/cross.sh "$(TOOLS)"
 
 # The name that terraform and tofu give this platform.
 PLATFORM := $(shell uname -s | tr A-Z a-z)_$(subst x86_64,amd64,$(subst aarch64,arm64,$(shell uname -m)))
@@ -18,10 +23,11 @@ INSTALLED = $(SHIM) bin/keyhost bin/terraform-provider-keyhost $(PLUGIN) \
 	share/bash-completion/completions/keyhost share/zsh/site-functions/_keyhost \
 	share/fish/vendor_completions.d/keyhost.fish
 
-.PHONY: install uninstall archive deb sbom packed picture check-deb check-install
+.PHONY: install uninstall dist archive deb notices sbom packed picture packaging-tools
+.PHONY: check-deb check-install check-dist check-macos check-arm
 
-install: setup
-	$(CARGO) build --profile $(PROFILE) --locked --workspace --bins
+install: setup $(if $(CROSS),packaging-tools)
+	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace --bins
 	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)" && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(INSTALLED)) && \
 		install "$(BUILT)/keyhost" "$(BUILT)/terraform-provider-keyhost" bin && \
 		install -m 644 "$(CURDIR)/host/packaging/terraform-provider-keyhost.1" share/man/man1 && \
@@ -35,17 +41,34 @@ install: setup
 uninstall:
 	cd "$(DESTDIR)$(PREFIX)" && rm -f $(INSTALLED)
 
-archive:
+packaging-tools:
+	@cmp -s host/packaging/requirements.txt "$(PACKAGING)/requirements.txt" || { python3 -m venv "$(PACKAGING)" && \
+		"$(PACKAGING)/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement host/packaging/requirements.txt && \
+		cp host/packaging/requirements.txt "$(PACKAGING)"; }
+
+# The release files for this machine's system and processor.
+dist: PROFILE = dist
+dist: packaging-tools
+	$(MAKE) PROFILE=$(PROFILE) archive $(if $(IS_LINUX),CROSS=$(shell uname -m)-unknown-linux-musl $(if $(shell command -v dpkg-deb),deb))
+	PATH="$(PACKAGING)/bin:$$PATH" sh host/packaging/wheel.sh target/archive/$(ARCHIVE) $(VERSION) "$(FILES)"
+	cd "$(FILES)" && $(if $(IS_LINUX),sha256sum,shasum --algorithm 256) *keyhost[-_]$(VERSION)[-_.]* > SHA256SUMS && cat SHA256SUMS
+
+# A static program also contains the C library and the unwinder.
+notices: $(if $(CROSS),packaging-tools)
+	mkdir -p target && python3 host/packaging/notices.py > target/NOTICES
+	$(if $(filter %-musl,$(CROSS)),cat "$(PACKAGING)"/lib/*/site-packages/ziglang/lib/libc/musl/COPYRIGHT \
+		"$(PACKAGING)"/lib/*/site-packages/ziglang/lib/libunwind/LICENSE.TXT >> target/NOTICES)
+
+archive: notices
 	rm -rf target/archive
 	$(MAKE) install DESTDIR="$(CURDIR)/target/archive" PREFIX=/$(ARCHIVE)
-	cp -R README.md CHANGELOG.md docs LICENSE-* target/archive/$(ARCHIVE)
-	python3 host/packaging/notices.py > target/archive/$(ARCHIVE)/NOTICES
-	mkdir -p "$(FILES)" && tar -C target/archive -czf "$(FILES)/$(ARCHIVE).tar.gz" $(ARCHIVE)
+	cp -R README.md CHANGELOG.md docs LICENSE-* target/NOTICES target/archive/$(ARCHIVE)
+	mkdir -p "$(FILES)" && tar $(if $(IS_LINUX),--owner=0 --group=0,--uid 0 --gid 0) -C target/archive -czf "$(FILES)/$(ARCHIVE).tar.gz" $(ARCHIVE)
 
-deb:
+deb: notices
 	rm -rf target/deb
 	$(MAKE) install DESTDIR="$(CURDIR)/target/deb" PREFIX=/usr
-	mkdir -p "$(FILES)" && sh host/packaging/deb.sh target/deb $(VERSION) "$(FILES)"
+	mkdir -p "$(FILES)" && sh host/packaging/deb.sh target/deb $(VERSION) "$(FILES)" target/NOTICES
 
 sbom:
 	command -v cargo-cyclonedx >/dev/null || $(CARGO) install --locked cargo-cyclonedx@0.5.9
@@ -57,7 +80,7 @@ sbom:
 packed: setup
 	$(SHARE_BUILD_DIR) sh host/packaging/packed.sh
 
-# Both checks unpack or install into a temporary directory outside the checkout.
+# These checks unpack or install into a temporary directory outside the checkout.
 TEMPORARY_ROOT = root=$$(mktemp -d) && trap 'rm -rf "$$root"' EXIT
 WITH_INSTALLED = test -x "$$root/usr/bin/keyhost" && PATH="$$root/usr/bin:$$PATH" $(PRYSK)
 QUICK_START = host/cli/tests/transcripts/quick-start.md
@@ -72,6 +95,21 @@ check-deb: guests deb
 check-install: tools
 	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER=env $(CARGO) install --locked --profile $(PROFILE) \
 		--git "file://$(CURDIR)" --root "$$root/usr" --target-dir "$$root/target" keyhost-cli && $(WITH_INSTALLED) $(QUICK_START)
+
+# Tests the files that `make dist` wrote.
+check-dist: guests
+	"$(TOOLS)/bin/pip" install --quiet --disable-pip-version-check --requirement host/packaging/tests/requirements.txt
+	GUESTS="$(CURDIR)/$(GUESTS)" FILES="$(FILES)" VERSION=$(VERSION) $(PRYSK) host/packaging/tests/dist.md
+
+check-macos: setup packaging-tools
+	$(CROSS_CARGO) aarch64-apple-darwin clippy --locked --workspace --all-targets -- -D warnings
+
+# Needs qemu-aarch64, from Debian's qemu-user.
+check-arm: PROFILE = dev
+check-arm: CROSS = aarch64-unknown-linux-musl
+check-arm: guests packaging-tools
+	$(CROSS_CARGO) $(CROSS) build --profile $(PROFILE) --locked --package keyhost-cli
+	GUESTS="$(CURDIR)/$(GUESTS)" PROGRAM="$(BUILT)/keyhost" $(PRYSK) host/packaging/tests/arm.md
 
 picture:
 	python3 host/packaging/picture.py $(QUICK_START) docs/run.svg

@@ -166,10 +166,14 @@ mod tests {
         assert_eq!(*read(&own, whole.len()).expect("read"), whole);
         let error = read(&own, whole.len() - 1).expect_err("too large");
         assert_eq!(error.kind(), ErrorKind::FileTooLarge);
-        // It says that it is empty.
+        assert!(read(Path::new("/dev/zero"), 1 << 16).is_err());
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+    fn reads_a_file_that_reports_a_size_of_zero() {
         let limits = Path::new("/proc/self/limits");
         assert!(read(limits, 1 << 16).expect("read").len() > 100);
         assert!(read(limits, 100).is_err());
-        assert!(read(Path::new("/dev/zero"), 1 << 16).is_err());
     }
 }

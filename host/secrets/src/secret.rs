@@ -105,6 +105,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
     fn secrets_are_locked_into_memory() {
         let _secret = Secret::new(vec![1; 32 << 10]);
         let status = std::fs::read_to_string("/proc/self/status").expect("status");

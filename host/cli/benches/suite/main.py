@@ -71,7 +71,6 @@ def run(context: Context, guests: Path) -> tuple[str, str]:
     sizes = {name: (context.programs / name).stat().st_size / states.MB for name in PROGRAMS}
     rows = [[f"`{name}`", f"{size:.1f}"] for name, size in sizes.items()]
     report.section("Installed size", "With the default features.", ["", "Size (MB)"], rows)
-    report.target("Installed size of both programs (MB)", [sum(sizes.values())], 60, digits=1)
     print(report.summary())
 
     kind = "smoke test, not a measurement" if context.smoke else "release build"

@@ -1,6 +1,5 @@
 //! Signals that the command is told of.
 
-use std::fs;
 use std::sync::mpsc::Sender;
 
 use anyhow::Context;
@@ -16,18 +15,19 @@ const PASSED_ON: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1,
 /// Takes signals, in place of what they would do. What is ignored stays ignored, also by the
 /// command: `nohup` has it so.
 pub(super) fn take() -> anyhow::Result<Signals> {
-    let ignored = ignored();
-    let taken = PASSED_ON.into_iter();
-    let taken = taken.filter(|signal| ignored >> (signal - 1) & 1 == 0);
+    let taken = PASSED_ON.into_iter().filter(|signal| !is_ignored(*signal));
     Signals::new(taken).context("failed to install signal handlers")
 }
 
-/// The signals that this process was started to ignore, as bits; only Linux tells.
-fn ignored() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
-        .unwrap_or_default()
+#[allow(unsafe_code)]
+fn is_ignored(signal: i32) -> bool {
+    // SAFETY: all zeroes is a valid `sigaction`, and without a new action the call only reads the
+    // current one into it.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(signal, std::ptr::null(), &raw mut action) == 0
+            && action.sa_sigaction == libc::SIG_IGN
+    }
 }
 
 /// Sends every signal to a channel.

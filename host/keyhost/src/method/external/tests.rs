@@ -183,15 +183,16 @@ fn a_program_that_hangs_is_stopped_and_waited_for() {
             "the program sh timed out after 0 seconds\nhelp: check whether it is waiting for input";
         assert_eq!(result.expect_err(hang), stopped, "{hang}");
         let pid = fs::read_to_string(&file).expect("pid");
-        let process = format!("/proc/{}", pid.trim());
+        let pid = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw);
         assert!(
-            !fs::exists(&process).expect("proc"),
+            rustix::process::test_kill_process(pid.expect("a process ID")).is_err(),
             "{hang}: it still runs"
         );
     }
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn keys_and_payloads_are_no_arguments() {
     let file = tempfile::NamedTempFile::new().expect("file");
     let place = file.path().display();

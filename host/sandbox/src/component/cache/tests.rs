@@ -137,9 +137,9 @@ fn a_pipe_is_no_entry() {
     fixture.compile();
     let entry = fixture.entry();
     fs::remove_file(&entry).expect("remove");
-    let mode = rustix::fs::Mode::from_raw_mode(0o400);
-    let made = rustix::fs::mknodat(rustix::fs::CWD, &entry, rustix::fs::FileType::Fifo, mode, 0);
-    made.expect("a pipe");
+    let mut mkfifo = std::process::Command::new("mkfifo");
+    let created = mkfifo.args(["-m", "400"]).arg(&entry).status();
+    assert!(created.expect("mkfifo").success());
     fixture.compile();
     assert!(fixture.warnings()[0].contains("damaged"));
 }

@@ -1,0 +1,44 @@
+#!/bin/sh
+# Records or checks how the bundled components were built. Run it with `make components` or
+# `make check-components`.
+#
+# Only the recorded compiler reproduces their bytes, and distributions replace their compilers.
+# With any other, the check is that neither the components nor their sources have changed.
+#
+# Usage: provenance.sh record|check BUILD_DIRECTORY COMPONENT.wasm...
+set -eu
+
+action=$1
+built=$2
+shift 2
+bundled=host/components
+
+fingerprint() {
+    {
+        printf '%s\n' guest-providers/Cargo.toml guest-providers/Cargo.lock guest-providers/sdk/Cargo.toml
+        find wit guest-providers/sdk/src -name '*.wit' -o -name '*.rs'
+        for name; do
+            printf '%s\n' "$bundled/$name" "guest-providers/${name%.wasm}/Cargo.toml"
+            find "guest-providers/${name%.wasm}/src" -name '*.rs'
+        done
+    } | LC_ALL=C sort | xargs openssl sha256 -r | openssl sha256 -r | cut -d ' ' -f 1
+}
+
+fail() {
+    printf 'error: %s\nhelp: run "make components"\n' "$1" >&2
+    exit 1
+}
+
+if [ "$action" = record ]; then
+    cp "$built/COMPILER" $bundled
+    fingerprint "$@" >$bundled/FINGERPRINT
+    exit
+fi
+[ "$(fingerprint "$@")" = "$(cat $bundled/FINGERPRINT)" ] || fail "the bundled components or their sources have changed"
+if cmp -s "$built/COMPILER" $bundled/COMPILER; then
+    for name; do
+        cmp "$bundled/$name" "$built/$name" || fail "the bundled $name differs from a build of its source"
+    done
+else
+    echo "SKIPPED: rebuilding the unchanged bundled components, which needs $(cat $bundled/COMPILER)"
+fi
