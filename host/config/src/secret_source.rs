@@ -11,6 +11,7 @@ use std::time::Duration;
 use keyhost_secrets::file;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, Redactions};
+use keyhost_secrets::terminal;
 use zeroize::Zeroizing;
 
 use super::program::{self, Failure};
@@ -140,7 +141,11 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String>
         }
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
-    Err(problem + &said(&complaint, &bytes))
+    let problem = problem + &said(&complaint, &bytes);
+    match terminal::is_released() {
+        true => Err(format!("{problem}\n  {}", terminal::UNAVAILABLE)),
+        false => Err(problem),
+    }
 }
 
 /// The last lines of a complaint, without the secret.

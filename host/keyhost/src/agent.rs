@@ -19,6 +19,7 @@ mod provide;
 mod readers;
 mod scope;
 mod secrets;
+mod terminal;
 mod unlock;
 
 pub use client::Client;

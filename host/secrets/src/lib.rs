@@ -9,6 +9,8 @@ pub mod process;
 pub mod secret;
 pub mod sha256;
 pub mod shown_text;
+#[doc(hidden)]
+pub mod terminal;
 pub mod threads;
 
 mod compat;

@@ -22,6 +22,7 @@ pub struct Options {
     pub(super) shares_environment: bool,
     pub(super) context: Context,
     pub(super) uses_enclosing_agent: bool,
+    pub(super) releases_terminal: bool,
     factory: Box<Factory>,
 }
 
@@ -37,6 +38,7 @@ impl Options {
             callbacks: Arc::new(Unattended),
             shares_environment: true,
             uses_enclosing_agent: false,
+            releases_terminal: false,
             factory: Box::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
         }
     }
@@ -85,6 +87,14 @@ impl Options {
     #[must_use]
     pub fn uses_enclosing_agent(mut self, enabled: bool) -> Self {
         self.uses_enclosing_agent = enabled;
+        self
+    }
+
+    /// Makes the whole process give up its terminal when a request finds it in the background.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn releases_terminal(mut self) -> Self {
+        self.releases_terminal = true;
         self
     }
 

@@ -15,6 +15,7 @@ use tempfile::TempDir;
 
 use super::protocol::{self, Payload, Response};
 use super::sessions::Agent;
+use super::terminal;
 use crate::error::{Error, Result, failure};
 use crate::unit::enclosing::{INPUTS_VARIABLE, SOCKET_VARIABLE};
 
@@ -120,6 +121,9 @@ fn serve(agent: &Agent, stream: &UnixStream) {
     let respond = || -> Result<(Response, Payload)> {
         let invalid = |error| failure(format!("invalid request to `keyhost exec`: {error}"));
         let (request, mut payload) = protocol::read(stream).map_err(invalid)?;
+        if agent.options.releases_terminal {
+            terminal::release_if_in_background()?;
+        }
         Ok((agent.handle(request, &mut payload)?, payload))
     };
     // A client that has exited needs no response.

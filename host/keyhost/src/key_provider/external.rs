@@ -105,7 +105,12 @@ impl External {
         let wrapped = || self.run(&format!("{{\"external_data\":{data}}}"));
         // OpenTofu sends a bare `null` only since 1.12, and older programs can fail on it.
         let response = match data.is_null().then(|| self.run("null")) {
-            None | Some(Err(ProgramError::Failed(..) | ProgramError::Invalid(..))) => wrapped(),
+            None
+            | Some(Err(
+                ProgramError::Failed(..)
+                | ProgramError::FailedWithoutTerminal(..)
+                | ProgramError::Invalid(..),
+            )) => wrapped(),
             Some(response) => response,
         };
         response.map_err(|error| Error::Failed(error.to_string()))

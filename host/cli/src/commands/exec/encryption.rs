@@ -46,7 +46,8 @@ impl Setup {
             let options = global
                 .agent_options_with(&invocation.directory, inputs)
                 .map_err(plain)?;
-            anyhow::Ok(Agent::new(options.shares_environment(keeps_environment))?)
+            let options = options.shares_environment(keeps_environment);
+            anyhow::Ok(Agent::new(options.releases_terminal())?)
         };
         let mut agent = load(inputs.clone())?;
         if migration.uses_module_method() && agent.root().config().is_overridden() {

@@ -6,7 +6,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use keyhost_config::program::{self, Failure};
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{shown_text, terminal};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
@@ -39,6 +39,8 @@ pub(crate) enum ProgramError {
          help: run this command in a terminal to see the program's messages"
     )]
     Failed(String, ExitStatus),
+    #[error("the program {0} failed with {1}\n  {cause}", cause = terminal::UNAVAILABLE)]
+    FailedWithoutTerminal(String, ExitStatus),
     #[error(
         "the program {0} timed out after {1} seconds\nhelp: check whether it is waiting for input"
     )]
@@ -88,6 +90,9 @@ impl<T> Protocol<T> {
             program::show_on_terminal,
         ) {
             Ok(status) if status.success() => self.parse(&output).map_err(invalid),
+            Ok(status) if terminal::is_released() => {
+                Err(ProgramError::FailedWithoutTerminal(name, status))
+            }
             Ok(status) => Err(ProgramError::Failed(name, status)),
             Err(Failure::Start(cause)) => Err(ProgramError::Start(name, cause)),
             Err(Failure::Pipe(cause)) => Err(ProgramError::Pipe(name, cause)),

@@ -1,7 +1,7 @@
 //! Why a team key cannot be used or changed.
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::message;
+use keyhost_secrets::{message, terminal};
 
 use crate::error::Blame;
 
@@ -139,8 +139,18 @@ pub(crate) fn refused(message: impl AsRef<str>) -> crate::Error {
 }
 
 fn locked(file: &str, reasons: &[String]) -> String {
-    message::arrange(&format!(
-        "cannot unlock {file} as any of its members\n  {}\nhelp: to become a member, have one run `keyhost team add` with your public key",
+    let text = format!(
+        "cannot unlock {file} as any of its members\n  {}",
         reasons.join("\n  ")
-    ))
+    );
+    // A user who could not be asked may well be a member.
+    match terminal::UNAVAILABLE
+        .lines()
+        .all(|line| text.contains(line))
+    {
+        true => message::arrange(&text),
+        false => message::arrange(&format!(
+            "{text}\nhelp: to become a member, have one run `keyhost team add` with your public key"
+        )),
+    }
 }

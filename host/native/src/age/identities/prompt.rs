@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::env;
+use std::ffi::OsString;
 use std::io::ErrorKind;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -11,9 +12,14 @@ use age::Callbacks;
 use age::cli_common::{UiCallbacks, read_secret};
 use age::secrecy::SecretString;
 use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::terminal;
+use pinentry::{ConfirmationDialog, PassphraseInput};
 
 /// Why a key is unusable after the user has declined to unlock it.
 pub(super) const CANCELLED: &str = "the passphrase prompt was cancelled";
+
+/// Ends the reason why a key is unusable after the process has released its terminal.
+pub(super) const NEEDS_PROMPT: &str = "it needs a passphrase";
 
 const WRONG: &str = "wrong passphrase";
 
@@ -22,6 +28,9 @@ const MAXIMUM_ATTEMPTS: usize = 3;
 
 /// How long a failed prompt is not repeated. A long-running process must be able to ask again.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
+
+/// In seconds, as in age's own prompts.
+const PINENTRY_TIMEOUT: u16 = 30;
 
 /// When and why the user did not unlock a key. One command can need a key many times.
 static FAILURES: Mutex<BTreeMap<Digest, (Instant, String)>> = Mutex::new(BTreeMap::new());
@@ -90,7 +99,11 @@ fn ask<T>(
 /// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
 fn passphrase(description: &str) -> Result<SecretString, String> {
     let _terminal = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
-    let failure = match read_secret(description, "Passphrase", None) {
+    let answer = match terminal::is_released() {
+        true => ask_in_window(description).ok_or(NEEDS_PROMPT)?,
+        false => read_secret(description, "Passphrase", None),
+    };
+    let failure = match answer {
         Ok(passphrase) => return Ok(passphrase),
         Err(pinentry::Error::Cancelled) => return Err(CANCELLED.to_owned()),
         Err(pinentry::Error::Io(error)) if is_cancellation(error.kind()) => {
@@ -105,12 +118,38 @@ fn passphrase(description: &str) -> Result<SecretString, String> {
         }
         Err(failure) => failure.to_string(),
     };
+    if terminal::is_released() {
+        return Err(format!("pinentry failed ({failure}), and {NEEDS_PROMPT}"));
+    }
     rpassword::prompt_password(format!("pinentry failed: {failure}\n{description}: "))
         .map(SecretString::from)
         .map_err(|error| match is_cancellation(error.kind()) {
             true => CANCELLED.to_owned(),
             false => format!("it needs a passphrase, but neither pinentry nor a terminal is available ({failure})"),
         })
+}
+
+/// Asks through a graphical pinentry. Returns `None` if no pinentry is installed.
+fn ask_in_window(description: &str) -> Option<pinentry::Result<SecretString>> {
+    let answer = PassphraseInput::with_binary(pinentry_program())?
+        .with_description(description)
+        .with_prompt("Passphrase")
+        .required("Input is required")
+        .with_timeout(PINENTRY_TIMEOUT)
+        .with_unix_options(without_terminal())
+        .interact();
+    Some(answer)
+}
+
+/// Names a terminal that cannot exist, so that pinentry cannot fall back to text mode.
+fn without_terminal() -> pinentry::unix::Options<'static> {
+    pinentry::unix::Options::builder()
+        .tty_name("/dev/null/tty")
+        .build()
+}
+
+fn pinentry_program() -> OsString {
+    env::var_os("PINENTRY_PROGRAM").unwrap_or_else(|| "pinentry".into())
 }
 
 /// Ctrl-C or Ctrl-D at the terminal prompt.
@@ -120,8 +159,9 @@ fn is_cancellation(kind: ErrorKind) -> bool {
 
 /// Tells an interrupted pinentry from a broken one. Without input, it greets and exits.
 fn pinentry_starts() -> bool {
-    let program = env::var_os("PINENTRY_PROGRAM").unwrap_or_else(|| "pinentry".into());
-    let output = Command::new(program).stdin(Stdio::null()).output();
+    let output = Command::new(pinentry_program())
+        .stdin(Stdio::null())
+        .output();
     output.is_ok_and(|output| output.stdout.starts_with(b"OK"))
 }
 
@@ -129,20 +169,46 @@ fn pinentry_starts() -> bool {
 #[derive(Clone, Copy)]
 pub(super) struct PluginPrompts;
 
+impl PluginPrompts {
+    /// A plugin learns only that it got no answer, so its error cannot say why.
+    fn explain<T>(self, answer: Option<T>) -> Option<T> {
+        if answer.is_none() && terminal::is_released() {
+            self.display_message(&format!("warning: {}", terminal::UNAVAILABLE));
+        }
+        answer
+    }
+}
+
 impl Callbacks for PluginPrompts {
     fn display_message(&self, message: &str) {
         UiCallbacks.display_message(message);
     }
 
     fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Option<bool> {
-        UiCallbacks.confirm(message, yes, no)
+        if !terminal::is_released() {
+            return UiCallbacks.confirm(message, yes, no);
+        }
+        let dialog = ConfirmationDialog::with_binary(pinentry_program());
+        self.explain(dialog.and_then(|mut dialog| {
+            dialog.with_ok(yes).with_timeout(PINENTRY_TIMEOUT);
+            if let Some(no) = no {
+                dialog.with_cancel(no);
+            }
+            dialog
+                .with_unix_options(without_terminal())
+                .confirm(message)
+                .ok()
+        }))
     }
 
     fn request_public_string(&self, description: &str) -> Option<String> {
-        UiCallbacks.request_public_string(description)
+        match terminal::is_released() {
+            true => self.explain(None),
+            false => UiCallbacks.request_public_string(description),
+        }
     }
 
     fn request_passphrase(&self, description: &str) -> Option<SecretString> {
-        passphrase(description).ok()
+        self.explain(passphrase(description).ok())
     }
 }

@@ -1,11 +1,11 @@
 //! Tries private keys, and collects why they cannot decrypt.
 
 use age::DecryptError;
-use keyhost_secrets::message;
 use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{message, terminal};
 
 use super::key_file::{KeyFile, PrivateKey};
-use super::prompt::CANCELLED;
+use super::prompt::{CANCELLED, NEEDS_PROMPT};
 use super::{Attempt, FILE_VARIABLE, VARIABLE};
 use crate::age::text::one_line;
 use crate::age::wrapped_key::damaged;
@@ -72,6 +72,9 @@ impl<T, F: Fn(&PrivateKey) -> Attempt<T>> Search<F> {
     pub(super) fn report(&mut self, name: &str, reason: &str) {
         self.is_cancelled |= reason == CANCELLED;
         self.problems.push(format!("cannot use {name}: {reason}"));
+        if reason.ends_with(NEEDS_PROMPT) {
+            self.problems.push(terminal::UNAVAILABLE.to_owned());
+        }
     }
 
     /// `advice` follows the list of keys that are not recipients.

@@ -1,0 +1,53 @@
+//! Keeps an agent in the background away from the terminal.
+//!
+//! An interactive shell takes the foreground from the agent that started it. If the agent or one of
+//! its children then used the terminal, the kernel would stop the agent's whole process group, and
+//! the outer shell would read the passphrase. Without a controlling terminal, opening `/dev/tty`
+//! fails instead: in secret commands, pinentry and age plugins alike.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::sync::Mutex;
+
+use keyhost_secrets::terminal;
+use rustix::process::{getpgrp, getpid, getsid};
+use rustix::termios::tcgetpgrp;
+
+use crate::error::{Result, failure};
+use crate::key_provider::cache::lock;
+
+/// Gives up the controlling terminal, for good, if another process group is in its foreground.
+pub(super) fn release_if_in_background() -> Result<()> {
+    static RELEASE: Mutex<()> = Mutex::new(());
+
+    let _release = lock(&RELEASE);
+    let Ok(device) = File::open("/dev/tty") else {
+        return Ok(());
+    };
+    if !tcgetpgrp(&device).is_ok_and(|foreground| foreground != getpgrp()) {
+        return Ok(());
+    }
+    // A session leader would hang up the shell. Its process group is orphaned, so the kernel fails
+    // its reads instead of stopping it.
+    if getsid(None) != Ok(getpid()) {
+        detach(&device).map_err(|error| {
+            failure(format!(
+                "`keyhost exec` is in the background, and failed to release the terminal\n  {error}\n\
+                 help: run `keyhost exec -- tofu` in the foreground"
+            ))
+        })?;
+    }
+    terminal::mark_released();
+    Ok(())
+}
+
+/// `setsid` is the only safe equivalent, and it fails for the leader of a process group.
+#[allow(unsafe_code)]
+fn detach(device: &File) -> io::Result<()> {
+    // SAFETY: the descriptor is open, and this request has no argument and accesses no memory.
+    match unsafe { libc::ioctl(device.as_raw_fd(), libc::TIOCNOTTY as _) } {
+        -1 => Err(io::Error::last_os_error()),
+        _ => Ok(()),
+    }
+}
