@@ -8,7 +8,7 @@ use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use super::protocol::{Plaintext, RemoteDefault};
+use super::protocol::{NewPlans, Plaintext, RemoteDefault};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
@@ -16,7 +16,7 @@ use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::readers::Readers;
 use crate::unit::UnitError;
-use crate::unit::caller::{canonical, directory_of};
+use crate::unit::caller::{Caller, canonical, directory_of};
 use crate::unit::loader::Loaded;
 use crate::unit::lookup::Origin;
 use crate::unit::resolver::Unit;
@@ -24,7 +24,12 @@ use crate::unit::survey::Survey;
 
 impl Agent {
     /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
-    pub(super) fn check_plaintext(&self, unit: &Unit, allowed: Plaintext) -> Result<()> {
+    pub(super) fn check_plaintext(
+        &self,
+        unit: &Unit,
+        caller: &Caller,
+        allowed: Plaintext,
+    ) -> Result<()> {
         let (config, has_team) = (&unit.loaded.config, self.session(&unit.loaded).has_team());
         let error = |rule: String| UnitError::Unencrypted {
             config: unit.loaded.path.clone(),
@@ -47,6 +52,9 @@ impl Agent {
             match methods.position(|named| matches!(named.method, Method::Unencrypted)) {
                 Some(0) => {}
                 _ if allowed.writes_states && name == TargetName::State => {
+                    return Err(error("encrypts").into());
+                }
+                _ if name == TargetName::Plan && saves_unencrypted_plan(unit, caller, allowed) => {
                     return Err(error("encrypts").into());
                 }
                 None if allowed.is_migration => {}
@@ -138,6 +146,20 @@ impl Agent {
         lock(&self.named).as_deref() == Some(session.identity())
             || is_start && canonical("".as_ref()).starts_with(directory_of(session.identity()))
     }
+}
+
+/// Whether `tofu` would save a plan unencrypted. If its arguments are not known, it may.
+fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: Plaintext) -> bool {
+    let is_encrypted_by_module = || {
+        let methods = Outline::read(&unit.site.working, &Inputs::default()).plan;
+        (methods.first()).is_some_and(|method| !method.starts_with("method.unencrypted."))
+    };
+    (caller.command.has("out") || caller.command.words().is_empty())
+        && match allowed.new_plans {
+            NewPlans::AsRequested => false,
+            NewPlans::Unencrypted => true,
+            NewPlans::Absent => !is_encrypted_by_module(),
+        }
 }
 
 /// Refuses a saved plan unless it, and the state that it is for, have the readers of the `new` key.

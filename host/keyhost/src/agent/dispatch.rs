@@ -160,7 +160,7 @@ impl Agent {
             outline.state_provider.is_some() && !self.root().config().has_target(&TargetName::State)
         };
         if !(matches!(call.role, Role::Probe) && has_own_block()) {
-            self.check_plaintext(unit, call.plaintext)?;
+            self.check_plaintext(unit, resolved.caller, call.plaintext)?;
         }
         self.check_dependency(unit)?;
         match call.role {

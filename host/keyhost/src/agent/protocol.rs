@@ -101,6 +101,20 @@ pub(crate) struct Plaintext {
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
     #[serde(default)]
     pub(crate) writes_states: bool,
+    #[serde(default)]
+    pub(crate) new_plans: NewPlans,
+}
+
+/// What `TF_ENCRYPTION` does for a plan that `tofu` saves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum NewPlans {
+    /// It encrypts the plan, or the user asked to migrate away from keyhost.
+    #[default]
+    AsRequested,
+    /// It selects the `unencrypted` method.
+    Unencrypted,
+    /// Nothing, so only the module's own `plan` block can encrypt it.
+    Absent,
 }
 
 /// What `TF_ENCRYPTION` does for a `terraform_remote_state` that has no method of its own.

@@ -20,7 +20,7 @@ use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::targets::{Target, targets};
 use super::writer::{Writer, probe};
-use crate::agent::protocol::{Keys, Plaintext, RemoteDefault};
+use crate::agent::protocol::{Keys, NewPlans, Plaintext, RemoteDefault};
 use crate::agent::server::Server;
 use crate::agent::sessions::Agent;
 use crate::error::{Result, failure};
@@ -208,6 +208,12 @@ impl Encryption {
             is_migration: self.migration.adds_method(),
             writes_states: self.access != Access::ReadOnly
                 && find(&TargetName::State).is_none_or(|target| target.methods[0].is_none()),
+            new_plans: match find(&TargetName::Plan) {
+                _ if self.removes_encryption(&TargetName::Plan) => NewPlans::AsRequested,
+                Some(target) if target.methods[0].is_some() => NewPlans::AsRequested,
+                Some(_) => NewPlans::Unencrypted,
+                None => NewPlans::Absent,
+            },
         };
         let mut writer = Writer {
             encryption: self,

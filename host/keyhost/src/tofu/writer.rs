@@ -14,7 +14,7 @@ use super::invocation::Invocation;
 use super::migration::{Access, Migration, OtherMethod};
 use super::names::{self, COMMON_KEY};
 use super::targets::{AesGcm, Target};
-use crate::agent::protocol::{Call, Decryption, Keys, Plaintext, RemoteDefault, Role};
+use crate::agent::protocol::{Call, Decryption, Keys, NewPlans, Plaintext, RemoteDefault, Role};
 use crate::agent::sessions::Agent;
 use crate::error::{Result, failure};
 use crate::unit::loader::Loaded;
@@ -224,6 +224,7 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
             remote_states: RemoteDefault::Absent,
             is_migration: false,
             writes_states: true,
+            new_plans: NewPlans::Absent,
         },
         keys: Keys::Usual,
         is_rekey: false,
