@@ -99,9 +99,15 @@ impl Context {
     /// Whether the contents of a configuration file or variables file have changed since it was
     /// read.
     pub fn has_changed(&self) -> bool {
+        self.changed_file().is_some()
+    }
+
+    /// The first file that [has changed](Context::has_changed).
+    #[doc(hidden)]
+    pub fn changed_file(&self) -> Option<PathBuf> {
         let watched = lock(&self.watched).clone();
         let texts = lock(&self.shared.texts);
-        watched.iter().any(|path| {
+        watched.into_iter().find(|path| {
             let current = path.is_file().then(|| read(path).ok()).flatten();
             current.as_ref().map(Source::text) != texts.get(path).map(|text| text.as_str())
         })

@@ -7,6 +7,7 @@
 pub(crate) mod checks;
 pub(crate) mod client;
 pub(crate) mod dispatch;
+pub(crate) mod outdated;
 pub(crate) mod protocol;
 pub(crate) mod server;
 pub(crate) mod session;

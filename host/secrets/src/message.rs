@@ -27,6 +27,12 @@ pub fn with_help(message: &str, help: Option<&str>) -> String {
     }
 }
 
+/// Removes a message's help lines.
+pub fn without_help(message: &str) -> String {
+    let lines = message.lines().filter(|line| !line.starts_with(HELP));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
 /// Joins a message's lines, for a JSON field or a row of a report.
 pub fn one_line(message: &str) -> String {
     arrange(message)

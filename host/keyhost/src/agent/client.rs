@@ -147,7 +147,7 @@ impl Client {
         self.send_with(operation, &mut Payload::default())
     }
 
-    /// On success, the response's payload replaces the request's.
+    /// If the agent handles the request, the response's payload replaces the request's.
     pub(crate) fn send_with(
         &self,
         operation: Operation,
@@ -164,6 +164,7 @@ impl Client {
         };
         match self.exchange(&request, payload) {
             Ok((Response::Declined, _)) => Ok(None),
+            Ok((response @ Response::Outdated(_), _)) => Ok(Some(response)),
             Ok((Response::Failed(message, blame), _)) => Err(Error::Run { message, blame }),
             Ok((response, result)) => {
                 *payload = result;

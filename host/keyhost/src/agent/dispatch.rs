@@ -15,6 +15,7 @@ use super::sessions::Agent;
 use crate::credentials::action::CredentialsAction;
 use crate::credentials::{Credentials, helper_address};
 use crate::error::{Error, Result, failure};
+use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::Output;
 use crate::key_provider::round_trip::Recovery;
@@ -51,6 +52,7 @@ impl Agent {
             self.was_used.store(true, Ordering::Relaxed);
         }
         let Some(loaded) = loaded? else {
+            self.report_change(&request.config);
             return Ok(Response::Declined);
         };
         let session = self.session(&loaded);
@@ -67,8 +69,16 @@ impl Agent {
                 let unit = match self.resolver.resolve(&lookup, caller) {
                     Ok(unit) if !self.is_overridden(&unit.loaded, caller) => unit,
                     Err(error @ Error::Unit(_)) => return Err(error),
-                    _ => return Ok(Response::Declined),
+                    Ok(_) => return Ok(Response::Declined),
+                    Err(_) => {
+                        let configs = self.resolver.configs_for(&lookup, caller);
+                        return Ok(match configs.iter().find_map(|it| self.report_change(it)) {
+                            Some(file) => Response::Outdated(file.into()),
+                            None => Response::Declined,
+                        });
+                    }
                 };
+                lock(&self.outdated).remove(&unit.loaded.variant.identity);
                 let resolved = Resolved {
                     call: &call,
                     caller,

@@ -1,6 +1,7 @@
 //! The agent's wire format. A connection carries one request and one response. Each is a line of
 //! JSON, optionally followed by a binary payload.
 
+use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 
@@ -180,6 +181,9 @@ pub(crate) enum Decryption {
 pub(crate) enum Response {
     /// The caller has another configuration, or other variables, and has to work on its own.
     Declined,
+    /// Like `Declined`, because the file at this path has changed. Only for
+    /// [`Operation::Tofu`], whose sender is the agent's own program.
+    Outdated(OsString),
     Key(HexKey, StoredMetadata),
     KeyPair {
         encryption: HexKey,

@@ -37,6 +37,8 @@ pub struct Agent {
     /// By directory and workspace.
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
     pub(super) was_used: AtomicBool,
+    /// The configurations whose change has been reported.
+    pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
     events: Mutex<Vec<Event>>,
     warnings: Mutex<BTreeSet<String>>,
 }
@@ -79,6 +81,7 @@ impl Agent {
             named: Mutex::default(),
             activity: Mutex::default(),
             was_used: AtomicBool::new(false),
+            outdated: Mutex::default(),
             events: Mutex::default(),
             warnings: Mutex::default(),
         })

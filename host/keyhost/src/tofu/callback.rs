@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use crate::agent::client::Client;
+use crate::agent::outdated;
 use crate::agent::protocol::{
     self, Call, HexKey, MAXIMUM_SIZE, Operation, Payload, Response, Role, unexpected_response,
 };
@@ -131,9 +132,15 @@ impl Callback {
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
         let client = Client::from_environment(&self.config).map(Client::started_by_tofu);
         let response = client.map(|client| client.send_with(operation, &mut payload));
-        let response = match response.transpose()?.flatten() {
+        let response = response.transpose()?.flatten();
+        let call_directly =
+            || new_agent(&self.config)?.call_directly(&self.call, stored, &mut payload);
+        let response = match response {
+            Some(Response::Outdated(file)) => {
+                call_directly().map_err(|error| outdated::explain(&error, file.as_ref()))?
+            }
             Some(response) => response,
-            None => new_agent(&self.config)?.call_directly(&self.call, stored, &mut payload)?,
+            None => call_directly()?,
         };
         match response {
             Response::KeyPair {

@@ -1,9 +1,11 @@
 //! Loads each configuration of a command once, with the command's inputs.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::source::ConfigError;
@@ -96,6 +98,23 @@ impl Loader {
     /// otherwise write a configuration that reveals them.
     pub(crate) fn refuse_later_files(&self) {
         *lock(&self.cutoff) = Some(SystemTime::now());
+    }
+
+    /// The file for which [`Loader::load`] refuses a configuration, because it was changed or
+    /// written too late.
+    pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
+        let is_late = || {
+            let metadata = fs::metadata(path).ok()?;
+            let changed = Duration::new(
+                metadata.ctime().try_into().ok()?,
+                metadata.ctime_nsec().try_into().ok()?,
+            );
+            Some(SystemTime::UNIX_EPOCH.checked_add(changed)? > (*lock(&self.cutoff))?)
+        };
+        let files = lock(&self.files);
+        let file = files.get(&identity(path))?;
+        let late = || (file.variants.is_empty() && is_late()?).then(|| path.to_owned());
+        file.context.changed_file().or_else(late)
     }
 
     /// Every configuration that has been loaded so far.

@@ -103,6 +103,15 @@ impl Resolver {
         })
     }
 
+    /// The configurations that [`Resolver::resolve`] may load for a caller, nearest first.
+    pub(crate) fn configs_for(&self, lookup: &Lookup, caller: &Caller) -> Vec<PathBuf> {
+        let site = self.site(lookup, caller).into_iter();
+        let found = site
+            .flat_map(|site| self.candidates(lookup, &site))
+            .flatten();
+        found.chain(lookup.start().map(Path::to_owned)).collect()
+    }
+
     fn candidates(&self, lookup: &Lookup, site: &Site) -> Vec<Result<PathBuf>> {
         match site.origin {
             // Its `keyhost.hcl` may have come with the module's source.
