@@ -3,6 +3,7 @@
 use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::{self, Migration, Mode};
 use keyhost_config::target::TargetName;
+use keyhost_secrets::terminal;
 
 use super::encryption::Setup;
 use crate::cli::{Exec, Global};
@@ -49,11 +50,12 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
     if succeeded {
         setup.agent.remember_metadata(&setup.invocation);
     }
-    show(
-        global,
-        setup,
-        diagnosis::after_command(&setup.agent, &setup.migration, succeeded),
-    );
+    let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
+    // The user of an interactive shell saw each failure when it happened, perhaps hours ago.
+    if setup.invocation.mode == Mode::Wrapper && terminal::is_released() {
+        findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
+    }
+    show(global, setup, findings);
 }
 
 fn show(global: &Global, setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
