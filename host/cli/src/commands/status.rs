@@ -87,7 +87,10 @@ fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
     } else {
         "not encrypted"
     };
+    // A cancelled prompt or a missing key says nothing about how the state was written.
+    let is_only_locked = status.encrypted && status.method.is_none() && status.problems.len() == 1;
     let verdict = match (is_drill, status.problems.is_empty()) {
+        (false, false) if is_only_locked => "could not be decrypted",
         (false, true) => "matches the configuration",
         (false, false) => "does not match the configuration",
         (true, true) => "the recovery identity decrypts it",
