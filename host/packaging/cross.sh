@@ -10,6 +10,8 @@ command=$3
 shift 3
 PATH=$tools/packaging/bin:$PATH
 [ "$command" != build ] || command=zigbuild
+# Zig ignores rustc's -static-pie, which would leave the program without address randomization.
+case $target in *-musl) export RUSTFLAGS="${RUSTFLAGS:-} -C link-arg=-pie" ;; esac
 
 # For machines where rustup cannot download. conda-forge has no standard library for musl, but it
 # has the source, and a compiler that finds it.
@@ -24,7 +26,7 @@ use_standard_library_source() {
     fi
     export PATH="$rust/bin:$PATH" CARGO="$rust/bin/cargo" RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_BUILD_STD=std
     # Zig supplies musl's startup files, which rustup's target would bring.
-    case $target in *-musl) export RUSTFLAGS="${RUSTFLAGS:-} -C link-self-contained=no" ;; esac
+    case $target in *-musl) RUSTFLAGS="$RUSTFLAGS -C link-self-contained=no" ;; esac
 }
 
 if [ -d "$(rustc --print target-libdir --target "$target")" ]; then

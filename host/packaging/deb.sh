@@ -22,11 +22,14 @@ printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  
 strip "$tree/usr/bin/keyhost" "$tree/usr/bin/terraform-provider-keyhost"
 gzip -9nf "$tree"/usr/share/man/man1/*.1
 
-# It wants to see a source package.
-mkdir "$tree/debian"
-printf 'Source: keyhost\n\nPackage: keyhost\nArchitecture: any\n' >"$tree/debian/control"
-depends=$(cd "$tree" && dpkg-shlibdeps -O usr/bin/keyhost usr/bin/terraform-provider-keyhost)
-rm -r "$tree/debian"
+depends=
+if readelf --dynamic "$tree/usr/bin/keyhost" | grep -q NEEDED; then
+    # It wants to see a source package.
+    mkdir "$tree/debian"
+    printf 'Source: keyhost\n\nPackage: keyhost\nArchitecture: any\n' >"$tree/debian/control"
+    depends=$(cd "$tree" && dpkg-shlibdeps -O usr/bin/keyhost usr/bin/terraform-provider-keyhost)
+    rm -r "$tree/debian"
+fi
 
 {
     cat "$here/control"
