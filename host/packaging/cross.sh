@@ -25,6 +25,8 @@ use_standard_library_source() {
         touch "$rust/installed"
     fi
     export PATH="$rust/bin:$PATH" CARGO="$rust/bin/cargo" RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_BUILD_STD=std
+    # Build scripts watch RUSTC_BOOTSTRAP, so a shared directory would be rebuilt after each switch.
+    export CARGO_BUILD_BUILD_DIR="${CARGO_BUILD_BUILD_DIR:-$PWD/target}/std-from-source"
     # Zig supplies musl's startup files, which rustup's target would bring.
     case $target in *-musl) RUSTFLAGS="$RUSTFLAGS -C link-self-contained=no" ;; esac
 }

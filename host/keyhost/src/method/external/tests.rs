@@ -183,7 +183,11 @@ fn a_program_that_hangs_is_stopped_and_waited_for() {
             "the program sh timed out after 0 seconds\nhelp: check whether it is waiting for input";
         assert_eq!(result.expect_err(hang), stopped, "{hang}");
         let pid = fs::read_to_string(&file).expect("pid");
-        let pid = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw);
+        let pid = pid
+            .trim()
+            .parse()
+            .ok()
+            .and_then(rustix::process::Pid::from_raw);
         assert!(
             rustix::process::test_kill_process(pid.expect("a process ID")).is_err(),
             "{hang}: it still runs"
