@@ -19,7 +19,10 @@ cp "$notices" "$documents/NOTICES"
 printf 'keyhost (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' \
     "$version" "$(sed -n 's/^Maintainer: //p' "$here/control")" "$(date -R -r CHANGELOG.md)" |
     gzip -9n >"$documents/changelog.gz"
-strip "$tree/usr/bin/keyhost" "$tree/usr/bin/terraform-provider-keyhost"
+# Stripping again would change the plugin's hash, and lock files would reject one of the release files.
+if readelf --section-headers "$tree/usr/bin/keyhost" | grep -qF .symtab; then
+    strip "$tree/usr/bin/keyhost" "$tree/usr/bin/terraform-provider-keyhost"
+fi
 gzip -9nf "$tree"/usr/share/man/man1/*.1
 
 depends=

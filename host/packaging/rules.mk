@@ -49,7 +49,8 @@ packaging-tools:
 # The release files for this machine's system and processor.
 dist: PROFILE = dist
 dist: packaging-tools
-	$(MAKE) PROFILE=$(PROFILE) archive $(if $(IS_LINUX),CROSS=$(shell uname -m)-unknown-linux-musl $(if $(shell command -v dpkg-deb),deb))
+	$(MAKE) PROFILE=$(PROFILE) archive $(if $(IS_LINUX),CROSS=$(shell uname -m)-unknown-linux-musl $(if $(shell command -v dpkg-deb 2>/dev/null),deb))
+	PATH="$(CURDIR)/target/archive/$(ARCHIVE)/bin:$$PATH" bash host/packaging/demo.sh > /dev/null
 	PATH="$(PACKAGING)/bin:$$PATH" sh host/packaging/wheel.sh target/archive/$(ARCHIVE) $(VERSION) "$(FILES)"
 	cd "$(FILES)" && $(if $(IS_LINUX),sha256sum,shasum --algorithm 256) *keyhost[-_]$(VERSION)[-_.]* > SHA256SUMS && cat SHA256SUMS
 
@@ -87,6 +88,7 @@ QUICK_START = host/cli/tests/transcripts/quick-start.md
 TUTORIALS = host/cli/tests/transcripts/*tutorial.md
 
 # Building the guests downloads the crates for the author tutorial.
+check-deb: FILES = $(CURDIR)/target/check-deb
 check-deb: guests deb
 	$(TEMPORARY_ROOT) && dpkg-deb --extract "$(FILES)"/keyhost_$(VERSION)_*.deb "$$root" && \
 		$(WITH_INSTALLED) $(QUICK_START) $(TUTORIALS)

@@ -65,6 +65,10 @@ fn needs_exec(command: &[OsString]) -> bool {
     if is_set(SOCKET_VARIABLE) && is_set(TF_ENCRYPTION) {
         return false;
     }
+    // With this variable, `tofu` only prints completions for a shell.
+    if is_set("COMP_LINE") {
+        return false;
+    }
     // Tools ask for the version at startup, wherever they are.
     let first = command.get(1).and_then(|first| first.to_str());
     if first.is_some_and(|first| {

@@ -4,6 +4,8 @@ mod client_files;
 mod install;
 mod migrate;
 
+pub(super) use install::broken_links;
+
 use std::io::{self, IsTerminal, Read};
 
 use anyhow::Context;

@@ -90,6 +90,14 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         }
         Err(error) => report.add("configuration", Err(error)),
     }
+    for link in super::credentials::broken_links() {
+        let problem = anyhow::anyhow!(
+            "{} links to a program that no longer exists, so tofu ignores the helper\n\
+             help: run `keyhost credentials install` again",
+            files::shown(&link)
+        );
+        report.add("credentials helper", Err(problem));
+    }
     for client in CLIENTS {
         let real = match client {
             "tofu" => keyhost::tofu::program::real(client.as_ref())

@@ -3,7 +3,7 @@
 use std::env;
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use keyhost_policy::kind::PluginKind;
@@ -83,6 +83,15 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
             Ok("installed, replacing another link")
         }
     }
+}
+
+/// The helper's links whose program has been moved or removed. Clients silently ignore them.
+pub(crate) fn broken_links() -> Vec<PathBuf> {
+    let directories = client_files::plugin_directories().unwrap_or_default();
+    let links = directories.iter().map(|path| path.join(HELPER_PROGRAM));
+    links
+        .filter(|link| link.is_symlink() && !link.exists())
+        .collect()
 }
 
 fn uninstall_everywhere() -> anyhow::Result<()> {

@@ -72,7 +72,7 @@ impl<T, F: Fn(&PrivateKey) -> Attempt<T>> Search<F> {
     pub(super) fn report(&mut self, name: &str, reason: &str) {
         self.is_cancelled |= reason == CANCELLED;
         self.problems.push(format!("cannot use {name}: {reason}"));
-        if reason.ends_with(NEEDS_PROMPT) {
+        if reason.ends_with(NEEDS_PROMPT) && terminal::is_released() {
             self.problems.push(terminal::UNAVAILABLE.to_owned());
         }
     }
