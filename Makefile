@@ -11,7 +11,7 @@
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
 # make dist           write the static archive, Debian package and wheel to target/release-files
 # make deb            write a Debian package for this system's C library; see also archive, sbom
-# make check-dist     install those of `make dist`, and run the quick start with each
+# make check-dist     install each file of `make dist`, and run the quick start with it
 # make check-macos    type-check and lint the workspace for Apple silicon
 # make check-arm      decrypt the fixtures with an aarch64 build, under QEMU
 # make check-deb      run the quick start and both tutorials with the Debian package
