@@ -1,6 +1,6 @@
 """A server for OpenTofu's http backend, with locking.
 
-Usage: http_backend.py PORT DIRECTORY
+Usage: http_backend.py PORT DIRECTORY [LATENCY_SECONDS]
 
 The state at /NAME is the file DIRECTORY/NAME and its lock is NAME.lock, so tests can inspect
 both. Writes fail while NAME.readonly exists. While NAME.pause exists, a write creates
@@ -21,6 +21,7 @@ turn = Lock()
 
 class Backend(BaseHTTPRequestHandler):
     def handle(self):
+        time.sleep(float(sys.argv[3]) if len(sys.argv) > 3 else 0)
         with turn:
             super().handle()
 
@@ -72,4 +73,5 @@ class Backend(BaseHTTPRequestHandler):
         self.respond(200)
 
 
+ThreadingHTTPServer.request_queue_size = 64
 ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Backend).serve_forever()

@@ -11,9 +11,9 @@ mod files;
 mod global;
 mod invocation;
 mod modules;
+mod progress;
 mod project;
 mod shim;
-mod side_by_side;
 mod stderr;
 mod time_limit;
 

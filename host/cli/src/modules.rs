@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
-use keyhost::inventory::{Entry, Inventory, Verdict};
+use keyhost::inventory::{Entry, Inventory, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::fit;
@@ -17,6 +18,7 @@ use signal_hook::flag;
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
 use crate::global::plain;
+use crate::progress::Progress;
 use crate::{files, stderr};
 
 /// A state, or a module whose states could not be listed.
@@ -42,6 +44,36 @@ impl Place<'_> {
             Some(location) => format!("{name} in {location}"),
             None => name,
         }
+    }
+}
+
+/// What the output says about an entry of the inventory.
+struct Label {
+    directory: PathBuf,
+    /// The backend location, if the module has several.
+    location: Option<String>,
+    warning: Option<String>,
+}
+
+impl Label {
+    fn of(entries: &[Entry]) -> Vec<Self> {
+        let mut counts = BTreeMap::<_, usize>::new();
+        for entry in entries {
+            *counts.entry(&entry.directory).or_default() += 1;
+        }
+        let label = |entry: &Entry| {
+            let location = match &entry.verdict {
+                Verdict::Covered(location) => Some(location),
+                _ => None,
+            };
+            let has_several = counts[&entry.directory] > 1;
+            Self {
+                directory: entry.directory.clone(),
+                location: location.filter(|_| has_several).map(|it| it.describe()),
+                warning: location.and_then(|it| it.warning().map(str::to_owned)),
+            }
+        };
+        entries.iter().map(label).collect()
     }
 }
 
@@ -82,14 +114,15 @@ pub(crate) fn scan<'a>(
     Ok((inventory, entries))
 }
 
-/// Runs `work` on each state and passes its result to `report`. A failure does not stop the others.
-pub(crate) fn visit<T>(
+/// Runs `work` on the states in parallel, and passes the results to `report` in the order of the
+/// directories. A failure does not stop the others.
+pub(crate) fn visit<T: Send>(
     global: &Global,
     arguments: &Modules,
     encryption: Encryption,
     migration: Migration,
-    mut work: impl FnMut(&Module<'_>, &str) -> keyhost::Result<T>,
-    mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()>,
+    work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
+    mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
 ) -> anyhow::Result<()> {
     let (inventory, entries) = scan(
         global,
@@ -98,53 +131,39 @@ pub(crate) fn visit<T>(
         migration,
         arguments.tofu.as_deref(),
     )?;
-    let check_interrupt = defer_interrupts()?;
-    let (total, mut locations) = (entries.len(), BTreeMap::<_, usize>::new());
-    for entry in &entries {
-        *locations.entry(entry.directory.clone()).or_default() += 1;
-    }
-    for (number, entry) in (1..).zip(entries) {
-        let (directory, mut described) = (entry.directory, None);
-        let opened = match entry.verdict {
-            Verdict::Covered(location) => {
-                location.warning().into_iter().for_each(stderr::warning);
-                described = Some(location.describe());
-                inventory.open(&location)
-            }
-            Verdict::Unknown(error) => Err(error),
-            _ => anyhow::bail!("unexpected verdict for {}", files::shown(&directory)),
-        };
-        let opened = opened.and_then(|module| {
-            Ok((
-                module.workspaces()?,
-                module.lock_timeout(arguments.lock_timeout),
-            ))
-        });
+    let interrupt = Interrupt::defer()?;
+    let schedule = Schedule {
+        jobs: arguments.jobs,
+        lock_timeout: arguments.lock_timeout,
+        is_interrupted: &interrupt.0,
+    };
+    let labels = Label::of(&entries);
+    let (progress, mut previous, mut outcome) = (Progress::new(labels.len()), None, Ok(()));
+    inventory.visit(entries, &schedule, work, |visited| {
+        let label = &labels[visited.entry];
+        if previous.replace(visited.entry) != Some(visited.entry) {
+            label.warning.iter().for_each(|text| stderr::warning(text));
+            progress.advance();
+        }
         let place = Place {
-            directory: &directory,
-            workspace: None,
-            location: described.as_deref().filter(|_| locations[&directory] > 1),
-            progress: (number, total),
+            directory: &label.directory,
+            workspace: visited.workspace.as_deref(),
+            location: label.location.as_deref(),
+            progress: (visited.entry + 1, labels.len()),
         };
-        check_interrupt()?;
-        match opened {
-            Err(error) => report(&place, Err(plain(error)))?,
-            Ok((workspaces, module)) => {
-                for name in &workspaces {
-                    let result = work(&module, name).map_err(Into::into);
-                    report(
-                        &Place {
-                            workspace: Some(name),
-                            ..place
-                        },
-                        result,
-                    )?;
-                    check_interrupt()?;
-                }
+        let result = visited.result.map_err(|error| match place.workspace {
+            Some(_) => error.into(),
+            None => plain(error),
+        });
+        match report(&place, result) {
+            Ok(()) => ControlFlow::Continue(()),
+            Err(error) => {
+                outcome = Err(error);
+                ControlFlow::Break(())
             }
         }
-    }
-    Ok(())
+    });
+    outcome.and_then(|()| interrupt.check())
 }
 
 impl Modules {
@@ -155,20 +174,27 @@ impl Modules {
     }
 }
 
-/// The first signal lets `tofu` finish with the current state; a second one ends the process.
-pub(crate) fn defer_interrupts() -> anyhow::Result<impl Fn() -> anyhow::Result<()>> {
-    let interrupted = Arc::new(AtomicBool::new(false));
-    for signal in [SIGINT, SIGTERM] {
-        flag::register_conditional_default(signal, Arc::clone(&interrupted))?;
-        flag::register(signal, Arc::clone(&interrupted))?;
+/// Whether the command got SIGINT or SIGTERM.
+pub(crate) struct Interrupt(Arc<AtomicBool>);
+
+impl Interrupt {
+    /// From now on, the first signal lets the states in progress finish. A second one ends the process.
+    pub(crate) fn defer() -> anyhow::Result<Self> {
+        let is_set = Arc::new(AtomicBool::new(false));
+        for signal in [SIGINT, SIGTERM] {
+            flag::register_conditional_default(signal, Arc::clone(&is_set))?;
+            flag::register(signal, Arc::clone(&is_set))?;
+        }
+        Ok(Self(is_set))
     }
-    Ok(move || {
+
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
         ensure!(
-            !interrupted.load(Ordering::SeqCst),
+            !self.0.load(Ordering::SeqCst),
             "interrupted\nhelp: it is safe to run the command again"
         );
         Ok(())
-    })
+    }
 }
 
 /// `1 state` or `2 states`.

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Level, LogSink};
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{shown_text, terminal};
 
 use crate::cli::LogLevel;
 
@@ -51,7 +51,7 @@ pub(crate) fn warning(text: &str) {
 /// Shows progress or a summary.
 pub(crate) fn note(text: &str) {
     // Nobody is left to tell when standard error is closed.
-    let _ = writeln!(std::io::stderr(), "{text}");
+    let _ = terminal::interact(|| writeln!(std::io::stderr(), "{text}"));
 }
 
 /// Asks a question, and returns the reply in lower case.

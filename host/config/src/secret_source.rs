@@ -129,7 +129,9 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String>
         bytes.extend_from_slice(&said[..said.len().min(room)]);
         (bytes.len() <= MAXIMUM_SIZE).then_some(()).ok_or(())
     };
-    let ended = program::run(&mut command, TIME_LIMIT, io::empty(), output, complain);
+    let ended = terminal::interact(|| {
+        program::run(&mut command, TIME_LIMIT, io::empty(), output, complain)
+    });
     let problem = match ended {
         Ok(status) if status.success() => return Ok(bytes),
         // It is too long, which is seen by its length.

@@ -3,8 +3,8 @@
 //! `{"serial":…,"lineage":…,"meta":{…},"encrypted_data":…,"encryption_version":"v0"}`,
 //! for a plan without the first two.
 
-mod base64_in_place;
 mod contents;
+mod encoding;
 mod read;
 mod write;
 

@@ -2,9 +2,12 @@
 //!
 //! `keyhost status` and `keyhost rekey` work on the same list.
 
+mod in_order;
 mod locate;
 mod scan;
+mod slots;
 mod verdicts;
+mod visit;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -20,6 +23,8 @@ use crate::unit::caller::identity;
 pub use crate::unit::discovery::Skipped;
 use crate::unit::location;
 use crate::unit::resolver::Unit;
+#[doc(hidden)]
+pub use visit::{Schedule, Visited};
 
 /// Finds the states below some directories, and opens them.
 pub struct Inventory<'a> {

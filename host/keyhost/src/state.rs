@@ -70,6 +70,14 @@ pub struct Rotated {
     pub by_fallback: bool,
 }
 
+/// What is known about a plaintext from the file that it was read from.
+#[derive(Default)]
+struct Source {
+    /// Set if the plaintext has been parsed as a state.
+    identity: Option<Identity>,
+    wrapping: Wrapping,
+}
+
 /// What one target of the configuration does with states or plans; for any
 /// number of threads.
 pub struct StateEncryption<'a> {
@@ -98,16 +106,31 @@ impl<'a> StateEncryption<'a> {
 
     /// Seals a state or plan in the clear, under a key of its own.
     pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
-        self.seal_under(plaintext, kind, self.fresh_key()?, Wrapping::default())
+        self.seal_with_identity(plaintext, kind, None)
+    }
+
+    /// Like [`StateEncryption::seal`], with the identity from [`Contents::with_identity`].
+    #[doc(hidden)]
+    pub fn seal_with_identity(
+        &self,
+        plaintext: Secret,
+        kind: Kind,
+        identity: Option<Identity>,
+    ) -> Result<Sealed> {
+        let source = Source {
+            identity,
+            ..Source::default()
+        };
+        self.seal_under(plaintext, kind, self.fresh_key()?, source)
     }
 
     /// Opens a state or plan and seals it again, under a new key of its own.
     pub fn rotate(&self, contents: Contents, kind: Kind) -> Result<Rotated> {
         let (fresh, opened) =
             side_by_side(|| self.fresh_key(), || self.open_wrapped(contents, kind));
-        let (opened, wrapping) = opened?;
+        let (opened, source) = opened?;
         Ok(Rotated {
-            sealed: self.seal_under(opened.plaintext, kind, fresh?, wrapping)?,
+            sealed: self.seal_under(opened.plaintext, kind, fresh?, source)?,
             opened_by: opened.method,
             by_fallback: opened.by_fallback,
         })
@@ -125,12 +148,11 @@ impl<'a> StateEncryption<'a> {
         Ok(drift.stored.differs_from(&drift.configured))
     }
 
-    /// Opens, and tells how the metadata was wrapped.
-    fn open_wrapped(&self, contents: Contents, kind: Kind) -> Result<(Opened, Wrapping)> {
+    fn open_wrapped(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
         let mut envelope = match contents {
             Contents::Encrypted(envelope) => envelope,
             Contents::Plain(actual, plaintext) => {
-                return Ok((self.pass(plaintext, actual, kind)?, Wrapping::default()));
+                return Ok((self.pass(plaintext, actual, kind)?, Source::default()));
             }
         };
         let mut data = std::mem::take(&mut envelope.encrypted_data);
@@ -153,14 +175,14 @@ impl<'a> StateEncryption<'a> {
                 }
             };
             self.refuse_storage_key(&plaintext, kind)?;
-            match envelope.verify(plaintext.expose(), kind) {
+            match envelope.verified_identity(plaintext.expose(), kind) {
                 // A program may have decrypted what is not its own: it need not
                 // authenticate.
                 Err(error) if matches!(method, Method::External(_)) => {
                     failed.push((address.clone(), error.into()));
                 }
                 Err(error) => return Err(error.into()),
-                Ok(()) => {
+                Ok(identity) => {
                     let opened = Opened {
                         plaintext,
                         method: address.clone(),
@@ -168,7 +190,7 @@ impl<'a> StateEncryption<'a> {
                         is_altered: wrapping.is_altered
                             || !self.is_for_all(address, method, &wrapping),
                     };
-                    return Ok((opened, wrapping));
+                    return Ok((opened, Source { identity, wrapping }));
                 }
             }
         }
@@ -227,9 +249,10 @@ impl<'a> StateEncryption<'a> {
         plaintext: Secret,
         kind: Kind,
         mut fresh: FreshKey,
-        wrapping: Wrapping,
+        Source { identity, wrapping }: Source,
     ) -> Result<Sealed> {
         let identity = match kind {
+            Kind::State if identity.is_some() => identity,
             Kind::State => Some(Identity::of_state(plaintext.expose())?),
             Kind::Plan if is_plan(plaintext.expose()) => None,
             Kind::Plan => return Err(EnvelopeError::Content(kind).into()),

@@ -17,6 +17,7 @@ use rustix::fs::{OFlags, fcntl_setfl};
 use zeroize::Zeroizing;
 
 use crate::crypto::aead;
+use crate::memory;
 
 /// The initial buffer size for a source of unknown length, in bytes.
 const MINIMUM_BUFFER: usize = 4096;
@@ -101,13 +102,15 @@ fn read_to_end(
     if expected > maximum {
         return Err(too_large());
     }
-    let mut buffer = Zeroizing::new(vec![0; expected.max(MINIMUM_BUFFER) + SPARE]);
+    let mut buffer = allocate(expected.max(MINIMUM_BUFFER));
     let mut length = 0;
     while length <= maximum {
         if length + SPARE > buffer.len() {
             // Growing the vector itself would leave an unwiped copy behind.
-            let mut larger = Zeroizing::new(vec![0; maximum.min(2 * length) + SPARE]);
+            let mut larger = allocate(maximum.min(2 * length));
             larger[..length].copy_from_slice(&buffer[..length]);
+            // Spare capacity is wiped much faster than elements.
+            buffer.clear();
             buffer = larger;
         }
         let end = buffer.len() - aead::OVERHEAD;
@@ -122,6 +125,12 @@ fn read_to_end(
         }
     }
     Err(too_large())
+}
+
+fn allocate(length: usize) -> Zeroizing<Vec<u8>> {
+    let mut buffer = vec![0; length + SPARE];
+    memory::prefer_huge_pages(&mut buffer);
+    buffer.into()
 }
 
 #[cfg(test)]

@@ -14,5 +14,6 @@ pub mod terminal;
 pub mod threads;
 
 mod compat;
+mod memory;
 
 pub use compat::watched;

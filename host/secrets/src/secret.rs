@@ -6,47 +6,50 @@ use std::sync::Arc;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
+use crate::memory;
+
 /// Secret bytes, shared by reference. They stay out of swap space as far as the system
 /// lets the user lock memory, and are overwritten with zeros when the last reference is
 /// dropped. `Debug` shows only their number.
 #[derive(Clone)]
-pub struct Secret(Arc<Zeroizing<Vec<u8>>>);
+pub struct Secret(Arc<Bytes>);
+
+#[derive(Clone)]
+struct Bytes(Zeroizing<Vec<u8>>);
+
+impl Drop for Bytes {
+    fn drop(&mut self) {
+        // `Zeroizing` then wipes the whole allocation at once, instead of byte by byte.
+        self.0.clear();
+    }
+}
 
 impl Secret {
     /// Takes over bytes; no other copy is made.
     pub fn new(bytes: Vec<u8>) -> Self {
-        lock(&bytes);
-        Self(Arc::new(Zeroizing::new(bytes)))
+        memory::lock(&bytes);
+        Self(Arc::new(Bytes(Zeroizing::new(bytes))))
     }
 
     /// The bytes.
     pub fn expose(&self) -> &[u8] {
-        &self.0
+        &self.0.0
     }
 
     /// The bytes, to be changed: copied only where others share them.
     pub fn into_bytes(self) -> Zeroizing<Vec<u8>> {
-        Arc::unwrap_or_clone(self.0)
+        std::mem::take(&mut Arc::unwrap_or_clone(self.0).0)
     }
 
     /// The number of bytes.
     pub fn len(&self) -> usize {
-        self.0.len()
+        self.expose().len()
     }
 
     /// Whether there are no bytes.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.expose().is_empty()
     }
-}
-
-/// Keeps memory out of swap space. Its pages stay locked when the bytes are gone: other
-/// secrets may lie in them.
-#[allow(unsafe_code)]
-fn lock(bytes: &[u8]) {
-    let start = bytes.as_ptr().cast_mut().cast();
-    // SAFETY: the kernel may not move the pages to a disk; nothing else changes.
-    let _ = unsafe { rustix::mm::mlock(start, bytes.len()) };
 }
 
 impl From<&[u8]> for Secret {

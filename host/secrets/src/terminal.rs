@@ -1,5 +1,6 @@
-//! Whether this process may prompt on its terminal.
+//! Whether and how this process may prompt on its terminal.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The cause and help for a failure that a prompt on the terminal might have prevented.
@@ -16,4 +17,24 @@ pub fn mark_released() {
 /// Whether prompts on the terminal must fail with [`UNAVAILABLE`].
 pub fn is_released() -> bool {
     IS_RELEASED.load(Ordering::SeqCst)
+}
+
+/// Removes a progress bar from the terminal while it calls its argument once.
+pub type Suspend = fn(&mut dyn FnMut());
+
+static SUSPEND: OnceLock<Suspend> = OnceLock::new();
+
+/// Registers the program's progress bar with [`interact`].
+pub fn set_suspend(suspend: Suspend) {
+    SUSPEND.get_or_init(|| suspend);
+}
+
+/// Runs something that prompts or prints, without a progress bar in its way. Calls must not nest.
+pub fn interact<T>(action: impl FnOnce() -> T) -> T {
+    let Some(suspend) = SUSPEND.get() else {
+        return action();
+    };
+    let (mut action, mut result) = (Some(action), None);
+    suspend(&mut || result = action.take().map(|action| action()));
+    result.expect("`Suspend` calls its argument once")
 }

@@ -1,6 +1,7 @@
 //! Arguments of the commands that reach states through `tofu`.
 
 use std::ffi::OsString;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -21,6 +22,9 @@ pub(crate) struct Modules {
     /// How long to wait for each state's lock, such as 30s or 5m
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_timeout)]
     pub(crate) lock_timeout: Duration,
+    /// Number of states to process in parallel
+    #[arg(long, value_name = "N", default_value = "8")]
+    pub(crate) jobs: NonZeroUsize,
     /// The OpenTofu program to run, such as tofu1.11.5 [default: tofu] [env: KEYHOST_TOFU]
     #[arg(long, value_name = "PROGRAM")]
     pub(crate) tofu: Option<OsString>,

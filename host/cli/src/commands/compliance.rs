@@ -22,7 +22,7 @@ use keyhost_secrets::{file, shown_text};
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
 use crate::error::{NotCompliant, UsageError};
 use crate::files;
-use crate::side_by_side;
+use crate::progress;
 use crate::stderr::{self, StderrLog};
 use report::{Digests, Tested};
 
@@ -74,7 +74,7 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
         },
     };
     let components = shard(&command.components, command.shard);
-    Ok(side_by_side::map(&components, command.jobs, |path| {
+    Ok(progress::map_files(&components, command.jobs, |path| {
         judge.one(path)
     }))
 }

@@ -1,4 +1,5 @@
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
@@ -19,20 +20,24 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             module.require_locking()?;
         }
         if command.dry_run {
-            return module.preview_rekey(workspace);
+            return Ok((module.preview_rekey(workspace)?, Vec::new()));
         }
         let result = module.rekey(workspace, command.modules.lock_timeout)?;
         let is_leaving = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
-        if !is_leaving && command.migrate_to.is_none() {
-            backups.extend(module.unencrypted_backups());
+        match is_leaving || command.migrate_to.is_some() {
+            true => Ok((result, Vec::new())),
+            false => Ok((result, module.unencrypted_backups())),
         }
-        Ok(result)
     };
     let would = if command.dry_run { "would be " } else { "" };
-    let report = |place: &Place<'_>, result: anyhow::Result<Option<Rekeyed>>| {
+    let report = |place: &Place<'_>, result: anyhow::Result<(Option<Rekeyed>, Vec<PathBuf>)>| {
         let ((number, total), name) = (place.progress, place.name());
         let progress =
             |outcome: &str| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
+        let result = result.map(|(result, unencrypted)| {
+            backups.extend(unencrypted);
+            result
+        });
         match result {
             Ok(None) => progress("no state"),
             Ok(Some(result)) => {

@@ -5,13 +5,13 @@ use std::io::{self, Write};
 use anyhow::Context;
 use keyhost::file::Content;
 use keyhost_secrets::process::is_output_closed;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{shown_text, terminal};
 use serde::Serialize;
 use zeroize::Zeroizing;
 
 /// Writes to standard output. A reader that closed it has enough.
 pub(crate) fn print(text: impl AsRef<[u8]>) -> anyhow::Result<()> {
-    print_with(&|writer| writer.write_all(text.as_ref()))
+    terminal::interact(|| print_with(&|writer| writer.write_all(text.as_ref())))
 }
 
 /// As [`print()`], with content that is written piece by piece.

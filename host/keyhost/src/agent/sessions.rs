@@ -162,6 +162,19 @@ impl Agent {
         std::mem::take(&mut lock(&self.events))
     }
 
+    /// Like [`Agent::take_events`], for the callers in one directory and workspace.
+    pub(crate) fn take_events_of(&self, directory: &Path, workspace: &str) -> Vec<Event> {
+        let is_own =
+            |event: &mut Event| event.directory == directory && event.workspace == workspace;
+        lock(&self.events).extract_if(.., is_own).collect()
+    }
+
+    /// Discards what was recorded about a directory that is being deleted.
+    pub(crate) fn forget(&self, directory: &Path) {
+        lock(&self.events).retain(|event| event.directory != directory);
+        lock(&self.activity).retain(|(other, _), _| other != directory);
+    }
+
     /// Shows a warning, unless it was shown before.
     pub fn warn_once(&self, message: &str) {
         if lock(&self.warnings).insert(message.to_owned()) {

@@ -133,9 +133,18 @@ impl Envelope {
     /// [`EnvelopeError::Mismatch`]: somebody changed the envelope;
     /// [`EnvelopeError::Content`]: something else is inside.
     pub fn verify(&self, plaintext: &[u8], kind: Kind) -> Result<(), EnvelopeError> {
+        self.verified_identity(plaintext, kind).map(drop)
+    }
+
+    /// Like [`Envelope::verify`], and returns the identity of the state inside.
+    pub(crate) fn verified_identity(
+        &self,
+        plaintext: &[u8],
+        kind: Kind,
+    ) -> Result<Option<Identity>, EnvelopeError> {
         if kind == Kind::Plan {
             return is_plan(plaintext)
-                .then_some(())
+                .then_some(None)
                 .ok_or(EnvelopeError::Content(kind));
         }
         let inside = Identity::of_state(plaintext)?;
@@ -147,7 +156,7 @@ impl Envelope {
         if inside.lineage != outside.lineage {
             return Err(EnvelopeError::Mismatch("lineage"));
         }
-        Ok(())
+        Ok(Some(inside))
     }
 }
 

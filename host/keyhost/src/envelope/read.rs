@@ -12,10 +12,10 @@ use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
-use super::base64_in_place;
 use super::contents::{
     Contents, Envelope, EnvelopeError, Identity, Kind, MAXIMUM_METADATA_ENTRIES, VERSION, is_plan,
 };
+use super::encoding;
 use crate::key_provider::metadata::StoredMetadata;
 
 /// The fields of both, an envelope and a state in the clear. Whether serial and
@@ -74,12 +74,21 @@ impl<'de> Visitor<'de> for WrittenVisitor {
         let mut written = Written::default();
         while let Some(Text(name)) = fields.next_key()? {
             match &*name {
-                "serial" => once(&mut written.serial, &mut fields, MOST_COPIED)?,
-                "lineage" => once(&mut written.lineage, &mut fields, MOST_COPIED)?,
-                "meta" => once(&mut written.meta, &mut fields, MOST_COPIED)?,
-                "encrypted_data" => once(&mut written.encrypted_data, &mut fields, usize::MAX)?,
+                "serial" => once(&mut written.serial, &mut fields)?,
+                "lineage" => once(&mut written.lineage, &mut fields)?,
+                "meta" => once(&mut written.meta, &mut fields)?,
+                "encrypted_data" => {
+                    // Unlike `once`, this scans the string only one time.
+                    if written
+                        .encrypted_data
+                        .replace(fields.next_value()?)
+                        .is_some()
+                    {
+                        return Err(A::Error::custom("duplicate field"));
+                    }
+                }
                 "encryption_version" => {
-                    once(&mut written.encryption_version, &mut fields, MOST_COPIED)?;
+                    once(&mut written.encryption_version, &mut fields)?;
                 }
                 _ => {
                     fields.next_value::<IgnoredAny>()?;
@@ -95,14 +104,13 @@ impl<'de> Visitor<'de> for WrittenVisitor {
     }
 }
 
-/// Reads a field that may be there once, and be so long.
+/// Reads a field that must be unique and at most [`MOST_COPIED`] bytes long.
 fn once<'de, T: Deserialize<'de>, A: MapAccess<'de>>(
     place: &mut Option<T>,
     fields: &mut A,
-    longest: usize,
 ) -> Result<(), A::Error> {
     let raw = fields.next_value::<&RawValue>()?.get();
-    if place.is_some() || raw.len() > longest {
+    if place.is_some() || raw.len() > MOST_COPIED {
         return Err(A::Error::custom("twice, or too large"));
     }
     *place = Some(serde_json::from_str(raw).map_err(|_| A::Error::custom("another type"))?);
@@ -162,11 +170,14 @@ impl<'de> Visitor<'de> for EntriesVisitor {
     }
 }
 
-/// What there is of an envelope before its data is decoded.
-struct Parsed {
-    identity: Option<Identity>,
-    metadata: StoredMetadata,
-    data: EncodedData,
+/// A JSON file whose data is not decoded yet.
+enum Parsed {
+    State(Identity),
+    Envelope {
+        identity: Option<Identity>,
+        metadata: StoredMetadata,
+        data: EncodedData,
+    },
 }
 
 enum EncodedData {
@@ -178,7 +189,16 @@ enum EncodedData {
 
 impl Contents {
     /// Reads a file's bytes.
-    pub fn of(mut bytes: Zeroizing<Vec<u8>>) -> Result<Self, EnvelopeError> {
+    pub fn of(bytes: Zeroizing<Vec<u8>>) -> Result<Self, EnvelopeError> {
+        Ok(Self::with_identity(bytes)?.0)
+    }
+
+    /// Also returns the identity of an unencrypted state, so that encrypting it needs no second
+    /// parse.
+    #[doc(hidden)]
+    pub fn with_identity(
+        mut bytes: Zeroizing<Vec<u8>>,
+    ) -> Result<(Self, Option<Identity>), EnvelopeError> {
         if bytes.trim_ascii().is_empty() {
             return Err(EnvelopeError::Empty);
         }
@@ -192,31 +212,31 @@ impl Contents {
         {
             return Err(EnvelopeError::Utf16);
         }
-        let parsed = if is_plan(&bytes) {
-            Err(Kind::Plan)
-        } else {
-            parse(&bytes)?.ok_or(Kind::State)
-        };
+        let parsed = (!is_plan(&bytes)).then(|| parse(&bytes)).transpose()?;
         let mut bytes = std::mem::take(&mut *bytes);
-        let Parsed {
-            identity,
-            metadata,
-            data,
-        } = match parsed {
-            Ok(parsed) => parsed,
-            Err(kind) => return Ok(Self::Plain(kind, Secret::new(bytes))),
+        let (identity, metadata, data) = match parsed {
+            None => return Ok((Self::Plain(Kind::Plan, Secret::new(bytes)), None)),
+            Some(Parsed::State(identity)) => {
+                return Ok((Self::Plain(Kind::State, Secret::new(bytes)), Some(identity)));
+            }
+            Some(Parsed::Envelope {
+                identity,
+                metadata,
+                data,
+            }) => (identity, metadata, data),
         };
         let decoded = match data {
             EncodedData::Within(range) => {
-                base64_in_place::decode(&mut bytes, range).map(|()| bytes)
+                encoding::decode_in_place(&mut bytes, range).map(|()| bytes)
             }
             EncodedData::Unescaped(text) => STANDARD.decode(text).ok(),
         };
-        Ok(Self::Encrypted(Envelope {
+        let envelope = Envelope {
             identity,
             metadata,
             encrypted_data: decoded.ok_or_else(|| not_base64("encrypted_data"))?,
-        }))
+        };
+        Ok((Self::Encrypted(envelope), None))
     }
 }
 
@@ -244,8 +264,7 @@ pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
     }
 }
 
-/// `None`: a state in the clear.
-fn parse(bytes: &[u8]) -> Result<Option<Parsed>, EnvelopeError> {
+fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
     let mut written = Written::read(bytes).map_err(|error| {
         // The parser's own words could show what stands in a plain state.
         let kind = match error.classify() {
@@ -260,7 +279,7 @@ fn parse(bytes: &[u8]) -> Result<Option<Parsed>, EnvelopeError> {
     let version = written.encryption_version.take().unwrap_or_default();
     if version.0.is_empty() {
         return match written.has_version {
-            true => Ok(None),
+            true => Ok(Parsed::State(written.identity().unwrap_or_default())),
             false => Err(EnvelopeError::NotAState),
         };
     }
@@ -270,14 +289,14 @@ fn parse(bytes: &[u8]) -> Result<Option<Parsed>, EnvelopeError> {
     if written.has_plain_fields {
         return Err(EnvelopeError::Mixed);
     }
-    Ok(Some(Parsed {
+    Ok(Parsed::Envelope {
         identity: written.identity(),
         metadata: metadata(written.meta.unwrap_or_default())?,
         data: match written.encrypted_data.unwrap_or_default().0 {
             Cow::Borrowed(text) => EncodedData::Within(place(bytes, text)),
             Cow::Owned(text) => EncodedData::Unescaped(text),
         },
-    }))
+    })
 }
 
 /// Where a text that was borrowed from bytes stands in them.

@@ -1,14 +1,13 @@
-//! An envelope → the very bytes that OpenTofu writes.
+//! Writes an envelope byte for byte as OpenTofu does.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use base64::display::Base64Display;
-use base64::engine::general_purpose::{GeneralPurpose, STANDARD};
 use serde::{Serialize, Serializer};
 use serde_json::ser::{CompactFormatter, Formatter};
 
 use super::contents::{Envelope, VERSION};
+use super::encoding;
 
 /// How much is written at once, in bytes. None of it is secret.
 const BUFFER_SIZE: usize = 64 << 10;
@@ -30,12 +29,12 @@ struct WrittenIdentity<'a> {
     lineage: &'a str,
 }
 
-/// Bytes, encoded piece by piece: there is never a whole text of them.
+/// Bytes for [`GoFormatter`] to encode.
 struct Base64<'a>(&'a [u8]);
 
 impl Serialize for Base64<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(&Base64Display::<GeneralPurpose>::new(self.0, &STANDARD))
+        serializer.serialize_bytes(self.0)
     }
 }
 
@@ -62,17 +61,25 @@ impl Envelope {
     }
 }
 
-/// Go's `encoding/json` also escapes what HTML and JavaScript would take
-/// for their own.
+/// Go's `encoding/json` writes bytes as base64, and escapes the characters that are special in HTML
+/// or JavaScript.
 struct GoFormatter;
 
 impl Formatter for GoFormatter {
+    fn write_byte_array<W>(&mut self, writer: &mut W, bytes: &[u8]) -> io::Result<()>
+    where
+        W: ?Sized + Write,
+    {
+        self.begin_string(writer)?;
+        encoding::encode(bytes, writer)?;
+        self.end_string(writer)
+    }
+
     fn write_string_fragment<W>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()>
     where
         W: ?Sized + Write,
     {
         let mut rest = fragment;
-        // Of bytes, many are looked at at once.
         let may_be = |byte: u8| matches!(byte, b'<' | b'>' | b'&' | 0xe2);
         while let Some(position) = rest.bytes().position(may_be) {
             let (before, from) = rest.split_at(position);

@@ -27,8 +27,8 @@ use crate::unit::resolver::Unit;
 
 /// The states of a root module or Terragrunt unit in one backend location.
 ///
-/// It consumes the [events](crate::agent::Agent::take_events) of its server's agent, so use one
-/// module of a server at a time.
+/// It consumes the [events](crate::agent::Agent::take_events) of its own commands. Threads can work
+/// on different modules and workspaces at once, unless the migration uses a method of the module.
 pub struct Module<'a> {
     pub(crate) runner: Runner<'a>,
     pub(crate) location: Location,
@@ -256,6 +256,10 @@ impl<'a> Module<'a> {
 
 impl Drop for Module<'_> {
     fn drop(&mut self) {
-        lock(&self.runner.agent().resolver.scratch).remove(&self.directory());
+        let (agent, directory) = (self.runner.agent(), self.directory());
+        lock(&agent.resolver.scratch).remove(&directory);
+        if self.scratch.is_some() {
+            agent.forget(&directory);
+        }
     }
 }

@@ -80,8 +80,9 @@ impl Module<'_> {
         let (agent, start) = (self.runner.agent(), Instant::now());
         let mut command = self.command(workspace, encryption)?;
         command.args(arguments);
+        let take_events = || agent.take_events_of(&self.directory(), workspace);
         let process = loop {
-            agent.take_events();
+            take_events();
             // A pipe could kill a command that writes, if this process died first.
             let stdout = if arguments[0] == "output" {
                 Stdio::piped()
@@ -100,7 +101,7 @@ impl Module<'_> {
             method: None,
             failure: None,
         };
-        let events = agent.take_events().into_iter();
+        let events = take_events().into_iter();
         for event in events.filter(|event| event.target == TargetName::State) {
             match event.kind {
                 EventKind::Stored(metadata) if !metadata.is_empty() => observed.stored = metadata,

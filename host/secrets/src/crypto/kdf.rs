@@ -1,11 +1,11 @@
 //! Key derivation functions with their public parameters.
 
+mod argon2id;
 mod budget;
 
-use argon2::{Argon2, Block, Params, Version};
+use argon2::Params;
 use hkdf::Hkdf;
 use sha2::{Sha256, Sha512};
-use zeroize::Zeroize;
 
 use super::{CryptoError, HashFunction, pbkdf2};
 use crate::secret::Secret;
@@ -149,7 +149,7 @@ impl Kdf {
                 parallelism,
             } => {
                 let params = Params::new(*memory_kib, *iterations, *parallelism, None);
-                argon2id(&[], params.map_err(argon2_error)?, input, salt, &mut key)?;
+                argon2id::derive(&[], params.map_err(argon2_error)?, input, salt, &mut key)?;
             }
             Algorithm::Hkdf { info, hash } => {
                 let expanded = match hash {
@@ -165,30 +165,6 @@ impl Kdf {
         }
         Ok(Secret::new(key))
     }
-}
-
-/// `pepper` is the optional secret `K`, which the RFC's test vector needs.
-fn argon2id(
-    pepper: &[u8],
-    params: Params,
-    password: &[u8],
-    salt: &[u8],
-    key: &mut [u8],
-) -> Result<(), CryptoError> {
-    let reservation = Budget::global().and_then(|budget| budget.reserve(params.m_cost()));
-    let _reservation = reservation.map_err(invalid)?;
-    // Allocated here, so that the blocks are wiped and a failed allocation does not abort.
-    let mut blocks = Vec::new();
-    let allocated = blocks.try_reserve_exact(params.block_count());
-    allocated.map_err(|_| argon2_error(argon2::Error::OutOfMemory))?;
-    blocks.resize(params.block_count(), Block::default());
-    let result =
-        Argon2::new_with_secret(pepper, argon2::Algorithm::Argon2id, Version::V0x13, params)
-            .and_then(|argon2| {
-                argon2.hash_password_into_with_memory(password, salt, key, &mut blocks[..])
-            });
-    blocks.iter_mut().zeroize();
-    result.map_err(argon2_error)
 }
 
 fn argon2_error(error: argon2::Error) -> CryptoError {

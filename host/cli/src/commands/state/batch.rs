@@ -8,12 +8,16 @@ use keyhost::envelope::Contents;
 use keyhost::file::parallelism;
 use keyhost_config::Config;
 use serde_json::{Value, json};
+use zeroize::Zeroizing;
 
 use crate::cli::Format;
 use crate::error::{SeveralFailed, UsageError, text};
 use crate::files;
-use crate::side_by_side;
+use crate::progress;
 use crate::stderr;
+
+/// The unparsed contents of a file.
+pub(super) type Bytes = Zeroizing<Vec<u8>>;
 
 /// Files, and how many of them are worked on at once.
 pub(super) struct Batch<'a> {
@@ -49,7 +53,7 @@ impl<'a> Batch<'a> {
         work: impl Fn(&Path) -> anyhow::Result<T> + Sync,
     ) -> Vec<anyhow::Result<T>> {
         let cores = || thread::available_parallelism().map_or(1, usize::from);
-        side_by_side::map(self.files, self.jobs.unwrap_or_else(cores), work)
+        progress::map_files(self.files, self.jobs.unwrap_or_else(cores), work)
     }
 
     /// Prints what each file's text and JSON say, and fails if any file did.
@@ -97,7 +101,14 @@ pub(super) fn with_contents<T>(
     failure: &str,
     work: impl FnOnce(Contents) -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    let contents = Contents::of(files::read(path)?);
-    let worked = contents.map_err(Into::into).and_then(work);
-    worked.with_context(|| format!("{} {failure}", files::name(path)))
+    with_bytes(path, failure, |bytes| work(Contents::of(bytes)?))
+}
+
+/// Like [`with_contents`], but leaves the parsing to `work`.
+pub(super) fn with_bytes<T>(
+    path: &Path,
+    failure: &str,
+    work: impl FnOnce(Bytes) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    work(files::read(path)?).with_context(|| format!("{} {failure}", files::name(path)))
 }

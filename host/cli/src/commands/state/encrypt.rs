@@ -16,50 +16,45 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
             encrypted.with_context(|| format!("{} cannot be checked", files::name(path)))
         });
     }
-    rewrite::run(
-        global,
-        files,
-        destination,
-        "encrypted",
-        |targets, contents| {
-            let target = targets.of(&contents);
-            let plaintext = match contents {
-                Contents::Plain(_, plaintext) => plaintext,
-                Contents::Encrypted(envelope) if envelope.is_hollow() => {
-                    bail!(
-                        "the file is marked as encrypted, but has no encrypted data\n\
-                         help: restore it from a backup"
-                    )
-                }
-                // What was interrupted can be repeated.
-                Contents::Encrypted(envelope) if destination.in_place => {
-                    let outcome = Outcome {
-                        changed: false,
-                        fallback: None,
-                    };
-                    return Ok((Sealed::Envelope(envelope), outcome));
-                }
-                Contents::Encrypted(_) => {
-                    bail!(
-                        "the file is already encrypted\n\
-                         help: to re-encrypt it with a new key, use `keyhost state rotate`"
-                    )
-                }
-            };
-            let (encryption, kind) = target?;
-            let sealed = encryption.seal(plaintext, kind)?;
-            // OpenTofu lets it pass; here somebody asked for encryption.
-            if matches!(sealed, Sealed::Unencrypted(_)) {
+    rewrite::run(global, files, destination, "encrypted", |targets, bytes| {
+        let (contents, identity) = Contents::with_identity(bytes)?;
+        let target = targets.of(&contents);
+        let plaintext = match contents {
+            Contents::Plain(_, plaintext) => plaintext,
+            Contents::Encrypted(envelope) if envelope.is_hollow() => {
                 bail!(
-                    "the primary method is `unencrypted`\n\
-                     help: use an encrypting method, and move `unencrypted` into a fallback block"
-                );
+                    "the file is marked as encrypted, but has no encrypted data\n\
+                         help: restore it from a backup"
+                )
             }
-            let outcome = Outcome {
-                changed: true,
-                fallback: None,
-            };
-            Ok((sealed, outcome))
-        },
-    )
+            // What was interrupted can be repeated.
+            Contents::Encrypted(envelope) if destination.in_place => {
+                let outcome = Outcome {
+                    changed: false,
+                    fallback: None,
+                };
+                return Ok((Sealed::Envelope(envelope), outcome));
+            }
+            Contents::Encrypted(_) => {
+                bail!(
+                    "the file is already encrypted\n\
+                         help: to re-encrypt it with a new key, use `keyhost state rotate`"
+                )
+            }
+        };
+        let (encryption, kind) = target?;
+        let sealed = encryption.seal_with_identity(plaintext, kind, identity)?;
+        // OpenTofu lets it pass; here somebody asked for encryption.
+        if matches!(sealed, Sealed::Unencrypted(_)) {
+            bail!(
+                "the primary method is `unencrypted`\n\
+                     help: use an encrypting method, and move `unencrypted` into a fallback block"
+            );
+        }
+        let outcome = Outcome {
+            changed: true,
+            fallback: None,
+        };
+        Ok((sealed, outcome))
+    })
 }

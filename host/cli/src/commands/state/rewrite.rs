@@ -6,11 +6,10 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use keyhost::envelope::Contents;
 use keyhost::file::LockedFile;
 use keyhost::state::Sealed;
 
-use super::batch::{Batch, with_contents};
+use super::batch::{Batch, Bytes, with_bytes};
 use super::targets::Targets;
 use crate::cli::{Destination, Global, StateFiles};
 use crate::error::UsageError;
@@ -32,7 +31,7 @@ pub(super) fn run(
     files: &StateFiles,
     destination: &Destination,
     done: &str,
-    change: impl Fn(&Targets<'_>, Contents) -> anyhow::Result<(Sealed, Outcome)> + Sync,
+    change: impl Fn(&Targets<'_>, Bytes) -> anyhow::Result<(Sealed, Outcome)> + Sync,
 ) -> anyhow::Result<()> {
     if !destination.in_place && files.files.len() > 1 {
         return Err(UsageError("multiple files require --in-place".to_owned()).into());
@@ -44,8 +43,8 @@ pub(super) fn run(
     let targets = Targets::new(global, &config, files);
     let failure = format!("cannot be {done}");
     let results = batch.map(|path| {
-        one(path, destination, &failure, |contents| {
-            let (sealed, outcome) = change(&targets, contents)?;
+        one(path, destination, &failure, |bytes| {
+            let (sealed, outcome) = change(&targets, bytes)?;
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed
             {
@@ -83,7 +82,7 @@ fn one(
     path: &Path,
     destination: &Destination,
     failure: &str,
-    change: impl Fn(Contents) -> anyhow::Result<(Sealed, Outcome)>,
+    change: impl Fn(Bytes) -> anyhow::Result<(Sealed, Outcome)>,
 ) -> anyhow::Result<Outcome> {
     let in_place = destination.in_place;
     let output = destination.output.as_deref();
@@ -93,7 +92,7 @@ fn one(
         return replace(same.unwrap_or(path), in_place, change)
             .with_context(|| format!("{} {failure}", files::name(path)));
     }
-    let (sealed, outcome) = with_contents(path, failure, change)?;
+    let (sealed, outcome) = with_bytes(path, failure, change)?;
     let content = |writer: &mut dyn Write| sealed.write(writer);
     match output {
         Some(output) => files::replace_with(output, &content, access(&sealed))?,
@@ -114,10 +113,10 @@ fn access(sealed: &Sealed) -> Access {
 fn replace(
     path: &Path,
     in_place: bool,
-    change: impl Fn(Contents) -> anyhow::Result<(Sealed, Outcome)>,
+    change: impl Fn(Bytes) -> anyhow::Result<(Sealed, Outcome)>,
 ) -> anyhow::Result<Outcome> {
     let original = LockedFile::open(path)?;
-    let (sealed, outcome) = change(Contents::of(original.read(files::MAXIMUM_SIZE)?)?)?;
+    let (sealed, outcome) = change(original.read(files::MAXIMUM_SIZE)?)?;
     if in_place && !outcome.changed {
         return Ok(outcome);
     }

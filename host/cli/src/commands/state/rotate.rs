@@ -34,26 +34,21 @@ pub(crate) fn run(global: &Global, command: &StateRotate) -> anyhow::Result<()> 
         in_place: true,
     };
     let (report, changes) = mpsc::channel();
-    let result = rewrite::run(
-        global,
-        files,
-        &destination,
-        "rotated",
-        |targets, contents| {
-            let (encryption, kind) = targets.of(&contents)?;
-            let was_plain = matches!(contents, Contents::Plain(..));
-            let before = readers(&contents);
-            let rotated = encryption.rotate(contents, kind)?;
-            if let Sealed::Envelope(envelope) = &rotated.sealed {
-                report.send(before.changes(&Readers::of_envelope(envelope)))?;
-            }
-            let outcome = Outcome {
-                changed: !(was_plain && matches!(rotated.sealed, Sealed::Unencrypted(_))),
-                fallback: rotated.by_fallback.then_some(rotated.opened_by),
-            };
-            Ok((rotated.sealed, outcome))
-        },
-    );
+    let result = rewrite::run(global, files, &destination, "rotated", |targets, bytes| {
+        let contents = Contents::of(bytes)?;
+        let (encryption, kind) = targets.of(&contents)?;
+        let was_plain = matches!(contents, Contents::Plain(..));
+        let before = readers(&contents);
+        let rotated = encryption.rotate(contents, kind)?;
+        if let Sealed::Envelope(envelope) = &rotated.sealed {
+            report.send(before.changes(&Readers::of_envelope(envelope)))?;
+        }
+        let outcome = Outcome {
+            changed: !(was_plain && matches!(rotated.sealed, Sealed::Unencrypted(_))),
+            fallback: rotated.by_fallback.then_some(rotated.opened_by),
+        };
+        Ok((rotated.sealed, outcome))
+    });
     // After a failure, the changes may not have reached any file.
     let prefix = if result.is_ok() {
         ""

@@ -33,14 +33,14 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     let encryption = global.tofu_encryption()?;
     let (mut inventory, entries) =
         modules::scan(global, &directories, encryption, Migration::None, None)?;
-    let check_interrupt = modules::defer_interrupts()?;
+    let interrupt = modules::Interrupt::defer()?;
     for directory in &directories {
         retirement.require_complete(directory);
     }
     for entry in entries {
         let warning = retirement.examine(&mut inventory, entry);
         warning.iter().for_each(|text| stderr::warning(text));
-        check_interrupt()?;
+        interrupt.check()?;
     }
     let states = modules::count(retirement.check()?);
     files::print(format!("{states} on the current generation\n"))?;

@@ -99,6 +99,10 @@ fn ask<T>(
 /// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
 fn passphrase(description: &str) -> Result<SecretString, String> {
     let _terminal = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
+    terminal::interact(|| read_passphrase(description))
+}
+
+fn read_passphrase(description: &str) -> Result<SecretString, String> {
     let answer = match terminal::is_released() {
         true => ask_in_window(description).ok_or(NEEDS_PROMPT)?,
         false => read_secret(description, "Passphrase", None),
@@ -181,12 +185,12 @@ impl PluginPrompts {
 
 impl Callbacks for PluginPrompts {
     fn display_message(&self, message: &str) {
-        UiCallbacks.display_message(message);
+        terminal::interact(|| UiCallbacks.display_message(message));
     }
 
     fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Option<bool> {
         if !terminal::is_released() {
-            return UiCallbacks.confirm(message, yes, no);
+            return terminal::interact(|| UiCallbacks.confirm(message, yes, no));
         }
         let dialog = ConfirmationDialog::with_binary(pinentry_program());
         self.explain(dialog.and_then(|mut dialog| {
@@ -204,7 +208,7 @@ impl Callbacks for PluginPrompts {
     fn request_public_string(&self, description: &str) -> Option<String> {
         match terminal::is_released() {
             true => self.explain(None),
-            false => UiCallbacks.request_public_string(description),
+            false => terminal::interact(|| UiCallbacks.request_public_string(description)),
         }
     }
 

@@ -30,7 +30,7 @@ fn argon2id_matches_rfc_9106_section_5_3() {
         .data(data)
         .build();
     let mut tag = [0; 32];
-    argon2id(
+    argon2id::derive(
         &[3; 8],
         params.expect("parameters"),
         &[1; 32],

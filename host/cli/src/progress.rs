@@ -1,0 +1,68 @@
+//! The progress bar of a command that works on many files or states.
+
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use keyhost_secrets::{terminal, threads};
+
+use crate::files;
+
+/// The bar on the terminal, which prompts and messages suspend.
+static VISIBLE: Mutex<Option<ProgressBar>> = Mutex::new(None);
+
+/// Clears its bar when dropped.
+pub(crate) struct Progress(ProgressBar);
+
+impl Progress {
+    /// The bar is visible only on a terminal, and for more than one item.
+    pub(crate) fn new(items: usize) -> Self {
+        if items < 2 || !io::stderr().is_terminal() {
+            return Self(ProgressBar::hidden());
+        }
+        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} {wide_msg}");
+        let bar = ProgressBar::new(items as u64).with_style(style.expect("the template is valid"));
+        terminal::set_suspend(suspend);
+        *visible() = Some(bar.clone());
+        Self(bar)
+    }
+
+    pub(crate) fn advance(&self) {
+        self.0.inc(1);
+    }
+}
+
+impl Drop for Progress {
+    fn drop(&mut self) {
+        visible().take();
+        self.0.finish_and_clear();
+    }
+}
+
+/// Works on up to `jobs` files at once, and returns the results in the order of the files.
+pub(crate) fn map_files<T: Send>(
+    paths: &[PathBuf],
+    jobs: usize,
+    work: impl Fn(&Path) -> T + Sync,
+) -> Vec<T> {
+    let progress = Progress::new(paths.len());
+    threads::map(paths, jobs, |path| {
+        progress.0.set_message(files::name(path));
+        let result = work(path);
+        progress.advance();
+        result
+    })
+}
+
+fn suspend(action: &mut dyn FnMut()) {
+    let bar = visible().clone();
+    match bar {
+        Some(bar) => bar.suspend(action),
+        None => action(),
+    }
+}
+
+fn visible() -> MutexGuard<'static, Option<ProgressBar>> {
+    VISIBLE.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,161 @@
+//! Works on many states in parallel, and reports them in the order of the inventory.
+
+use std::num::NonZeroUsize;
+use std::ops::ControlFlow;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use keyhost_secrets::threads;
+
+use super::in_order::{InOrder, Position};
+use super::slots::{Slots, Use};
+use super::{Entry, Inventory, Location, Verdict};
+use crate::error::{Error, Result};
+use crate::key_provider::cache::lock;
+use crate::tofu::runner::Runner;
+use crate::tofu::{Module, TofuError};
+
+/// The settings of [`Inventory::visit`].
+pub struct Schedule<'a> {
+    /// The most states in progress at once.
+    pub jobs: NonZeroUsize,
+    /// See [`Module::lock_timeout`].
+    pub lock_timeout: Duration,
+    /// Once this is set, the states in progress are finished and no other is started.
+    pub is_interrupted: &'a AtomicBool,
+}
+
+/// The result for a state, or the error of an entry whose states cannot be listed.
+pub struct Visited<T> {
+    /// The position of the entry.
+    pub entry: usize,
+    /// `None` for the error of an entry.
+    pub workspace: Option<String>,
+    /// What the work returned.
+    pub result: Result<T>,
+}
+
+impl Inventory<'_> {
+    /// Runs `work` on each state of the `entries`. A failure does not stop the others. If `report`
+    /// breaks, no more states are started.
+    #[doc(hidden)]
+    pub fn visit<T: Send>(
+        &self,
+        entries: Vec<Entry>,
+        schedule: &Schedule<'_>,
+        work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
+        mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
+    ) {
+        let visit = Visit {
+            runners: (0..self.servers.len()).map(|it| self.runner(it)).collect(),
+            // A method of the module needs `tofu` in the module itself, where several locations
+            // share one `.terraform`.
+            jobs: match self.migration.uses_module_method() {
+                true => 1,
+                false => schedule.jobs.get(),
+            },
+            // The first backend is opened alone, so that it can prompt or log in for all of them.
+            slots: Slots::new(1),
+            is_cancelled: AtomicBool::new(false),
+            output: Mutex::new((InOrder::new(), &mut report)),
+            work: &work,
+            schedule,
+        };
+        let (count, queue) = (entries.len(), Mutex::new(entries.into_iter().enumerate()));
+        let next = || lock(&queue).next();
+        threads::map(&vec![(); count], visit.jobs, |()| {
+            next().map(|(number, entry)| visit.entry(number, entry.verdict))
+        });
+    }
+}
+
+type Work<'a, T> = dyn Fn(&Module<'_>, &str) -> Result<T> + Sync + 'a;
+type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
+
+/// The results that wait for earlier ones, where `None` was not started, and their destination.
+type Output<'a, T> = (InOrder<Option<Visited<T>>>, &'a mut Report<'a, T>);
+
+struct Visit<'a, T> {
+    /// One for each of [`Inventory::servers`].
+    runners: Vec<Runner<'a>>,
+    schedule: &'a Schedule<'a>,
+    jobs: usize,
+    slots: Slots,
+    is_cancelled: AtomicBool,
+    work: &'a Work<'a, T>,
+    output: Mutex<Output<'a, T>>,
+}
+
+impl<'a, T: Send> Visit<'a, T> {
+    fn entry(&self, entry: usize, verdict: Verdict) {
+        let opened = match verdict {
+            Verdict::Covered(location) => self.open(entry, *location),
+            Verdict::Unknown(error) => Some(Err(error)),
+            Verdict::Skipped(_) => None,
+        };
+        let position = |part, parts| Position { entry, part, parts };
+        // After an interrupt, the signal itself may be why the backend failed to open.
+        let (module, workspaces) = match opened.filter(|_| !self.is_stopped()) {
+            Some(Ok(opened)) => opened,
+            Some(Err(error)) => return self.report(position(0, 1), None, Some(Err(error))),
+            None => return self.report(position(0, 1), None, None),
+        };
+        let workspaces: Vec<_> = workspaces.iter().enumerate().collect();
+        threads::map(&workspaces, self.jobs, |&(part, name)| {
+            let result = self.state(&module, name);
+            self.report(position(part, workspaces.len()), Some(name), result);
+        });
+    }
+
+    fn open(&self, entry: usize, location: Location) -> Option<Result<(Module<'a>, Vec<String>)>> {
+        let _slot = self.slots.take(Use::Entry(entry));
+        if self.is_stopped() {
+            return None;
+        }
+        let runner = self.runners[location.server].clone();
+        let module = Module::at(runner, location.inner, location.launch);
+        self.slots.set_limit(self.jobs);
+        Some(module.and_then(|module| {
+            let workspaces = module.workspaces()?;
+            Ok((module.lock_timeout(self.schedule.lock_timeout), workspaces))
+        }))
+    }
+
+    fn state(&self, module: &Module<'_>, workspace: &str) -> Option<Result<T>> {
+        let _slot = self.slots.take(Use::State(module.location(workspace)));
+        if self.is_stopped() {
+            return None;
+        }
+        Some(match (self.work)(module, workspace) {
+            // Ctrl-C reaches the whole process group. `tofu` survives it, but its key providers
+            // do not. In a group of its own, `tofu` could not prompt for a backend's credentials.
+            Err(Error::Tofu(TofuError::Failed { .. })) if self.is_interrupted() => {
+                (self.work)(module, workspace)
+            }
+            result => result,
+        })
+    }
+
+    fn report(&self, position: Position, workspace: Option<&str>, result: Option<Result<T>>) {
+        let visited = result.map(|result| Visited {
+            entry: position.entry,
+            workspace: workspace.map(str::to_owned),
+            result,
+        });
+        let (order, report) = &mut *lock(&self.output);
+        for visited in order.add(position, visited).into_iter().flatten() {
+            if report(visited).is_break() {
+                self.is_cancelled.store(true, Ordering::SeqCst);
+            }
+        }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.schedule.is_interrupted.load(Ordering::SeqCst)
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_interrupted() || self.is_cancelled.load(Ordering::SeqCst)
+    }
+}
