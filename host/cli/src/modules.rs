@@ -12,6 +12,7 @@ use keyhost::inventory::{Entry, Inventory, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::terminal;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
@@ -180,7 +181,7 @@ pub(crate) struct Interrupt(Arc<AtomicBool>);
 impl Interrupt {
     /// From now on, the first signal lets the states in progress finish. A second one ends the process.
     pub(crate) fn defer() -> anyhow::Result<Self> {
-        let is_set = Arc::new(AtomicBool::new(false));
+        let is_set = Arc::clone(&terminal::INTERRUPTED);
         for signal in [SIGINT, SIGTERM] {
             flag::register_conditional_default(signal, Arc::clone(&is_set))?;
             flag::register(signal, Arc::clone(&is_set))?;

@@ -110,6 +110,9 @@ fn read_file(path: &Path, is_local: bool) -> Result<Zeroizing<Vec<u8>>, String> 
 /// Runs a program without a shell, and without our standard input: that may carry a
 /// protocol. It can ask on the terminal.
 fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
+    if terminal::is_interrupted() {
+        return Err("was not run after the interrupt".to_owned());
+    }
     // A buffer that grows would leave copies of the secret behind.
     let mut bytes = Zeroizing::new(Vec::with_capacity(MAXIMUM_SIZE + 1));
     let mut command = Command::new(&words[0]);

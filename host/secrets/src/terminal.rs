@@ -1,7 +1,7 @@
 //! Whether and how this process may prompt on its terminal.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// The cause and help for a failure that a prompt on the terminal might have prevented.
 pub const UNAVAILABLE: &str = "`keyhost exec` cannot prompt on the terminal, because it is in the background\n\
@@ -17,6 +17,14 @@ pub fn mark_released() {
 /// Whether prompts on the terminal must fail with [`UNAVAILABLE`].
 pub fn is_released() -> bool {
     IS_RELEASED.load(Ordering::SeqCst)
+}
+
+/// Set by a program that finishes its work in progress after Ctrl-C. No prompt may start then.
+pub static INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
+
+/// Whether [`INTERRUPTED`] is set.
+pub fn is_interrupted() -> bool {
+    INTERRUPTED.load(Ordering::SeqCst)
 }
 
 /// Removes a progress bar from the terminal while it calls its argument once.

@@ -1,6 +1,7 @@
 //! The agent's state: a session per loaded configuration, and what `tofu` has requested.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -39,8 +40,19 @@ pub struct Agent {
     pub(super) was_used: AtomicBool,
     /// The configurations whose change has been reported.
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
+    /// The backends for which `tofu` has reported that they have no workspaces.
+    pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,
     events: Mutex<Vec<Event>>,
     warnings: Mutex<BTreeSet<String>>,
+}
+
+/// What decides whether a backend supports workspaces.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BackendType {
+    pub(crate) program: OsString,
+    pub(crate) kind: String,
+    /// The names of its settings.
+    pub(crate) settings: BTreeSet<String>,
 }
 
 /// What `tofu` requested in one directory and workspace.
@@ -82,6 +94,7 @@ impl Agent {
             activity: Mutex::default(),
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),
+            without_workspaces: Mutex::default(),
             events: Mutex::default(),
             warnings: Mutex::default(),
         })

@@ -47,16 +47,19 @@ impl Inventory<'_> {
         work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
+        let runners: Vec<_> = (0..self.servers.len()).map(|it| self.runner(it)).collect();
+        // A method of the module needs `tofu` in the module itself, where several locations share
+        // one `.terraform`.
+        let jobs = match self.migration.uses_module_method() {
+            true => 1,
+            false => schedule.jobs.get(),
+        };
+        // Only one process should wait for the user to unlock a key or to log in to a backend.
+        let can_prompt = (runners.iter()).any(|it| it.agent().options.callbacks.can_prompt());
         let visit = Visit {
-            runners: (0..self.servers.len()).map(|it| self.runner(it)).collect(),
-            // A method of the module needs `tofu` in the module itself, where several locations
-            // share one `.terraform`.
-            jobs: match self.migration.uses_module_method() {
-                true => 1,
-                false => schedule.jobs.get(),
-            },
-            // The first backend is opened alone, so that it can prompt or log in for all of them.
-            slots: Slots::new(1),
+            slots: Slots::new(if can_prompt { 1 } else { jobs }),
+            runners,
+            jobs,
             is_cancelled: AtomicBool::new(false),
             output: Mutex::new((InOrder::new(), &mut report)),
             work: &work,
@@ -104,6 +107,7 @@ impl<'a, T: Send> Visit<'a, T> {
         let workspaces: Vec<_> = workspaces.iter().enumerate().collect();
         threads::map(&workspaces, self.jobs, |&(part, name)| {
             let result = self.state(&module, name);
+            self.slots.set_limit(self.jobs);
             self.report(position(part, workspaces.len()), Some(name), result);
         });
     }
@@ -115,7 +119,6 @@ impl<'a, T: Send> Visit<'a, T> {
         }
         let runner = self.runners[location.server].clone();
         let module = Module::at(runner, location.inner, location.launch);
-        self.slots.set_limit(self.jobs);
         Some(module.and_then(|module| {
             let workspaces = module.workspaces()?;
             Ok((module.lock_timeout(self.schedule.lock_timeout), workspaces))

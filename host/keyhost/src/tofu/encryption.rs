@@ -36,6 +36,18 @@ pub struct Encryption {
     migration: Migration,
     access: Access,
     pub(crate) is_drill: bool,
+    pub(super) scope: Scope,
+}
+
+/// What the commands need keys for. `tofu` starts a process for every key provider that it is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    Everything,
+    /// Commands in a [scratch module](super::scratch), which has no plans or remote states.
+    State,
+    /// Commands that only configure the backend or list its workspaces. They can neither read nor
+    /// write a state.
+    Backend,
 }
 
 impl Encryption {
@@ -47,6 +59,7 @@ impl Encryption {
             migration: Migration::None,
             access: Access::ReadWrite,
             is_drill: false,
+            scope: Scope::Everything,
         }
     }
 
@@ -231,6 +244,10 @@ impl Encryption {
             },
             blocks: Blocks::default(),
         };
+        if self.scope == Scope::Backend {
+            writer.inaccessible_state()?;
+            return blocks::format(&writer.blocks.into_body()).map(Zeroizing::new);
+        }
         // `tofu` requests no key for a target whose first method is `unencrypted`.
         let is_unencrypted = is_unencrypted(&unit.loaded.config, &TargetName::State);
         if invocation.mode == Mode::Wrapper && plaintext.writes_states && is_unencrypted {
@@ -239,6 +256,7 @@ impl Encryption {
         for target in targets {
             self.check_enforced(&target)?;
             match (&target.name, &self.migration) {
+                (name, _) if self.scope == Scope::State && *name != TargetName::State => {}
                 (TargetName::Plan, Migration::To(_)) => {}
                 (TargetName::Plan, _) => {
                     writer.target(&target, &Migration::None, survey.has_plan_fallback)?

@@ -10,13 +10,14 @@ use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
 use memchr::memmem;
 
-use super::encryption::Encryption;
+use super::encryption::{Encryption, Scope};
 use super::error::TofuError;
 use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::migration::{Access, Migration, OtherMethod};
 use super::process;
 use super::runner::{Launch, Runner};
 use super::scratch::{Scratch, anchor};
+use crate::agent::sessions::BackendType;
 use crate::error::Result;
 use crate::key_provider::cache::lock;
 use crate::unit::UnitError;
@@ -98,9 +99,9 @@ impl<'a> Module<'a> {
         let Some(scratch) = &self.scratch else {
             return self.initialize_in_place();
         };
-        let mut command = self.reading(workspace::DEFAULT)?;
+        let mut command = self.backend_command()?;
         command.args(["init", "-no-color", "-get=false", "-plugin-dir"]);
-        // It configures the backend, and may then fail to read the state or to find its providers.
+        // It configures the backend, and then fails to read the state, if there is one.
         let init = process::run(command.arg(scratch.empty_directory()), Stdio::null())?;
         match scratch.is_initialized() {
             true => Ok(()),
@@ -117,7 +118,7 @@ impl<'a> Module<'a> {
             return Ok(());
         }
         let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
-        let mut command = self.reading(workspace::DEFAULT)?;
+        let mut command = self.command(workspace::DEFAULT, &self.read_only())?;
         let init = process::run(command.args(arguments.arguments()), Stdio::null())?;
         match init.succeeded {
             true => Ok(()),
@@ -130,7 +131,11 @@ impl<'a> Module<'a> {
     /// # Errors
     /// If the backend cannot be reached.
     pub fn workspaces(&self) -> Result<Vec<String>> {
-        let mut command = self.reading(workspace::DEFAULT)?;
+        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
+        if lock(known).contains(&backend_type) {
+            return Ok(vec![workspace::DEFAULT.to_owned()]);
+        }
+        let mut command = self.backend_command()?;
         let log = self.scratch.as_ref().map(Scratch::log);
         let log = log.filter(|_| self.location.site.backend.kind == "s3");
         if let Some(path) = &log {
@@ -141,6 +146,7 @@ impl<'a> Module<'a> {
             Stdio::piped(),
         )?;
         if list.failed_with(NO_WORKSPACES) {
+            lock(known).insert(backend_type);
             return Ok(vec![workspace::DEFAULT.to_owned()]);
         }
         let mut names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
@@ -162,6 +168,15 @@ impl<'a> Module<'a> {
             }
         }
         Ok(names)
+    }
+
+    fn backend_type(&self) -> BackendType {
+        let backend = &self.location.site.backend;
+        BackendType {
+            program: self.launch.program.clone(),
+            kind: backend.kind.clone(),
+            settings: backend.settings.keys().cloned().collect(),
+        }
     }
 
     /// The workspaces that may have a state although the backend does not list them.
@@ -218,12 +233,26 @@ impl<'a> Module<'a> {
         scratch.unwrap_or_else(|| self.location.site.working.clone())
     }
 
-    fn reading(&self, workspace: &str) -> Result<Command> {
-        self.command(workspace, &self.read_only())
+    /// A command that needs no state.
+    fn backend_command(&self) -> Result<Command> {
+        self.scoped_command(workspace::DEFAULT, self.read_only(), Scope::Backend)
     }
 
     pub(super) fn command(&self, workspace: &str, encryption: &Encryption) -> Result<Command> {
-        self.command_in(self.scratch.as_ref(), workspace, encryption)
+        self.scoped_command(workspace, encryption.clone(), Scope::State)
+    }
+
+    /// The module's own files can refer to any target, so only a scratch module gets fewer.
+    fn scoped_command(
+        &self,
+        workspace: &str,
+        mut encryption: Encryption,
+        scope: Scope,
+    ) -> Result<Command> {
+        if self.scratch.is_some() {
+            encryption.scope = scope;
+        }
+        self.command_in(self.scratch.as_ref(), workspace, &encryption)
     }
 
     fn command_in(

@@ -113,6 +113,16 @@ impl Writer<'_> {
         Ok(())
     }
 
+    /// A state target whose only method fails in both directions.
+    pub(super) fn inaccessible_state(&mut self) -> Result<()> {
+        let refuse = self.command(&TargetName::State, Role::Encrypt)?;
+        let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, refuse.clone()));
+        let name = self.blocks.unique_name();
+        let method = (self.blocks).declare(["method", "external", &name], commands.into())?;
+        self.blocks.target(&TargetName::State, false, vec![method]);
+        Ok(())
+    }
+
     fn aes_gcm(
         &mut self,
         target: &TargetName,

@@ -99,6 +99,9 @@ fn ask<T>(
 /// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
 fn passphrase(description: &str) -> Result<SecretString, String> {
     let _terminal = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
+    if terminal::is_interrupted() {
+        return Err(CANCELLED.to_owned());
+    }
     terminal::interact(|| read_passphrase(description))
 }
 
