@@ -25,7 +25,7 @@ struct Written<'a> {
     serial: Option<Option<i64>>,
     lineage: Option<Option<Text<'a>>>,
     meta: Option<Entries<'a>>,
-    encrypted_data: Option<Text<'a>>,
+    encrypted_data: Option<Data<'a>>,
     encryption_version: Option<Text<'a>>,
     /// Whether there is a plain state's own version.
     has_version: bool,
@@ -41,6 +41,15 @@ impl<'a> Written<'a> {
             return Err(Error::custom("no object"));
         }
         serde_json::from_slice(bytes)
+    }
+
+    /// The identity of an unencrypted state, which was read from `bytes`.
+    fn into_state(mut self, bytes: &[u8]) -> serde_json::Result<Identity> {
+        // No base64 decoder is going to check this string.
+        if self.encrypted_data.is_some() {
+            serde_json::from_slice::<IgnoredAny>(bytes)?;
+        }
+        Ok(self.identity().unwrap_or_default())
     }
 
     /// Which state it is, where it says so.
@@ -78,7 +87,6 @@ impl<'de> Visitor<'de> for WrittenVisitor {
                 "lineage" => once(&mut written.lineage, &mut fields)?,
                 "meta" => once(&mut written.meta, &mut fields)?,
                 "encrypted_data" => {
-                    // Unlike `once`, this scans the string only one time.
                     if written
                         .encrypted_data
                         .replace(fields.next_value()?)
@@ -139,6 +147,38 @@ impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
     }
 }
 
+/// The string in `encrypted_data`. The parser only looks for its end, because decoding it as base64
+/// checks every byte.
+#[derive(Default)]
+struct Data<'a>(Cow<'a, [u8]>);
+
+impl<'de: 'a, 'a> Deserialize<'de> for Data<'a> {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_bytes(DataVisitor)
+    }
+}
+
+struct DataVisitor;
+
+impl<'de> Visitor<'de> for DataVisitor {
+    type Value = Data<'de>;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("a string")
+    }
+
+    fn visit_borrowed_bytes<E: Error>(self, bytes: &'de [u8]) -> Result<Data<'de>, E> {
+        Ok(Data(bytes.into()))
+    }
+
+    fn visit_bytes<E: Error>(self, unescaped: &[u8]) -> Result<Data<'de>, E> {
+        match unescaped.len() > MOST_COPIED {
+            true => Err(E::custom("too large")),
+            false => Ok(Data(unescaped.to_vec().into())),
+        }
+    }
+}
+
 /// The entries of `meta`, as many as are allowed.
 #[derive(Default)]
 struct Entries<'a>(Vec<(Text<'a>, Text<'a>)>);
@@ -184,7 +224,7 @@ enum EncodedData {
     /// Where it stands in the file.
     Within(Range<usize>),
     /// It was escaped, which OpenTofu never does.
-    Unescaped(String),
+    Unescaped(Vec<u8>),
 }
 
 impl Contents {
@@ -247,9 +287,8 @@ impl Identity {
     /// [`EnvelopeError::Content`] for what is no JSON object, and for fields of
     /// another type.
     pub(crate) fn of_state(plaintext: &[u8]) -> Result<Self, EnvelopeError> {
-        let written = Written::read(plaintext);
-        let mut written = written.map_err(|_| EnvelopeError::Content(Kind::State))?;
-        Ok(written.identity().unwrap_or_default())
+        let identity = Written::read(plaintext).and_then(|written| written.into_state(plaintext));
+        identity.map_err(|_| EnvelopeError::Content(Kind::State))
     }
 }
 
@@ -265,21 +304,11 @@ pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
 }
 
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
-    let mut written = Written::read(bytes).map_err(|error| {
-        // The parser's own words could show what stands in a plain state.
-        let kind = match error.classify() {
-            serde_json::error::Category::Data => {
-                "a field has the wrong type, appears twice or is too large"
-            }
-            _ => "invalid JSON",
-        };
-        let place = format!("{kind} at line {} column {}", error.line(), error.column());
-        EnvelopeError::Malformed(place)
-    })?;
+    let mut written = Written::read(bytes).map_err(malformed)?;
     let version = written.encryption_version.take().unwrap_or_default();
     if version.0.is_empty() {
         return match written.has_version {
-            true => Ok(Parsed::State(written.identity().unwrap_or_default())),
+            true => Ok(Parsed::State(written.into_state(bytes).map_err(malformed)?)),
             false => Err(EnvelopeError::NotAState),
         };
     }
@@ -299,8 +328,23 @@ fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
     })
 }
 
+/// The parser's own message could quote an unencrypted state.
+fn malformed(error: serde_json::Error) -> EnvelopeError {
+    let kind = match error.classify() {
+        serde_json::error::Category::Data => {
+            "a field has the wrong type, appears twice or is too large"
+        }
+        _ => "invalid JSON",
+    };
+    EnvelopeError::Malformed(format!(
+        "{kind} at line {} column {}",
+        error.line(),
+        error.column()
+    ))
+}
+
 /// Where a text that was borrowed from bytes stands in them.
-fn place(bytes: &[u8], text: &str) -> Range<usize> {
+fn place(bytes: &[u8], text: &[u8]) -> Range<usize> {
     let start = (text.as_ptr() as usize).wrapping_sub(bytes.as_ptr() as usize);
     match start.checked_add(text.len()) {
         Some(end) if end <= bytes.len() => start..end,

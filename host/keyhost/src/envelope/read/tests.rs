@@ -146,3 +146,31 @@ fn deep_nesting_ends_in_an_error_or_is_skipped() {
     let parsed = read(closed.as_bytes());
     assert!(matches!(parsed, Ok(Contents::Plain(Kind::State, _))));
 }
+
+#[test]
+fn invalid_encrypted_data_is_refused_in_envelopes_and_in_states() {
+    for value in [
+        "\"AA\nAA\"",
+        "\"\\u0041\tAA\"",
+        "\"\\x\"",
+        "\"AAAA",
+        "[65,65,65,65]",
+        "null",
+        "\"\",\"encrypted_data\":\"\"",
+    ] {
+        for field in [r#""encryption_version":"v0""#, r#""version":4"#] {
+            let text = format!(r#"{{{field},"encrypted_data":{value}}}"#);
+            let result = read(text.as_bytes());
+            assert!(matches!(result, Err(EnvelopeError::Malformed(_))), "{text}");
+            assert!(Identity::of_state(text.as_bytes()).is_err(), "{text}");
+        }
+    }
+}
+
+#[test]
+fn the_first_parse_returns_the_identity_of_a_state() {
+    let state = br#"{"version":4,"serial":7,"lineage":"l"}"#;
+    let (_, identity) = Contents::with_identity(state.to_vec().into()).expect("a state");
+    let (serial, lineage) = (Some(7), "l".to_owned());
+    assert_eq!(identity, Some(Identity { serial, lineage }));
+}
