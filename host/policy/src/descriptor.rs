@@ -1,38 +1,38 @@
-//! What a component says of itself, checked.
+//! Component descriptors and their validation.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde_json::Value;
 
-/// The attribute that the host keeps for itself in every key provider block.
+/// The attribute that is reserved for the host in every key provider block.
 pub const METADATA_ALIAS_ATTRIBUTE: &str = "encrypted_metadata_alias";
 
-/// The attribute that the host keeps for itself in every credentials helper block.
+/// The attribute that is reserved for the host in every credentials helper block.
 pub const TOKENS_ATTRIBUTE: &str = "tokens";
 
-const OWN_ATTRIBUTES: [&str; 2] = [METADATA_ALIAS_ATTRIBUTE, TOKENS_ATTRIBUTE];
+const RESERVED_ATTRIBUTES: [&str; 2] = [METADATA_ALIAS_ATTRIBUTE, TOKENS_ATTRIBUTE];
 
 /// The type of an attribute's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttributeType {
-    /// Text.
+    /// A string.
     String,
     /// A number.
     Number,
     /// True or false.
     Bool,
-    /// A list of texts.
+    /// A list of strings.
     ListOfString,
-    /// Texts by name.
+    /// A map of strings.
     MapOfString,
-    /// A secret text of at least 16 bytes.
+    /// A secret string of at least 16 bytes.
     Passphrase,
     /// A secret key in hexadecimal.
     Key,
     /// A reference to a key provider.
     KeyProvider,
-    /// An object, which may have secrets in it. No component has one.
+    /// An object, which may contain secrets. Components cannot declare this type.
     Object,
 }
 
@@ -53,7 +53,8 @@ impl fmt::Display for AttributeType {
 }
 
 impl AttributeType {
-    /// Whether a component learns of such a value only that it is there.
+    /// Whether values of this type are hidden from the component, which learns only that they are
+    /// set.
     pub fn is_hidden(self) -> bool {
         matches!(
             self,
@@ -78,14 +79,14 @@ impl AttributeType {
     }
 }
 
-/// One attribute that users write.
+/// An attribute of a configuration block.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Attribute {
     /// Its name.
     pub name: String,
     /// The type of its value.
     pub kind: AttributeType,
-    /// Whether a configuration without it is refused.
+    /// Whether the attribute must be set.
     pub required: bool,
     /// The value when the attribute is absent.
     pub default: Option<Value>,
@@ -93,33 +94,33 @@ pub struct Attribute {
     pub description: String,
 }
 
-/// What a component says of itself.
+/// A component's declaration of its identity, attributes and outputs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Descriptor {
-    /// The type that users write.
+    /// The type name that users write in a block's label.
     pub id: String,
     /// The component's version.
     pub version: String,
-    /// The attributes that users write.
+    /// The attributes of its configuration block.
     pub attributes: Vec<Attribute>,
-    /// What they get of an ephemeral resource.
+    /// The outputs, if the component is an ephemeral resource.
     pub outputs: Vec<Output>,
 }
 
-/// A value that an ephemeral resource gives.
+/// An output of an ephemeral resource.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Output {
     /// Its name.
     pub name: String,
     /// Its type.
     pub kind: AttributeType,
-    /// Whether the component does not see it. Then it is a string.
+    /// Whether the value is hidden from the component. A secret output is always a string.
     pub is_secret: bool,
     /// One sentence for the person who uses it.
     pub description: String,
 }
 
-/// A descriptor breaks the contract.
+/// A descriptor violates the plugin API's rules.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid descriptor: {0}")]
 pub struct InvalidDescriptor(String);
@@ -127,11 +128,11 @@ pub struct InvalidDescriptor(String);
 /// Enough for any provider, few enough to bound the host's work.
 const MAXIMUM_ATTRIBUTES: usize = 256;
 
-/// The longest default, in bytes of JSON.
-const MAXIMUM_DEFAULT: usize = 4 << 10;
+/// The maximum length of a default value, in bytes of JSON.
+const MAXIMUM_DEFAULT_LENGTH: usize = 4 << 10;
 
-/// How the names of secrets end.
-const SECRET_NAMES: [&str; 15] = [
+/// Suffixes that mark an attribute name as a secret's.
+const SECRET_SUFFIXES: [&str; 15] = [
     "apikey",
     "credential",
     "credentials",
@@ -149,15 +150,16 @@ const SECRET_NAMES: [&str; 15] = [
     "token",
 ];
 
-/// The last word of the names of secrets, where others end so, too.
+/// These mark a secret only as the whole last word, because harmless names such as `monkey` also
+/// end in them.
 const SECRET_WORDS: [&str; 6] = ["jwt", "key", "keys", "pass", "phrase", "psk"];
 
 /// Endings that denote a public key or the name of a KMS key, not key material.
-const PUBLIC_NAMES: [&str; 4] = ["kms_encryption_key", "kms_key", "public_key", "public_keys"];
+const PUBLIC_SUFFIXES: [&str; 4] = ["kms_encryption_key", "kms_key", "public_key", "public_keys"];
 
 impl Attribute {
-    /// Whether a component would see what its name says is a secret.
-    fn shows_a_secret(&self) -> bool {
+    /// Whether the attribute is named like a secret, but has a type that the component can read.
+    fn exposes_secret(&self) -> bool {
         if self.kind.is_hidden() || matches!(self.kind, AttributeType::Number | AttributeType::Bool)
         {
             return false;
@@ -167,11 +169,11 @@ impl Attribute {
             .trim_end_matches(|end: char| end.is_ascii_digit() || end == '_');
         let word = name.rsplit(['_', '-']).next().unwrap_or(name);
         let is_secret =
-            SECRET_WORDS.contains(&word) || SECRET_NAMES.iter().any(|end| name.ends_with(end));
-        is_secret && !PUBLIC_NAMES.iter().any(|end| name.ends_with(end))
+            SECRET_WORDS.contains(&word) || SECRET_SUFFIXES.iter().any(|end| name.ends_with(end));
+        is_secret && !PUBLIC_SUFFIXES.iter().any(|end| name.ends_with(end))
     }
 
-    /// What a component says of an attribute.
+    /// Builds an attribute from a component's declaration. `default` is JSON.
     pub fn described(
         name: String,
         kind: AttributeType,
@@ -181,9 +183,9 @@ impl Attribute {
     ) -> Result<Self, InvalidDescriptor> {
         let default = match default {
             None => None,
-            Some(text) if text.len() > MAXIMUM_DEFAULT => {
+            Some(text) if text.len() > MAXIMUM_DEFAULT_LENGTH => {
                 return Err(InvalidDescriptor(format!(
-                    "the default for {name} is longer than {MAXIMUM_DEFAULT} bytes"
+                    "the default for {name} is longer than {MAXIMUM_DEFAULT_LENGTH} bytes"
                 )));
             }
             Some(text) => Some(serde_json::from_str(text).map_err(|_| {
@@ -201,15 +203,15 @@ impl Attribute {
 }
 
 impl Descriptor {
-    /// What a component says of itself.
+    /// Builds a descriptor from a component's declaration, and limits the number of attributes.
     pub fn described(
         id: String,
         version: String,
         attributes: impl ExactSizeIterator<Item = Result<Attribute, InvalidDescriptor>>,
     ) -> Result<Self, InvalidDescriptor> {
         if attributes.len() > MAXIMUM_ATTRIBUTES {
-            let breach = format!("more than {MAXIMUM_ATTRIBUTES} attributes");
-            return Err(InvalidDescriptor(breach));
+            let violation = format!("more than {MAXIMUM_ATTRIBUTES} attributes");
+            return Err(InvalidDescriptor(violation));
         }
         Ok(Self {
             id,
@@ -219,36 +221,36 @@ impl Descriptor {
         })
     }
 
-    /// The attribute of a name.
+    /// Finds an attribute by name.
     pub fn attribute(&self, name: &str) -> Option<&Attribute> {
         self.attributes
             .iter()
             .find(|attribute| attribute.name == name)
     }
 
-    /// Checks what the contract demands of a descriptor.
+    /// Checks the descriptor against the plugin API's rules.
     ///
     /// # Errors
-    /// [`InvalidDescriptor`] with the first breach.
+    /// [`InvalidDescriptor`] with the first violation.
     pub fn check(&self) -> Result<(), InvalidDescriptor> {
-        let breach = |text: String| Err(InvalidDescriptor(text));
+        let violation = |text: String| Err(InvalidDescriptor(text));
         if !is_name(&self.id) {
-            return breach("the id must contain only letters, digits, _ and -".to_owned());
+            return violation("the id must contain only letters, digits, _ and -".to_owned());
         }
         let mut names = BTreeSet::new();
         for attribute in &self.attributes {
             let name = &attribute.name;
             if !is_attribute_name(name) {
-                return breach("attribute names must match [a-z][a-z0-9_]*".to_owned());
+                return violation("attribute names must match [a-z][a-z0-9_]*".to_owned());
             }
-            if OWN_ATTRIBUTES.contains(&name.as_str()) {
-                return breach(format!("the attribute {name} is reserved for the host"));
+            if RESERVED_ATTRIBUTES.contains(&name.as_str()) {
+                return violation(format!("the attribute {name} is reserved for the host"));
             }
             if !names.insert(name) {
-                return breach(format!("duplicate attribute {name}"));
+                return violation(format!("duplicate attribute {name}"));
             }
-            if attribute.shows_a_secret() {
-                return breach(format!(
+            if attribute.exposes_secret() {
+                return violation(format!(
                     "{name} is named like a secret, but does not have a secret type"
                 ));
             }
@@ -256,28 +258,28 @@ impl Descriptor {
                 continue;
             };
             if attribute.required || attribute.kind.is_hidden() {
-                return breach(format!("{name} cannot have a default"));
+                return violation(format!("{name} cannot have a default"));
             }
             if !attribute.kind.accepts(default) {
-                return breach(format!("the default for {name} is not {}", attribute.kind));
+                return violation(format!("the default for {name} is not {}", attribute.kind));
             }
         }
         if self.outputs.len() > MAXIMUM_ATTRIBUTES {
-            return breach(format!("more than {MAXIMUM_ATTRIBUTES} outputs"));
+            return violation(format!("more than {MAXIMUM_ATTRIBUTES} outputs"));
         }
         for Output { name, .. } in &self.outputs {
             if !is_attribute_name(name) {
-                return breach("output names must match [a-z][a-z0-9_]*".to_owned());
+                return violation("output names must match [a-z][a-z0-9_]*".to_owned());
             }
             if !names.insert(name) {
-                return breach(format!("{name} is declared twice"));
+                return violation(format!("{name} is declared twice"));
             }
         }
         Ok(())
     }
 }
 
-/// Whether a text is a provider's type or name: `[a-zA-Z_0-9-]+`.
+/// Whether `text` is a valid provider type or name: `[a-zA-Z_0-9-]+`.
 pub fn is_name(text: &str) -> bool {
     !text.is_empty()
         && text
@@ -318,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_fit_their_types() {
+    fn defaults_must_match_their_types() {
         let with = |default| Attribute {
             default: Some(default),
             ..attribute("n", AttributeType::Number)
@@ -347,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_called_a_secret_is_one() {
+    fn attributes_named_like_secrets_need_a_secret_type() {
         for (name, kind, is_accepted) in [
             ("passphrase", AttributeType::Passphrase, true),
             ("passphrase", AttributeType::String, false),

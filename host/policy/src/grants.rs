@@ -1,13 +1,13 @@
-//! What an operator lets a component do beyond deciding. Nothing by default.
+//! The capabilities that an operator grants to a component. All are denied by default.
 
 /// The grants of one component.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grants {
-    /// See secrets in the clear, and hand some over.
+    /// Read secrets as plaintext, and create secrets from its own bytes.
     pub secrets: bool,
     /// Choose the keys that encrypt new data.
     pub choose_keys: bool,
-    /// Keep bytes in a bucket of its own.
+    /// Store values in its own bucket.
     pub storage: bool,
     /// Make requests to these hosts, each with its port unless that is 443.
     pub network: Vec<String>,
@@ -17,8 +17,8 @@ impl Grants {
     /// The name of every grant, as in a `grants` block.
     pub const NAMES: [&'static str; 4] = ["secrets", "choose_keys", "storage", "network"];
 
-    /// What lets a component be looked at, whatever it imports: it reaches nobody
-    /// (RFC 6761, section 6.4).
+    /// Grants for inspecting a component. They allow every grantable import, but the only allowed
+    /// host never resolves (RFC 6761, section 6.4).
     pub fn to_look_at() -> Self {
         Self {
             secrets: true,
@@ -28,7 +28,7 @@ impl Grants {
         }
     }
 
-    /// A grant that is given or not, by its name.
+    /// Finds a boolean grant by name.
     pub fn by_name(&mut self, name: &str) -> Option<&mut bool> {
         match name {
             "secrets" => Some(&mut self.secrets),

@@ -1,19 +1,18 @@
-//! Host names in the form in which the protocol's clients compare them.
+//! Host names, normalized as the credentials helper protocol's clients do.
 
 use std::fmt;
 
 use idna::AsciiDenyList;
 use idna::uts46::{DnsLength, Hyphens, Uts46};
 
-/// The port that is left out.
+/// The normalized form omits this port.
 const DEFAULT_PORT: u16 = 443;
 
-/// A host in comparison form: lower case, punycode, `:443` left out, other
-/// ports kept.
+/// A normalized host name: lower case, in punycode, and with its port unless that is 443.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostName(String);
 
-/// The text is no host that a token could be for.
+/// The string is not a valid host name for a token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid host \"{}\": {reason}\nhelp: use the form example.com or example.com:8443",
@@ -25,7 +24,7 @@ pub struct InvalidHost {
 }
 
 impl HostName {
-    /// The text that guests get.
+    /// The normalized name, which is passed to guests.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -86,12 +85,12 @@ fn port_number(digits: &str) -> Option<u16> {
 mod tests {
     use super::HostName;
 
-    fn compared(text: &str) -> Option<String> {
+    fn normalize(text: &str) -> Option<String> {
         text.parse::<HostName>().ok().map(|host| host.to_string())
     }
 
     #[test]
-    fn brings_spellings_into_comparison_form() {
+    fn normalizes_host_names() {
         for (text, expected) in [
             ("example.com", "example.com"),
             ("Example.COM", "example.com"),
@@ -105,12 +104,12 @@ mod tests {
             ("bücher.example", "xn--bcher-kva.example"),
             ("ｅｘａｍｐｌｅ.com", "example.com"),
         ] {
-            assert_eq!(compared(text).as_deref(), Some(expected), "{text}");
+            assert_eq!(normalize(text).as_deref(), Some(expected), "{text}");
         }
     }
 
     #[test]
-    fn refuses_everything_else() {
+    fn rejects_invalid_host_names() {
         for text in [
             "",
             ":443",
@@ -133,9 +132,9 @@ mod tests {
             "[::1]:8443",
             "xn--a.com",
         ] {
-            assert_eq!(compared(text), None, "{text:?}");
+            assert_eq!(normalize(text), None, "{text:?}");
         }
-        assert_eq!(compared(&"a".repeat(64)), None);
-        assert_eq!(compared(&"a.".repeat(200)), None);
+        assert_eq!(normalize(&"a".repeat(64)), None);
+        assert_eq!(normalize(&"a.".repeat(200)), None);
     }
 }

@@ -1,11 +1,11 @@
-//! The kinds of plugins, told by what a component exports.
+//! Plugin kinds. A component's exports determine its kind.
 
 use std::fmt;
 
-/// The version of the contract.
+/// The version of the plugin API.
 pub const CONTRACT: &str = "0.2.0";
 
-/// A kind of plugin: a world of the contract.
+/// A kind of plugin. Each has a WIT world in the plugin API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PluginKind {
     /// A source of encryption keys.
@@ -24,7 +24,7 @@ impl PluginKind {
         Self::EphemeralResource,
     ];
 
-    /// Its name in the contract.
+    /// Its name in the plugin API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::KeyProvider => "key-provider",
@@ -47,7 +47,7 @@ impl PluginKind {
         }
     }
 
-    /// The name of its world in the contract.
+    /// The name of its WIT world.
     pub fn world(self) -> String {
         format!("{}-plugin", self.name())
     }
@@ -61,7 +61,7 @@ impl PluginKind {
         }
     }
 
-    /// What stands before its name in a sentence.
+    /// The indefinite article for its name, for messages.
     pub const fn article(self) -> &'static str {
         match self {
             Self::KeyProvider | Self::CredentialsHelper => "a",

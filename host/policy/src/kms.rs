@@ -81,7 +81,7 @@ impl Service {
     }
 
     /// The record as the attributes of a `kms` grant. Fields are sorted, because their
-    /// order has no meaning. What the first interface cannot describe appears only if it is set.
+    /// order has no meaning. Attributes that the first interface lacks appear only if set.
     pub fn attributes(&self) -> Vec<(&'static str, Value)> {
         let owner = [
             ("block", self.block.clone().into()),

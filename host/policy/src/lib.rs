@@ -1,4 +1,4 @@
-//! What bounds, allows and describes a component.
+//! The limits, grants and descriptors of components.
 
 pub mod descriptor;
 pub mod grants;

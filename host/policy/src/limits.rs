@@ -1,5 +1,4 @@
-//! What bounds a component, per call. Every limit has a default and can be set
-//! in the component's `limits` block.
+//! Per-call resource limits. Each has a default, and can be set in the component's `limits` block.
 
 use std::time::Duration;
 
@@ -29,23 +28,23 @@ pub enum Limit {
     ComponentSize,
     /// Calls from the guest to the host.
     HostCalls,
-    /// What a call reads from its storage and writes to it, in bytes.
+    /// Storage reads and writes of a call together, in bytes.
     Storage,
 }
 
-/// How values of a limit are written.
+/// The unit of a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
     /// `64MiB`, or a number of bytes.
     Bytes,
     /// `10s` or `500ms`.
     Milliseconds,
-    /// A number of these.
+    /// A plain count of the named items.
     Count(&'static str),
 }
 
 impl Unit {
-    /// What an amount looks like, for messages.
+    /// The expected format of an amount, for messages.
     pub const fn form(self) -> &'static str {
         match self {
             Self::Bytes => "a size, such as 65536, 64KiB or 64MiB",
@@ -54,7 +53,7 @@ impl Unit {
         }
     }
 
-    /// Reads an amount.
+    /// Parses an amount, or returns `None` if it is malformed or overflows.
     pub fn parse(self, text: &str) -> Option<u64> {
         let suffixes: &[(&str, u64)] = match self {
             Self::Bytes => &[
@@ -91,8 +90,8 @@ impl Limit {
         Self::Storage,
     ];
 
-    /// The name in a `limits` block, how values are written, and the default.
-    const fn facts(self) -> (&'static str, Unit, u64) {
+    /// The name in a `limits` block, the unit and the default.
+    const fn definition(self) -> (&'static str, Unit, u64) {
         match self {
             Self::Memory => ("memory", Unit::Bytes, 64 << 20),
             Self::Fuel => ("fuel", Unit::Count("instructions"), 1_000_000_000),
@@ -111,15 +110,16 @@ impl Limit {
 
     /// The name in a `limits` block.
     pub const fn name(self) -> &'static str {
-        self.facts().0
+        self.definition().0
     }
 
-    /// How its values are written.
+    /// The unit of its values.
     pub const fn unit(self) -> Unit {
-        self.facts().1
+        self.definition().1
     }
 
-    /// The highest value. The JSON parser follows metadata no deeper.
+    /// The highest value that can be configured. The JSON parser's recursion limit bounds the
+    /// metadata depth.
     pub const fn highest(self) -> u64 {
         match self {
             Self::MetadataDepth => 100,
@@ -143,7 +143,7 @@ pub struct Limits([u64; Limit::ALL.len()]);
 
 impl Default for Limits {
     fn default() -> Self {
-        Self(Limit::ALL.map(|limit| limit.facts().2))
+        Self(Limit::ALL.map(|limit| limit.definition().2))
     }
 }
 
@@ -163,7 +163,7 @@ impl Limits {
         Duration::from_millis(self.get(Limit::Deadline))
     }
 
-    /// Refuses a value above a limit.
+    /// Fails if `value` exceeds the limit.
     pub fn check(&self, limit: Limit, value: u64) -> Result<(), LimitExceeded> {
         let maximum = self.get(limit);
         if value > maximum {
@@ -177,14 +177,14 @@ impl Limits {
     }
 }
 
-/// A component wanted more than it may have.
+/// A component exceeded a limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LimitExceeded {
     /// The limit.
     pub limit: Limit,
-    /// Its value.
+    /// The limit's value.
     pub maximum: u64,
-    /// What was wanted, where it is known.
+    /// The requested amount, if known.
     pub wanted: Option<u64>,
 }
 
@@ -210,7 +210,7 @@ impl std::fmt::Display for LimitExceeded {
     }
 }
 
-/// As in 4,000,000,000.
+/// Formats a number with thousands separators, as in 4,000,000,000.
 pub fn with_commas(value: u64) -> String {
     let digits = value.to_string();
     let groups = digits.as_bytes().rchunks(3).rev();
@@ -223,7 +223,7 @@ mod tests {
     use super::{Limit, Limits, Unit};
 
     #[test]
-    fn reads_amounts_with_their_units() {
+    fn parses_amounts_with_units() {
         for (text, unit, amount) in [
             ("32MiB", Unit::Bytes, Some(32 << 20)),
             ("7 B", Unit::Bytes, Some(7)),
@@ -244,17 +244,17 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_limit_values_and_setting() {
+    fn error_names_the_amounts_and_the_setting() {
         let error = Limits::default()
             .check(Limit::KeyDerivation, 4_000_000_000)
-            .expect_err("above")
+            .expect_err("exceeds the limit")
             .to_string();
-        let told = "requested 4,000,000,000 iterations, but the limit is 10,000,000\nhelp: if this is expected, raise `limits { key_derivation = … }` in the component block";
-        assert_eq!(error, told);
+        let expected = "requested 4,000,000,000 iterations, but the limit is 10,000,000\nhelp: if this is expected, raise `limits { key_derivation = … }` in the component block";
+        assert_eq!(error, expected);
     }
 
     #[test]
-    fn each_limit_has_its_own_place() {
+    fn limits_are_stored_independently() {
         let mut limits = Limits::default();
         for (value, limit) in Limit::ALL.into_iter().enumerate() {
             limits.set(limit, value as u64);

@@ -1,15 +1,15 @@
-//! Where guests' log messages go.
+//! The destination of guests' log messages.
 
 use std::fmt;
 
-/// How much a message matters.
+/// The severity of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// For authors.
+    /// Details for the component's author.
     Debug,
-    /// For the curious.
+    /// General information.
     Info,
-    /// For everybody.
+    /// A possible problem that every user should see.
     Warn,
     /// Something went wrong.
     Error,
@@ -26,12 +26,12 @@ impl fmt::Display for Level {
     }
 }
 
-/// Takes messages of guests: already bounded, redacted, and on one line.
+/// Receives guests' messages, which are already length-limited, redacted and on one line.
 pub trait LogSink: Send + Sync {
-    /// Takes one message.
+    /// Records one message.
     fn record(&self, component: &str, level: Level, message: &str);
 
-    /// Takes a warning of the host about `subject`, such as a key provider's address.
+    /// Records a warning from the host about `subject`, such as a key provider's address.
     fn warn(&self, subject: &str, message: &str) {
         self.record(subject, Level::Warn, message);
     }
