@@ -1,4 +1,4 @@
-//! The storage in one file: a redb database.
+//! The file store, which is a redb database.
 
 mod failure;
 mod file;
@@ -20,7 +20,7 @@ use redb::{
 };
 
 use self::file::Access;
-use crate::error::{LONGEST_VALUE, StorageError, check_length};
+use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError, check_length};
 use crate::storage::Storage;
 
 /// Bucket and key.
@@ -29,20 +29,19 @@ type Value = &'static [u8];
 
 const TABLE: TableDefinition<'_, Key, Value> = TableDefinition::new("keyhost");
 
-/// Less than a component's usual deadline, which counts meanwhile.
-const WAIT: Duration = Duration::from_secs(5);
-const FIRST_PAUSE: Duration = Duration::from_micros(250);
-const LONGEST_PAUSE: Duration = Duration::from_millis(8);
+/// Shorter than a component's default deadline, which keeps running during the wait.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+const FIRST_BACKOFF: Duration = Duration::from_micros(250);
+const MAXIMUM_BACKOFF: Duration = Duration::from_millis(8);
 
-/// The database is opened for one operation, so that a cache has little use.
+/// The cache is small, because the database stays open for only one operation.
 const CACHE_BYTES: usize = 8 << 20;
 
-/// A storage in one file, which several processes can use at once.
+/// A store in a single file, which several processes can use concurrently.
 ///
-/// Every operation opens the file and closes it. A value is on the disk when
-/// [`Storage::set`] returns, and a process that is killed leaves a whole file.
-/// The bytes of a value that was deleted or replaced can stay in the file for a
-/// while. Reading from a file that is not there finds nothing and makes none.
+/// Every operation opens and closes the file. A value is on disk when [`Storage::set`] returns, and
+/// killing a process leaves the file consistent. Deleted or replaced values can remain in the file
+/// for a while. A missing file reads as empty, and reading does not create it.
 #[derive(Debug, Clone)]
 pub struct EmbeddedStorage {
     path: PathBuf,
@@ -50,25 +49,28 @@ pub struct EmbeddedStorage {
 }
 
 impl EmbeddedStorage {
-    /// A storage in the file `path`. The first write makes the file with mode
-    /// 0600, and its directory with mode 0700.
+    /// Uses the file at `path`. The first write creates the file with mode 0600, and its directory
+    /// with mode 0700.
     pub fn new(path: PathBuf) -> Self {
-        Self { path, wait: WAIT }
+        Self {
+            path,
+            wait: LOCK_TIMEOUT,
+        }
     }
 
-    /// Waits this long for other processes, in place of 5 s.
+    /// Overrides the default timeout of 5 s for other processes' locks.
     #[must_use]
     #[cfg(test)]
-    pub(crate) fn with_wait(self, wait: Duration) -> Self {
+    pub(crate) fn with_lock_timeout(self, wait: Duration) -> Self {
         Self { wait, ..self }
     }
 
-    /// Without a file, `T::default()`.
+    /// Runs `work` in a read transaction. Returns `T::default()` if the file does not exist.
     fn read<T: Default>(
         &self,
         work: impl FnOnce(&ReadOnlyTable<Key, Value>) -> Result<T, redb::Error>,
     ) -> Result<T, StorageError> {
-        self.guard(|| {
+        self.catch_corruption(|| {
             let Some(database) = self.open_to_read()? else {
                 return Ok(T::default());
             };
@@ -76,23 +78,23 @@ impl EmbeddedStorage {
                 let transaction = database.begin_read()?;
                 work(&transaction.open_table(TABLE)?)
             };
-            read().map_err(|error| self.explain(error))
+            read().map_err(|error| self.map_error(error))
         })
     }
 
-    /// Makes the file where there is none. `work` tells whether it changed
-    /// anything, and so does the result.
+    /// Runs `work` in a write transaction, creating the file if necessary. `work` returns whether
+    /// it changed anything, and that result is passed on.
     fn write(
         &self,
         work: impl FnOnce(&mut Table<'_, Key, Value>) -> Result<bool, redb::Error>,
     ) -> Result<bool, StorageError> {
-        self.guard(|| {
+        self.catch_corruption(|| {
             let database = match self.open_to_write()? {
                 Some(database) => database,
                 None => self.create()?,
             };
             let write = || {
-                // A database of another program is not made ours.
+                // Fail if the table is missing, instead of adding it to another program's database.
                 database.begin_read()?.open_table(TABLE)?;
                 let mut transaction = database.begin_write()?;
                 transaction.set_durability(Durability::Immediate)?;
@@ -104,7 +106,7 @@ impl EmbeddedStorage {
                 }
                 Ok(changed)
             };
-            write().map_err(|error| self.explain(error))
+            write().map_err(|error| self.map_error(error))
         })
     }
 
@@ -116,21 +118,21 @@ impl EmbeddedStorage {
 
     fn open_to_write(&self) -> Result<Option<Database>, StorageError> {
         self.open(Access::Write, |file| {
-            // Writing to a damaged file that is trusted can end the process.
+            // Without the integrity check, writing to a damaged file can abort the process.
             let mut builder = builder();
             builder.set_check_integrity_on_open(true);
             builder.create_with_backend(FileBackend::new(file)?)
         })
     }
 
-    /// Waits for its turn. `None`: there is no file.
+    /// Opens the database, retrying while it is locked. Returns `None` if the file does not exist.
     fn open<D>(
         &self,
         access: Access,
         open: impl Fn(File) -> Result<D, DatabaseError>,
     ) -> Result<Option<D>, StorageError> {
         let start = Instant::now();
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = FIRST_BACKOFF;
         loop {
             let Some(file) = file::open(&self.path, access)? else {
                 return Ok(None);
@@ -139,23 +141,23 @@ impl EmbeddedStorage {
             match open(file) {
                 Ok(database) => return Ok(Some(database)),
                 Err(DatabaseError::DatabaseAlreadyOpen) if in_time => {
-                    thread::sleep(pause);
-                    pause = LONGEST_PAUSE.min(pause * 2);
+                    thread::sleep(backoff);
+                    backoff = MAXIMUM_BACKOFF.min(backoff * 2);
                 }
                 Err(DatabaseError::DatabaseAlreadyOpen) => {
-                    return Err(StorageError::Busy(self.place(), self.wait));
+                    return Err(StorageError::Busy(self.location(), self.wait));
                 }
-                // A process was killed as it wrote. Opening to write repairs that.
+                // A process was killed during a write. Opening for writing repairs the file.
                 Err(DatabaseError::RepairAborted) if access == Access::Read && in_time => {
                     self.open_to_write()?;
                 }
-                Err(error) => return Err(self.explain(error.into())),
+                Err(error) => return Err(self.map_error(error.into())),
             }
         }
     }
 
     fn create(&self) -> Result<Database, StorageError> {
-        file::place(&self.path, |file| {
+        file::create_atomically(&self.path, |file| {
             let initialise = || {
                 let database = builder().create_with_backend(FileBackend::new(file)?)?;
                 let transaction = database.begin_write()?;
@@ -163,7 +165,7 @@ impl EmbeddedStorage {
                 transaction.commit()?;
                 Ok(database.close()?)
             };
-            initialise().map_err(|error| self.explain(error))
+            initialise().map_err(|error| self.map_error(error))
         })?;
         self.open_to_write()?.ok_or_else(|| {
             let reason = "the file was removed while it was being created\nhelp: try again";
@@ -171,39 +173,42 @@ impl EmbeddedStorage {
         })
     }
 
-    /// redb trusts a file that was closed well, and panics where such a file
-    /// was changed by something else.
-    fn guard<T>(&self, work: impl FnOnce() -> Result<T, StorageError>) -> Result<T, StorageError> {
-        // Nothing outlives the panic: database and file belong to `work`.
+    /// Turns a panic into an error. redb trusts a cleanly closed file, and can panic if something
+    /// else has modified it.
+    fn catch_corruption<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, StorageError>,
+    ) -> Result<T, StorageError> {
+        // This is unwind-safe, because `work` owns the database and the file.
         quietly(|| catch_unwind(AssertUnwindSafe(work))).unwrap_or_else(|_| {
             let reason = "the database structure is corrupt".to_owned();
-            Err(StorageError::Damaged(self.place(), reason))
+            Err(StorageError::Damaged(self.location(), reason))
         })
     }
 
-    fn explain(&self, error: redb::Error) -> StorageError {
-        failure::explain(&self.path, error)
+    fn map_error(&self, error: redb::Error) -> StorageError {
+        failure::to_storage_error(&self.path, error)
     }
 
-    fn place(&self) -> String {
+    fn location(&self) -> String {
         shown_text::path(&self.path)
     }
 }
 
 impl Storage for EmbeddedStorage {
     fn get(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StorageError> {
-        // No more than shows that it is too long.
-        let start = |value: &[u8]| value[..value.len().min(LONGEST_VALUE + 1)].to_vec();
+        // Copy at most one byte over the limit, which is enough to detect an oversized value.
+        let truncate = |value: &[u8]| value[..value.len().min(MAXIMUM_VALUE_LENGTH + 1)].to_vec();
         let value = self.read(|table| {
             let value = ReadableTable::get(table, (bucket, key))?;
-            Ok(value.map(|value| start(value.value())))
+            Ok(value.map(|value| truncate(value.value())))
         })?;
-        check_length(&self.place(), value.as_deref().unwrap_or_default())?;
+        check_length(&self.location(), value.as_deref().unwrap_or_default())?;
         Ok(value)
     }
 
     fn set(&self, bucket: &str, key: &str, value: &[u8]) -> Result<(), StorageError> {
-        check_length(&self.place(), value)?;
+        check_length(&self.location(), value)?;
         self.write(|table| {
             table.insert((bucket, key), value)?;
             Ok(true)
@@ -212,7 +217,7 @@ impl Storage for EmbeddedStorage {
     }
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
-        // Reading is cheaper and stops nobody else.
+        // Check with a read first, which is cheaper and does not block other readers.
         if self.exists(bucket, key)? {
             return Ok(false);
         }
@@ -226,7 +231,7 @@ impl Storage for EmbeddedStorage {
     }
 
     fn delete(&self, bucket: &str, key: &str) -> Result<(), StorageError> {
-        // Deleting nothing makes no file.
+        // Deleting a missing key must not create the file.
         if self.exists(bucket, key)? {
             self.write(|table| Ok(table.remove((bucket, key))?.is_some()))?;
         }
@@ -242,8 +247,8 @@ impl Storage for EmbeddedStorage {
             let mut keys = Vec::new();
             for entry in ReadableTable::range(table, (bucket, "")..)? {
                 let (name, _) = entry?;
-                let (of, key) = name.value();
-                if of != bucket {
+                let (entry_bucket, key) = name.value();
+                if entry_bucket != bucket {
                     break;
                 }
                 keys.push(key.to_owned());

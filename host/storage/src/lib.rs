@@ -1,5 +1,4 @@
-//! Bytes by key, kept between calls and processes: in a file of this machine
-//! or on a redis server.
+//! Key-value stores that persist across calls and processes, in a local file or on a Redis server.
 
 mod embedded;
 mod error;

@@ -1,4 +1,4 @@
-//! The storage in memory: for judging components.
+//! An in-memory store, for checking components.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use crate::error::StorageError;
 use crate::storage::Storage;
 
-/// A storage that is gone with its last user.
+/// A store whose contents are lost when it is dropped.
 #[derive(Debug, Default)]
 pub struct MemoryStorage(Mutex<Buckets>);
 
@@ -18,31 +18,32 @@ impl MemoryStorage {
     }
 }
 
-fn name(bucket: &str, key: &str) -> (String, String) {
+fn entry_key(bucket: &str, key: &str) -> (String, String) {
     (bucket.to_owned(), key.to_owned())
 }
 
 impl Storage for MemoryStorage {
     fn get(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StorageError> {
-        Ok(self.buckets().get(&name(bucket, key)).cloned())
+        Ok(self.buckets().get(&entry_key(bucket, key)).cloned())
     }
 
     fn set(&self, bucket: &str, key: &str, value: &[u8]) -> Result<(), StorageError> {
-        self.buckets().insert(name(bucket, key), value.to_vec());
+        self.buckets()
+            .insert(entry_key(bucket, key), value.to_vec());
         Ok(())
     }
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
         let mut buckets = self.buckets();
-        let absent = !buckets.contains_key(&name(bucket, key));
+        let absent = !buckets.contains_key(&entry_key(bucket, key));
         if absent {
-            buckets.insert(name(bucket, key), value.to_vec());
+            buckets.insert(entry_key(bucket, key), value.to_vec());
         }
         Ok(absent)
     }
 
     fn delete(&self, bucket: &str, key: &str) -> Result<(), StorageError> {
-        self.buckets().remove(&name(bucket, key));
+        self.buckets().remove(&entry_key(bucket, key));
         Ok(())
     }
 

@@ -1,9 +1,10 @@
-//! No storage: for users without a home. Whoever needs none is not bothered.
+//! A placeholder for users without a home directory, so that only operations that need a store
+//! fail.
 
 use crate::error::StorageError;
 use crate::storage::Storage;
 
-/// A storage that fails when it is used.
+/// A store whose every operation fails with [`StorageError::Nowhere`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NowhereStorage;
 

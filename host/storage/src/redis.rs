@@ -1,4 +1,4 @@
-//! The storage on a redis server.
+//! The Redis store.
 
 mod address;
 mod failure;
@@ -20,20 +20,20 @@ use redis::{
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::error::{LONGEST_VALUE, StorageError, check_length};
+use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError, check_length};
 use crate::storage::Storage;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A hint for the server: how many keys one step of a scan looks at.
-const SCAN_STEP: usize = 1000;
+/// A hint for how many keys the server examines in one `SCAN` call.
+const SCAN_COUNT: usize = 1000;
 
-/// A storage on one redis server (no cluster), under the keys
-/// `keyhost:BUCKET:KEY` with bucket and key percent-encoded.
+/// A store on a single Redis server (not a cluster). Values are stored under `keyhost:BUCKET:KEY`,
+/// with the bucket and key percent-encoded.
 ///
-/// How long values outlive a crash of the server is up to its configuration.
-/// One connection is kept open between operations. The user name and the
-/// password of the address stay in memory as long as this does.
+/// Durability across server crashes depends on the server's configuration. One connection is kept
+/// open between operations. The URL's user name and password stay in memory until the store is
+/// dropped.
 pub struct RedisStorage {
     client: Client,
     certificates: TlsCertificates,
@@ -44,15 +44,16 @@ pub struct RedisStorage {
 }
 
 impl RedisStorage {
-    /// A storage at `redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]`, or
-    /// `rediss://` for TLS, where the roots of the system must vouch for the
-    /// server. Nothing is connected before the first operation.
+    /// Uses the server at `redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE]`. The `rediss://`
+    /// scheme selects TLS, and verifies the server against the system's root certificates. The
+    /// first operation opens the connection.
     pub fn new(url: &str) -> Result<Self, StorageError> {
         let info = address::parse(url)?;
-        let place = address::place(info.addr());
-        let client = Client::open(info).map_err(|_| address::wrong("the URL is malformed"))?;
+        let place = address::host_and_port(info.addr());
+        let client =
+            Client::open(info).map_err(|_| address::invalid_url("the URL is malformed"))?;
         if address::is_tls(client.get_connection_info().addr()) {
-            install_cryptography();
+            install_crypto_provider();
         }
         Ok(Self {
             client,
@@ -66,12 +67,11 @@ impl RedisStorage {
         })
     }
 
-    /// Trusts the certificates of this PEM file alone, in place of the
-    /// system's roots.
+    /// Trusts only the certificates in this PEM file, instead of the system's roots.
     ///
     /// # Errors
-    /// [`StorageError::Authority`]: the file holds no certificates;
-    /// [`StorageError::Address`]: the storage uses no TLS
+    /// [`StorageError::Authority`] if the file is unreadable or has no valid certificate, and
+    /// [`StorageError::Address`] if the store does not use TLS.
     pub fn with_ca(mut self, path: &Path) -> Result<Self, StorageError> {
         let unusable = |reason: String| StorageError::Authority(shown_text::path(path), reason);
         self.require_tls()?;
@@ -109,7 +109,7 @@ impl RedisStorage {
     fn require_tls(&self) -> Result<(), StorageError> {
         match address::is_tls(self.client.get_connection_info().addr()) {
             true => Ok(()),
-            false => Err(address::wrong("a certificate file needs rediss://")),
+            false => Err(address::invalid_url("a certificate file needs rediss://")),
         }
     }
 
@@ -119,39 +119,38 @@ impl RedisStorage {
         Ok(Self { client, ..self })
     }
 
-    /// Waits this long for a connection and for every answer, in place of 5 s.
-    /// Must be more than nothing.
+    /// Overrides the default timeout of 5 s for connecting and for each response. Must not be zero.
     #[must_use]
     #[cfg(test)]
     pub(crate) fn with_timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
 
-    fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, StorageError> {
+    fn execute<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, StorageError> {
         let mut connection = self.connection()?;
-        let answer = command
+        let response = command
             .query(&mut connection)
-            .map_err(|error| self.explain(&error))?;
-        // Not after an error: an answer that is still under way would be
-        // taken for the next one.
+            .map_err(|error| self.map_error(&error))?;
+        // Reuse the connection only after a success. After an error, a late response could be
+        // mistaken for the next command's.
         *self.idle.lock().unwrap_or_else(PoisonError::into_inner) = Some(connection);
-        Ok(answer)
+        Ok(response)
     }
 
-    /// The idle connection while it lives, or else a new one.
+    /// Returns the idle connection if it is still alive, or opens a new one.
     fn connection(&self) -> Result<Connection, StorageError> {
         let idle = self
             .idle
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .take();
-        // Asked before use, because a write must not be sent twice.
+        // Check the connection first instead of retrying, because a write must not be sent twice.
         if let Some(mut connection) = idle
             && connection.check_connection()
         {
             return Ok(connection);
         }
-        self.connect().map_err(|error| self.explain(&error))
+        self.connect().map_err(|error| self.map_error(&error))
     }
 
     fn connect(&self) -> Result<Connection, RedisError> {
@@ -161,19 +160,21 @@ impl RedisStorage {
         Ok(connection)
     }
 
-    fn explain(&self, error: &RedisError) -> StorageError {
-        failure::explain(&self.place, self.timeout, error)
+    fn map_error(&self, error: &RedisError) -> StorageError {
+        failure::to_storage_error(&self.place, self.timeout, error)
     }
 }
 
 impl Storage for RedisStorage {
     fn get(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StorageError> {
-        let name = name::of(bucket, key);
-        let start: Vec<u8> = self.ask(cmd("GETRANGE").arg(&name).arg(0).arg(LONGEST_VALUE))?;
-        // No value and an empty one have the same range, and another process may set one now.
-        let value = match start.is_empty() {
-            true => self.ask(cmd("GET").arg(&name))?,
-            false => Some(start),
+        let name = name::encode(bucket, key);
+        let prefix: Vec<u8> =
+            self.execute(cmd("GETRANGE").arg(&name).arg(0).arg(MAXIMUM_VALUE_LENGTH))?;
+        // GETRANGE cannot tell a missing key from an empty value. Use GET rather than EXISTS,
+        // because another process may set the key in between.
+        let value = match prefix.is_empty() {
+            true => self.execute(cmd("GET").arg(&name))?,
+            false => Some(prefix),
         };
         check_length(&self.place, value.as_deref().unwrap_or_default())?;
         Ok(value)
@@ -181,26 +182,26 @@ impl Storage for RedisStorage {
 
     fn set(&self, bucket: &str, key: &str, value: &[u8]) -> Result<(), StorageError> {
         check_length(&self.place, value)?;
-        self.ask(cmd("SET").arg(name::of(bucket, key)).arg(value))
+        self.execute(cmd("SET").arg(name::encode(bucket, key)).arg(value))
     }
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
-        let name = name::of(bucket, key);
-        let done: Option<String> = self.ask(cmd("SET").arg(name).arg(value).arg("NX"))?;
-        Ok(done.is_some())
+        let name = name::encode(bucket, key);
+        let reply: Option<String> = self.execute(cmd("SET").arg(name).arg(value).arg("NX"))?;
+        Ok(reply.is_some())
     }
 
     fn delete(&self, bucket: &str, key: &str) -> Result<(), StorageError> {
-        self.ask(cmd("DEL").arg(name::of(bucket, key)))
+        self.execute(cmd("DEL").arg(name::encode(bucket, key)))
     }
 
     fn exists(&self, bucket: &str, key: &str) -> Result<bool, StorageError> {
-        self.ask(cmd("EXISTS").arg(name::of(bucket, key)))
+        self.execute(cmd("EXISTS").arg(name::encode(bucket, key)))
     }
 
     fn keys(&self, bucket: &str) -> Result<Vec<String>, StorageError> {
         let pattern = name::pattern(bucket);
-        // A scan can show a key twice.
+        // SCAN can return a key more than once.
         let mut keys = BTreeSet::new();
         let mut cursor = 0;
         loop {
@@ -209,9 +210,9 @@ impl Storage for RedisStorage {
                 .arg("MATCH")
                 .arg(&pattern)
                 .arg("COUNT")
-                .arg(SCAN_STEP);
-            let (next, names): (u64, Vec<Vec<u8>>) = self.ask(&scan)?;
-            keys.extend(names.iter().filter_map(|name| name::key(bucket, name)));
+                .arg(SCAN_COUNT);
+            let (next, names): (u64, Vec<Vec<u8>>) = self.execute(&scan)?;
+            keys.extend(names.iter().filter_map(|name| name::decode(bucket, name)));
             if next == 0 {
                 return Ok(keys.into_iter().collect());
             }
@@ -230,8 +231,8 @@ impl fmt::Debug for RedisStorage {
     }
 }
 
-/// Without a choice, rustls panics where several providers are compiled in.
-fn install_cryptography() {
-    // An error means that the process has made its choice before.
+/// rustls panics if several providers are compiled in and none is installed as the default.
+fn install_crypto_provider() {
+    // An error means that the process has already installed one.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }

@@ -1,5 +1,5 @@
-//! The storage with its key at hand. Each value is encrypted for its own place: none
-//! can be read, changed, or put in another's.
+//! Authenticated encryption on top of a store. Each ciphertext is bound to its bucket and key, so
+//! an attacker cannot read a value, modify it or move it to another entry.
 
 use std::sync::Arc;
 
@@ -9,17 +9,17 @@ use keyhost_secrets::secret::Secret;
 use crate::error::StorageError;
 use crate::storage::Storage;
 
-/// The length of the storage's key, in bytes.
+/// The length of the store's encryption key, in bytes.
 pub const KEY_LENGTH: usize = 32;
 
-/// A storage and its key.
+/// A store and its encryption key.
 #[derive(Clone)]
 pub struct SealedStorage {
     storage: Arc<dyn Storage>,
     key: Secret,
 }
 
-/// One bucket of it. Names of buckets and keys are not encrypted.
+/// One bucket of a [`SealedStorage`]. Bucket names and keys are not encrypted.
 #[derive(Clone)]
 pub struct Bucket {
     storage: SealedStorage,
@@ -27,12 +27,12 @@ pub struct Bucket {
 }
 
 impl SealedStorage {
-    /// A storage with a key of [`KEY_LENGTH`].
+    /// Wraps `storage`. The key must have [`KEY_LENGTH`] bytes.
     pub fn new(storage: Arc<dyn Storage>, key: Secret) -> Self {
         Self { storage, key }
     }
 
-    /// A bucket by its name.
+    /// Returns the named bucket.
     pub fn bucket(&self, name: &str) -> Bucket {
         Bucket {
             storage: self.clone(),
@@ -42,15 +42,15 @@ impl SealedStorage {
 }
 
 impl Bucket {
-    /// The value of a key.
+    /// Returns the decrypted value of a key.
     ///
     /// # Errors
-    /// [`StorageError`], also where the value does not decrypt.
+    /// If the store fails, or the value does not decrypt.
     pub fn get(&self, key: &str) -> Result<Option<Secret>, StorageError> {
         let Some(mut value) = self.storage.storage.get(&self.name, key)? else {
             return Ok(None);
         };
-        let opened = aead::open_in_place(&self.storage.key, &mut value, &self.place(key));
+        let opened = aead::open_in_place(&self.storage.key, &mut value, &self.associated_data(key));
         opened.map_err(|_| {
             StorageError::Changed(format!("{} in {}", key.escape_debug(), self.name))
         })?;
@@ -63,18 +63,18 @@ impl Bucket {
         self.storage.storage.set(&self.name, key, &sealed)
     }
 
-    /// Sets a value where there is none. `false`: there is one.
+    /// Sets the value only if the key does not exist, and returns whether it did so.
     pub fn set_if_absent(&self, key: &str, value: &[u8]) -> Result<bool, StorageError> {
         let sealed = self.seal(key, value)?;
         self.storage.storage.set_if_absent(&self.name, key, &sealed)
     }
 
-    /// Deletes a key, where there is one.
+    /// Deletes a key if it exists.
     pub fn delete(&self, key: &str) -> Result<(), StorageError> {
         self.storage.storage.delete(&self.name, key)
     }
 
-    /// Whether there is a key.
+    /// Whether the key exists.
     pub fn exists(&self, key: &str) -> Result<bool, StorageError> {
         self.storage.storage.exists(&self.name, key)
     }
@@ -86,12 +86,12 @@ impl Bucket {
 
     fn seal(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, StorageError> {
         let value = Secret::from(value).into_bytes();
-        let sealed = aead::seal_in_place(&self.storage.key, value, &self.place(key));
+        let sealed = aead::seal_in_place(&self.storage.key, value, &self.associated_data(key));
         sealed.map_err(|error| StorageError::Failed(self.name.to_string(), error.to_string()))
     }
 
-    /// The associated data. No name of a bucket has a zero byte.
-    fn place(&self, key: &str) -> Vec<u8> {
+    /// The encoding is unambiguous, because no bucket name contains a NUL byte.
+    fn associated_data(&self, key: &str) -> Vec<u8> {
         [self.name.as_bytes(), b"\0", key.as_bytes()].concat()
     }
 }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_opens_in_its_own_place_alone() {
+    fn only_an_unmodified_value_in_its_own_entry_decrypts() {
         let storage = Arc::new(MemoryStorage::default());
         let bucket = sealed(&storage, 1).bucket("a");
         bucket.set("k", b"value").expect("set");
@@ -135,7 +135,7 @@ mod tests {
         ] {
             storage.set(bucket, key, value).expect("set");
             let opened = sealed(&storage, 1).bucket(bucket).get(key);
-            let error = opened.expect_err("another place").to_string();
+            let error = opened.expect_err("moved or modified value").to_string();
             assert!(
                 error.contains("cannot decrypt the store's entry"),
                 "{error}"

@@ -1,30 +1,30 @@
-//! What every storage does.
+//! The interface of all storage backends.
 
 use crate::error::StorageError;
 
-/// Bytes by key in named buckets, kept between calls and processes.
+/// A key-value store with named buckets, which persists across calls and processes.
 ///
-/// Buckets and keys are any text, also empty. Values are any bytes, also none;
-/// they are not encrypted here. Every operation is atomic, and may wait: for
-/// another process, a disk or a server.
+/// Bucket names and keys are arbitrary strings, and values are arbitrary bytes. All may be empty.
+/// This layer does not encrypt values. Every operation is atomic, and may block on another process,
+/// a disk or a server.
 pub trait Storage: Send + Sync {
-    /// The value of a key. `None`: there is no such key.
+    /// Returns the value of a key, or `None` if the key does not exist.
     fn get(&self, bucket: &str, key: &str) -> Result<Option<Vec<u8>>, StorageError>;
 
-    /// Sets the value of a key, in place of one that is there.
+    /// Sets the value of a key, replacing any existing value.
     ///
     /// # Errors
-    /// The storage cannot be written; it holds the old value or the new one.
+    /// If the write fails. The store then holds either the old value or the new one.
     fn set(&self, bucket: &str, key: &str, value: &[u8]) -> Result<(), StorageError>;
 
-    /// Sets the value of a key that has none. `false`: there was a value, and
-    /// it was left as it is. Of several callers at once, one gets `true`.
+    /// Sets the value only if the key does not exist, and returns whether it did so. If several
+    /// callers race to create a key, exactly one gets `true`.
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError>;
 
-    /// Removes a key. Success, too, where there is no such key.
+    /// Removes a key. Succeeds if the key does not exist.
     fn delete(&self, bucket: &str, key: &str) -> Result<(), StorageError>;
 
-    /// Whether there is a key.
+    /// Whether the key exists.
     fn exists(&self, bucket: &str, key: &str) -> Result<bool, StorageError> {
         Ok(self.get(bucket, key)?.is_some())
     }

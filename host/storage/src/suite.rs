@@ -1,28 +1,31 @@
-//! What every storage does, run over each of them.
+//! Tests that every storage backend must pass.
 
 use std::sync::Barrier;
 use std::thread;
 
-use crate::error::{LONGEST_VALUE, StorageError};
+use crate::error::{MAXIMUM_VALUE_LENGTH, StorageError};
 use crate::storage::Storage;
 
 type Behaviour = fn(&dyn Storage);
 
 const BEHAVIOURS: [(&str, Behaviour); 11] = [
-    ("unknown keys", unknown_keys),
-    ("round trip of bytes", round_trip_of_bytes),
-    ("overwriting", overwriting),
-    ("deleting", deleting),
+    ("unknown keys", missing_keys_read_as_absent),
+    ("round trip of bytes", arbitrary_bytes_round_trip),
+    ("overwriting", set_replaces_the_value),
+    ("deleting", delete_removes_only_its_key),
     ("a long value is refused", a_long_value_is_refused),
-    ("buckets do not mix", buckets_do_not_mix),
-    ("odd keys", odd_keys),
+    ("buckets are isolated", buckets_are_isolated),
+    ("unusual keys", unusual_keys_round_trip),
     ("keys are sorted", keys_are_sorted),
     ("set if absent", set_if_absent),
     ("a race has one winner", a_race_has_one_winner),
-    ("many threads lose nothing", many_threads_lose_nothing),
+    (
+        "concurrent threads lose no writes",
+        concurrent_threads_lose_no_writes,
+    ),
 ];
 
-/// The storage is empty, and its buckets are used up afterwards.
+/// Runs all tests. The store must be empty, and is not cleaned up afterwards.
 pub(super) fn run(storage: &dyn Storage) {
     for (name, behaviour) in BEHAVIOURS {
         eprintln!("behaviour: {name}");
@@ -47,28 +50,28 @@ fn exists(storage: &dyn Storage, bucket: &str, key: &str) -> bool {
 }
 
 fn a_long_value_is_refused(storage: &dyn Storage) {
-    let longest = vec![b'x'; LONGEST_VALUE];
+    let longest = vec![b'x'; MAXIMUM_VALUE_LENGTH];
     set(storage, "long", "key", &longest);
     assert!(get(storage, "long", "key") == Some(longest.clone()));
     let longer = [&longest[..], b"x"].concat();
     let refused = storage.set("long", "key", &longer).expect_err("refused");
     assert!(matches!(refused, StorageError::TooLong { .. }), "{refused}");
-    assert!(get(storage, "long", "key") == Some(longest), "as before");
+    assert!(get(storage, "long", "key") == Some(longest), "unchanged");
     storage.delete("long", "key").expect("the storage deletes");
 }
 
-fn unknown_keys(storage: &dyn Storage) {
-    let look = || {
+fn missing_keys_read_as_absent(storage: &dyn Storage) {
+    let assert_absent = || {
         assert_eq!(get(storage, "unknown", "key"), None);
         assert!(!exists(storage, "unknown", "key"));
         assert_eq!(keys(storage, "unknown"), [""; 0]);
     };
-    look();
+    assert_absent();
     set(storage, "other", "key", b"value");
-    look();
+    assert_absent();
 }
 
-fn round_trip_of_bytes(storage: &dyn Storage) {
+fn arbitrary_bytes_round_trip(storage: &dyn Storage) {
     let every_byte: Vec<u8> = (0..=u8::MAX).collect();
     let large: Vec<u8> = (0..1_u32 << 20).map(|at| ((at * 31) >> 3) as u8).collect();
     for value in [&b""[..], b"\0", b"\r\n$3\r\n", &every_byte, &large] {
@@ -78,7 +81,7 @@ fn round_trip_of_bytes(storage: &dyn Storage) {
     }
 }
 
-fn overwriting(storage: &dyn Storage) {
+fn set_replaces_the_value(storage: &dyn Storage) {
     for value in ["a long first value", "short", "", "again"] {
         set(storage, "overwriting", "key", value.as_bytes());
         assert_eq!(
@@ -89,7 +92,7 @@ fn overwriting(storage: &dyn Storage) {
     assert_eq!(keys(storage, "overwriting"), ["key"]);
 }
 
-fn deleting(storage: &dyn Storage) {
+fn delete_removes_only_its_key(storage: &dyn Storage) {
     let delete = |key| {
         storage
             .delete("deleting", key)
@@ -109,7 +112,7 @@ fn deleting(storage: &dyn Storage) {
     );
 }
 
-fn buckets_do_not_mix(storage: &dyn Storage) {
+fn buckets_are_isolated(storage: &dyn Storage) {
     let buckets = ["", "p", "p:", "p:q", "pq", "p*", "p%3A", "p/", "P", "ü"];
     for bucket in buckets {
         set(storage, bucket, "key", bucket.as_bytes());
@@ -127,22 +130,22 @@ fn buckets_do_not_mix(storage: &dyn Storage) {
     assert_eq!(get(storage, "p", "q"), None);
 }
 
-fn odd_keys(storage: &dyn Storage) {
-    let odd = [
+fn unusual_keys_round_trip(storage: &dyn Storage) {
+    let unusual = [
         "", " ", "*", "?", "[a-z]", "\\", "\\*", ":", "a:b", "a%3Ab", "%", "%%", "%2A", "a\nb",
         "\0", "é", "日本", "🔑", "~", "a", "A",
     ];
-    for key in odd {
+    for key in unusual {
         set(storage, "odd", key, key.as_bytes());
     }
-    for key in odd {
+    for key in unusual {
         assert_eq!(
             get(storage, "odd", key).as_deref(),
             Some(key.as_bytes()),
             "{key:?}"
         );
     }
-    let mut sorted = odd.map(str::to_owned);
+    let mut sorted = unusual.map(str::to_owned);
     sorted.sort();
     assert_eq!(keys(storage, "odd"), sorted);
 }
@@ -157,13 +160,13 @@ fn keys_are_sorted(storage: &dyn Storage) {
 }
 
 fn set_if_absent(storage: &dyn Storage) {
-    let offer = |value: &[u8]| {
+    let try_set = |value: &[u8]| {
         storage
             .set_if_absent("absent", "key", value)
             .expect("the storage writes")
     };
-    assert!(offer(b""));
-    assert!(!offer(b"second"));
+    assert!(try_set(b""));
+    assert!(!try_set(b"second"));
     assert_eq!(get(storage, "absent", "key").as_deref(), Some(&b""[..]));
 }
 
@@ -184,8 +187,9 @@ fn a_race_has_one_winner(storage: &dyn Storage) {
             let threads: Vec<_> = (0..THREADS)
                 .map(|thread| scope.spawn(move || run(thread)))
                 .collect();
-            let ends = threads.into_iter();
-            ends.filter_map(|end| end.join().expect("the thread ends"))
+            let handles = threads.into_iter();
+            handles
+                .filter_map(|handle| handle.join().expect("the thread ends"))
                 .collect()
         });
         assert_eq!(winners.len(), 1, "{winners:?}");
@@ -196,7 +200,7 @@ fn a_race_has_one_winner(storage: &dyn Storage) {
     }
 }
 
-fn many_threads_lose_nothing(storage: &dyn Storage) {
+fn concurrent_threads_lose_no_writes(storage: &dyn Storage) {
     thread::scope(|scope| {
         for thread in 0..4 {
             scope.spawn(move || {

@@ -1,4 +1,4 @@
-//! What the errors of redb mean for the user.
+//! Translates redb errors into messages for the user.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -8,7 +8,7 @@ use redb::Error;
 
 use crate::error::StorageError;
 
-pub(super) fn explain(path: &Path, error: Error) -> StorageError {
+pub(super) fn to_storage_error(path: &Path, error: Error) -> StorageError {
     let reason = match error {
         Error::Corrupted(reason) => reason,
         Error::Io(error) if error.kind() == ErrorKind::InvalidData => {

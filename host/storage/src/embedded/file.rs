@@ -1,4 +1,4 @@
-//! The file: made whole, and opened only where no other user can reach it.
+//! Creates the database file atomically, and opens it only if other users have no access.
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind};
@@ -14,7 +14,7 @@ use super::failure::failed;
 use crate::error::StorageError;
 
 const WRITABLE_BY_OTHERS: u32 = 0o022;
-const OPEN_TO_OTHERS: u32 = 0o077;
+const ACCESSIBLE_TO_OTHERS: u32 = 0o077;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Access {
@@ -22,7 +22,7 @@ pub(super) enum Access {
     Write,
 }
 
-/// Opens a file that passes every check. `None`: there is no such file.
+/// Opens the file, and checks its type, owner and permissions. Returns `None` if it is missing.
 pub(super) fn open(path: &Path, access: Access) -> Result<Option<File>, StorageError> {
     let directory = parent(path);
     match fs::metadata(directory) {
@@ -30,7 +30,7 @@ pub(super) fn open(path: &Path, access: Access) -> Result<Option<File>, StorageE
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(failed(directory, error)),
     }
-    // NONBLOCK: a named pipe must not stop the process.
+    // NONBLOCK keeps a named pipe from blocking the process.
     let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK;
     let file = OpenOptions::new()
         .read(true)
@@ -53,43 +53,42 @@ pub(super) fn open(path: &Path, access: Access) -> Result<Option<File>, StorageE
     Ok(Some(file))
 }
 
-/// Puts a new file in its place, whole or not at all, and leaves one that is
-/// there already. `initialise` writes the file and syncs it.
-pub(super) fn place(
+/// Creates the file atomically, unless it already exists. `initialise` must write and sync it.
+pub(super) fn create_atomically(
     path: &Path,
     initialise: impl FnOnce(File) -> Result<(), StorageError>,
 ) -> Result<(), StorageError> {
     let directory = parent(path);
-    let in_directory = |error: io::Error| failed(directory, error);
-    make_directory(directory).map_err(in_directory)?;
-    let metadata = fs::metadata(directory).map_err(in_directory)?;
+    let directory_error = |error: io::Error| failed(directory, error);
+    make_directory(directory).map_err(directory_error)?;
+    let metadata = fs::metadata(directory).map_err(directory_error)?;
     check_directory(directory, &metadata)?;
     let temporary = tempfile::Builder::new()
         .prefix(".keyhost-new-")
         .tempfile_in(directory)
-        .map_err(in_directory)?;
+        .map_err(directory_error)?;
     initialise(temporary.reopen().map_err(|error| failed(path, error))?)?;
     match temporary.persist_noclobber(path) {
         Ok(_) => {}
-        Err(refusal) if refusal.error.kind() == ErrorKind::AlreadyExists => {}
-        Err(refusal) => return Err(failed(path, refusal.error)),
+        Err(failure) if failure.error.kind() == ErrorKind::AlreadyExists => {}
+        Err(failure) => return Err(failed(path, failure.error)),
     }
-    sync(directory).map_err(in_directory)
+    sync(directory).map_err(directory_error)
 }
 
 fn make_directory(directory: &Path) -> io::Result<()> {
     if directory.try_exists()? {
         return Ok(());
     }
-    let above = parent(directory);
-    make_directory(above)?;
+    let parent_directory = parent(directory);
+    make_directory(parent_directory)?;
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
-        _ => sync(above),
+        _ => sync(parent_directory),
     }
 }
 
-/// A new name is on the disk when its directory is.
+/// A new directory entry is durable only after the directory is synced.
 fn sync(directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
@@ -114,10 +113,10 @@ fn check_file(path: &Path, metadata: &Metadata) -> Result<(), StorageError> {
         return Err(damaged(path, "not a regular file"));
     }
     check_owner(path, metadata)?;
-    if metadata.mode() & OPEN_TO_OTHERS != 0 {
+    if metadata.mode() & ACCESSIBLE_TO_OTHERS != 0 {
         return Err(insecure(path, "other users can read or write the file"));
     }
-    // redb would take an empty file for a new one.
+    // redb would initialize an empty file as a new database.
     if metadata.len() == 0 {
         return Err(damaged(path, "the file is empty"));
     }

@@ -1,23 +1,23 @@
-//! The address of a server, which can hold a password.
+//! Parses a Redis URL, which can contain a password.
 
 use redis::{ConnectionAddr, ConnectionInfo, IntoConnectionInfo, parse_redis_url};
 
 use crate::error::StorageError;
 
 pub(super) fn parse(url: &str) -> Result<ConnectionInfo, StorageError> {
-    // The errors of the parsers are left out: they could quote a password.
-    let url = parse_redis_url(url).ok_or_else(|| wrong("the URL is malformed"))?;
+    // Discard the parsers' errors, because they could quote the password.
+    let url = parse_redis_url(url).ok_or_else(|| invalid_url("the URL is malformed"))?;
     if !matches!(url.scheme(), "redis" | "rediss") {
-        return Err(wrong("the scheme must be redis:// or rediss://"));
+        return Err(invalid_url("the scheme must be redis:// or rediss://"));
     }
     if url.fragment().is_some() {
-        return Err(wrong("the URL must not have a fragment (#)"));
+        return Err(invalid_url("the URL must not have a fragment (#)"));
     }
     url.into_connection_info()
-        .map_err(|_| wrong("invalid host, port or database number"))
+        .map_err(|_| invalid_url("invalid host, port or database number"))
 }
 
-pub(super) fn place(address: &ConnectionAddr) -> String {
+pub(super) fn host_and_port(address: &ConnectionAddr) -> String {
     match address {
         ConnectionAddr::Tcp(host, port) | ConnectionAddr::TcpTls { host, port, .. } => {
             if host.contains(':') {
@@ -34,6 +34,6 @@ pub(super) fn is_tls(address: &ConnectionAddr) -> bool {
     matches!(address, ConnectionAddr::TcpTls { .. })
 }
 
-pub(super) fn wrong(reason: &str) -> StorageError {
+pub(super) fn invalid_url(reason: &str) -> StorageError {
     StorageError::Address(reason.to_owned())
 }

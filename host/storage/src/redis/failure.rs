@@ -1,4 +1,4 @@
-//! What the errors of redis mean for the user.
+//! Translates Redis errors into messages for the user.
 
 use std::time::Duration;
 
@@ -6,12 +6,15 @@ use redis::{ErrorKind, RedisError};
 
 use crate::error::StorageError;
 
-/// Texts of the server are left out: it can quote what was sent to it, and
-/// that can be a password or a value.
-pub(super) fn explain(place: &str, timeout: Duration, error: &RedisError) -> StorageError {
-    let unavailable = |reason: String| StorageError::Unavailable(place.to_owned(), reason);
+/// Omits the server's message, because it can echo the request, including a password or a value.
+pub(super) fn to_storage_error(
+    location: &str,
+    timeout: Duration,
+    error: &RedisError,
+) -> StorageError {
+    let unavailable = |reason: String| StorageError::Unavailable(location.to_owned(), reason);
     if error.kind() == ErrorKind::AuthenticationFailed {
-        return unavailable(REFUSED.to_owned());
+        return unavailable(AUTHENTICATION_FAILED.to_owned());
     }
     if error.kind() == ErrorKind::Io {
         return unavailable(connection_reason(timeout, error));
@@ -27,13 +30,13 @@ pub(super) fn explain(place: &str, timeout: Duration, error: &RedisError) -> Sto
         return unavailable("client_key does not belong to client_certificate".to_owned());
     }
     match error.code() {
-        Some("NOAUTH" | "WRONGPASS") => unavailable(REFUSED.to_owned()),
+        Some("NOAUTH" | "WRONGPASS") => unavailable(AUTHENTICATION_FAILED.to_owned()),
         Some("LOADING") => {
             unavailable("the server is still loading its data\nhelp: try again shortly".to_owned())
         }
         code => {
-            let reason = code.map_or_else(|| local_reason(error), answer_reason);
-            StorageError::Failed(place.to_owned(), reason)
+            let reason = code.map_or_else(|| local_reason(error), server_reason);
+            StorageError::Failed(location.to_owned(), reason)
         }
     }
 }
@@ -44,7 +47,7 @@ const SELECT_FAILED: &str = "cannot select the database\n\
 const CLIENT_CERTIFICATE: &str = "the server requires a client certificate that it trusts\n\
     help: set client_certificate and client_key in the storage block";
 
-const REFUSED: &str =
+const AUTHENTICATION_FAILED: &str =
     "authentication failed\nhelp: check the user name and password in the storage block";
 
 fn connection_reason(timeout: Duration, error: &RedisError) -> String {
@@ -64,7 +67,7 @@ fn connection_reason(timeout: Duration, error: &RedisError) -> String {
              help: use rediss:// for TLS and redis:// otherwise; with TLS, the server may also require client_certificate and client_key"
             .to_owned();
     }
-    // Of the operating system or of TLS, so that it holds nothing of ours.
+    // This message comes from the operating system or from TLS, so it contains no request data.
     let text = error.to_string();
     if text.contains("CertificateRequired") || text.contains("UnknownCA") {
         return CLIENT_CERTIFICATE.to_owned();
@@ -78,7 +81,7 @@ fn connection_reason(timeout: Duration, error: &RedisError) -> String {
     format!("{text}\nhelp: check the host and port, and whether the server uses TLS")
 }
 
-fn answer_reason(code: &str) -> String {
+fn server_reason(code: &str) -> String {
     match code {
         "NOPERM" => "permission denied\n\
              help: the user needs PING, GET, GETRANGE, SET, DEL, EXISTS and SCAN for keyhost:*"

@@ -11,11 +11,13 @@ use super::RedisStorage;
 use crate::{Storage, StorageError, suite};
 
 fn storage(url: &str) -> RedisStorage {
-    RedisStorage::new(url).expect("the address is right")
+    RedisStorage::new(url).expect("valid URL")
 }
 
-fn unavailable(storage: &RedisStorage) -> String {
-    let error = storage.get("b", "k").expect_err("the server is no help");
+fn unavailable_message(storage: &RedisStorage) -> String {
+    let error = storage
+        .get("b", "k")
+        .expect_err("the server is unavailable");
     assert!(
         matches!(error, StorageError::Unavailable { .. }),
         "{error:?}"
@@ -24,146 +26,148 @@ fn unavailable(storage: &RedisStorage) -> String {
 }
 
 #[test]
-fn behaves_as_a_storage() {
+fn passes_the_storage_suite() {
     let server = server::start(&[]);
     suite::run(&storage(&server.url("redis")));
 }
 
 #[test]
-fn two_storages_share_a_server_and_databases_do_not_mix() {
+fn stores_share_values_only_within_a_database() {
     let server = server::start(&[]);
     let first = storage(&server.url("redis"));
-    first.set("b", "k", b"v").expect("it writes");
+    first.set("b", "k", b"v").expect("write");
     let second = storage(&server.url("redis"));
     assert_eq!(
-        second.get("b", "k").expect("it reads").as_deref(),
+        second.get("b", "k").expect("read").as_deref(),
         Some(&b"v"[..])
     );
     let other = storage(&format!("{}/1", server.url("redis")));
-    assert!(!other.exists("b", "k").expect("it reads"));
+    assert!(!other.exists("b", "k").expect("read"));
 }
 
 #[test]
-fn a_value_that_comes_and_goes_is_never_half_there() {
+fn get_is_atomic_during_concurrent_sets_and_deletes() {
     let server = server::start(&[]);
     thread::scope(|scope| {
         let writer = scope.spawn(|| {
             let storage = storage(&server.url("redis"));
             for _ in 0..2000 {
-                storage.set("b", "k", b"v").expect("it writes");
-                storage.delete("b", "k").expect("it deletes");
+                storage.set("b", "k", b"v").expect("write");
+                storage.delete("b", "k").expect("delete");
             }
         });
         let storage = storage(&server.url("redis"));
         while !writer.is_finished() {
-            let value = storage.get("b", "k").expect("it reads");
-            assert!(value.is_none_or(|value| value == b"v"), "half there");
+            let value = storage.get("b", "k").expect("read");
+            assert!(value.is_none_or(|value| value == b"v"), "partial value");
         }
     });
 }
 
 #[test]
-fn keys_of_others_are_neither_shown_nor_read() {
+fn foreign_keys_are_neither_listed_nor_read() {
     let server = server::start(&[]);
     let storage = storage(&server.url("redis"));
-    storage.set("b", "k", b"v").expect("it writes");
-    let client = redis::Client::open(server.url("redis")).expect("the address is right");
+    storage.set("b", "k", b"v").expect("write");
+    let client = redis::Client::open(server.url("redis")).expect("valid URL");
     let mut raw = client.get_connection().expect("the server runs");
     for name in ["keyhost:b:a b", "keyhost:b:%zz", "keyhost:b", "b:k"] {
         let set = redis::cmd("SET").arg(name).arg("x").exec(&mut raw);
         set.expect("the server writes");
     }
-    assert_eq!(storage.keys("b").expect("it reads"), ["k"]);
+    assert_eq!(storage.keys("b").expect("read"), ["k"]);
     let mut push = redis::cmd("LPUSH");
     push.arg("keyhost:b:list").arg("x");
     push.exec(&mut raw).expect("the server writes");
-    let error = storage.get("b", "list").expect_err("it is no text");
+    let error = storage.get("b", "list").expect_err("the value is a list");
     assert!(error.to_string().contains("another program"), "{error}");
 }
 
 #[test]
-fn a_connection_that_the_server_closed_is_replaced() {
+fn reconnects_after_the_server_closes_the_connection() {
     let server = server::start(&[]);
     let storage = storage(&server.url("redis"));
-    storage.set("b", "k", b"v").expect("it writes");
-    let client = redis::Client::open(server.url("redis")).expect("the address is right");
+    storage.set("b", "k", b"v").expect("write");
+    let client = redis::Client::open(server.url("redis")).expect("valid URL");
     let mut raw = client.get_connection().expect("the server runs");
     let mut kill = redis::cmd("CLIENT");
     kill.arg(&["KILL", "TYPE", "normal"]);
-    kill.exec(&mut raw).expect("the server obeys");
-    assert!(storage.exists("b", "k").expect("it connects again"));
-    assert!(!storage.set_if_absent("b", "k", b"w").expect("it writes"));
+    kill.exec(&mut raw).expect("CLIENT KILL");
+    assert!(storage.exists("b", "k").expect("reconnects"));
+    assert!(!storage.set_if_absent("b", "k", b"w").expect("write"));
 }
 
 #[test]
-fn a_password() {
+fn authenticates_without_revealing_the_password() {
     let server = server::start(&["--requirepass", "right-pa55"]);
-    let place = format!("127.0.0.1:{}", server.port);
-    let right = storage(&format!("redis://:right-pa55@{place}"));
-    right.set("b", "k", b"v").expect("it writes");
+    let address = format!("127.0.0.1:{}", server.port);
+    let right = storage(&format!("redis://:right-pa55@{address}"));
+    right.set("b", "k", b"v").expect("write");
     assert!(!format!("{right:?}").contains("pa55"));
     for user_info in [":wrong-pa55@", "somebody:wrong-pa55@", ""] {
-        let message = unavailable(&storage(&format!("redis://{user_info}{place}")));
+        let message = unavailable_message(&storage(&format!("redis://{user_info}{address}")));
         assert!(message.contains("authentication failed"), "{message}");
-        assert!(message.contains(&place), "{message}");
+        assert!(message.contains(&address), "{message}");
         assert!(!message.contains("pa55") && !message.contains("somebody"));
     }
 }
 
 #[test]
-fn nothing_listens() {
+fn reports_a_refused_connection() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let port = listener.local_addr().expect("it has one").port();
+    let port = listener.local_addr().expect("local address").port();
     drop(listener);
-    let message = unavailable(&storage(&format!("redis://user:pa55@127.0.0.1:{port}")));
+    let message = unavailable_message(&storage(&format!("redis://user:pa55@127.0.0.1:{port}")));
     assert!(message.contains(&format!("127.0.0.1:{port}")), "{message}");
     assert!(message.contains("connection refused"), "{message}");
     assert!(!message.contains("pa55"), "{message}");
 }
 
 #[test]
-fn a_host_without_an_address() {
-    let message = unavailable(&storage("redis://user:pa55@nowhere.invalid"));
+fn reports_an_unresolvable_host() {
+    let message = unavailable_message(&storage("redis://user:pa55@nowhere.invalid"));
     assert!(message.contains("nowhere.invalid:6379"), "{message}");
     assert!(!message.contains("pa55"), "{message}");
 }
 
 #[test]
-fn a_server_that_never_answers() {
+fn times_out_if_the_server_never_responds() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let port = listener.local_addr().expect("it has one").port();
+    let port = listener.local_addr().expect("local address").port();
     for scheme in ["redis", "rediss"] {
         let storage = storage(&format!("{scheme}://127.0.0.1:{port}"))
             .with_timeout(Duration::from_millis(200));
         let start = Instant::now();
-        let message = unavailable(&storage);
+        let message = unavailable_message(&storage);
         assert!(message.contains("timed out after 0.2 s"), "{message}");
         assert!(start.elapsed() < Duration::from_secs(2));
     }
 }
 
 #[test]
-fn a_server_that_quotes_what_was_sent() {
+fn errors_omit_a_password_that_the_server_echoes() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    let port = listener.local_addr().expect("it has one").port();
+    let port = listener.local_addr().expect("local address").port();
     thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.expect("a client connects");
             let mut request = [0; 4096];
             while stream.read(&mut request).is_ok_and(|length| length > 0) {
-                let answer = b"-ERR unknown command `AUTH`, with args: `the-pa55`\r\n";
-                let _ = stream.write_all(&answer.repeat(4));
+                let response = b"-ERR unknown command `AUTH`, with args: `the-pa55`\r\n";
+                let _ = stream.write_all(&response.repeat(4));
             }
         }
     });
     let storage = storage(&format!("redis://:the-pa55@127.0.0.1:{port}"));
-    let error = storage.set("b", "k", b"v").expect_err("it is no redis");
+    let error = storage
+        .set("b", "k", b"v")
+        .expect_err("the server returns only errors");
     assert!(!error.to_string().contains("pa55"), "{error}");
     assert!(!format!("{error:?}").contains("pa55"), "{error:?}");
 }
 
 #[test]
-fn wrong_addresses() {
+fn rejects_invalid_urls() {
     for url in [
         "",
         "host:6379",
@@ -187,12 +191,12 @@ fn wrong_addresses() {
 }
 
 #[test]
-fn tls() {
+fn tls_verifies_the_server_certificate() {
     let (server, files) = server::start_tls();
     let with_ca = |host: &str, ca: &Path| {
         storage(&format!("rediss://:pa55@{host}:{}", server.port))
             .with_ca(ca)
-            .expect("the certificate is whole")
+            .expect("valid certificate")
     };
     suite::run(&with_ca("127.0.0.1", &files.path().join("ca.pem")));
 
@@ -200,28 +204,28 @@ fn tls() {
     for refused in [
         storage(&format!("rediss://:pa55@127.0.0.1:{}", server.port)),
         with_ca("127.0.0.1", &other.path().join("ca.pem")),
-        // The certificate holds the number alone.
+        // The certificate names only the IP address.
         with_ca("localhost", &files.path().join("ca.pem")),
     ] {
-        let message = unavailable(&refused);
+        let message = unavailable_message(&refused);
         assert!(message.contains("certificate was rejected"), "{message}");
         assert!(!message.contains("pa55"), "{message}");
     }
-    let plain = unavailable(&storage(&format!("redis://127.0.0.1:{}", server.port)));
+    let plain = unavailable_message(&storage(&format!("redis://127.0.0.1:{}", server.port)));
     assert!(plain.contains("rediss://"), "{plain}");
 }
 
 #[test]
-fn tls_with_a_server_that_has_none() {
+fn tls_to_a_plaintext_server_fails_with_a_hint() {
     let server = server::start(&[]);
     let storage = storage(&format!("rediss://127.0.0.1:{}", server.port));
-    // redis takes the greeting for the beginning of a command.
-    let message = unavailable(&storage.with_timeout(Duration::from_millis(500)));
+    // Redis treats the ClientHello as the start of a command.
+    let message = unavailable_message(&storage.with_timeout(Duration::from_millis(500)));
     assert!(message.contains("whether the server uses TLS"), "{message}");
 }
 
 #[test]
-fn certificate_files_that_cannot_be_used() {
+fn rejects_unusable_ca_files() {
     let files = certificates();
     let ca = files.path().join("ca.pem");
     let error = storage("redis://127.0.0.1").with_ca(&ca);

@@ -1,4 +1,4 @@
-//! Files that are refused, and stay as they are.
+//! Insecure and damaged files are rejected and left unchanged.
 
 use std::fs::{self, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -7,7 +7,7 @@ use std::os::unix::fs::{chown, symlink};
 use redb::{Database, TableDefinition};
 use rustix::process::geteuid;
 
-use super::{Place, set_mode};
+use super::{Fixture, set_mode};
 use crate::{EmbeddedStorage, Storage, StorageError};
 
 fn errors(storage: &EmbeddedStorage) -> [StorageError; 6] {
@@ -38,158 +38,163 @@ fn assert_damaged(storage: &EmbeddedStorage, text: &str) {
 }
 
 #[test]
-fn a_file_that_others_can_read_or_write() {
-    let place = Place::new();
-    let storage = place.filled();
+fn rejects_a_file_that_others_can_read_or_write() {
+    let fixture = Fixture::new();
+    let storage = fixture.populated();
     for mode in [0o640, 0o604, 0o620, 0o602, 0o666] {
-        set_mode(&place.path(), mode);
+        set_mode(&fixture.path(), mode);
         assert_insecure(&storage, "other users can read or write the file");
     }
-    set_mode(&place.path(), 0o600);
-    assert!(storage.exists("b", "k").expect("it reads"));
+    set_mode(&fixture.path(), 0o600);
+    assert!(storage.exists("b", "k").expect("read"));
 }
 
 #[test]
-fn a_directory_that_others_can_write() {
-    for filled in [false, true] {
-        let place = Place::new();
-        let storage = if filled {
-            place.filled()
+fn rejects_a_directory_that_others_can_write() {
+    for populated in [false, true] {
+        let fixture = Fixture::new();
+        let storage = if populated {
+            fixture.populated()
         } else {
-            place.storage()
+            fixture.storage()
         };
         for mode in [0o720, 0o702, 0o1777] {
-            set_mode(place.directory.path(), mode);
+            set_mode(fixture.directory.path(), mode);
             assert_insecure(&storage, "the directory is writable by other users");
         }
-        set_mode(place.directory.path(), 0o755);
-        storage.set("b", "k", b"v").expect("others may look in");
+        set_mode(fixture.directory.path(), 0o755);
+        storage
+            .set("b", "k", b"v")
+            .expect("a world-readable directory is allowed");
     }
 }
 
 #[test]
-fn a_file_or_directory_of_another_user() {
+fn rejects_a_file_or_directory_of_another_user() {
     if !geteuid().is_root() {
-        eprintln!("SKIPPED: only root can give files away");
+        eprintln!("SKIPPED: only root can change a file's owner");
         return;
     }
-    let place = Place::new();
-    let storage = place.filled();
-    chown(place.path(), Some(12345), None).expect("root gives the file away");
+    let fixture = Fixture::new();
+    let storage = fixture.populated();
+    chown(fixture.path(), Some(12345), None).expect("chown");
     assert_insecure(&storage, "it belongs to another user");
-    chown(place.path(), Some(0), None).expect("root takes the file back");
-    chown(place.directory.path(), Some(12345), None).expect("root gives the directory away");
+    chown(fixture.path(), Some(0), None).expect("chown");
+    chown(fixture.directory.path(), Some(12345), None).expect("chown");
     assert_insecure(&storage, "it belongs to another user");
 }
 
 #[test]
-fn a_symbolic_link() {
-    let target = Place::new();
-    target.filled();
-    let place = Place::new();
-    symlink(target.path(), place.path()).expect("the link is made");
-    assert_insecure(&place.storage(), "the path is a symbolic link");
+fn rejects_a_symbolic_link() {
+    let target = Fixture::new();
+    target.populated();
+    let fixture = Fixture::new();
+    symlink(target.path(), fixture.path()).expect("the link is made");
+    assert_insecure(&fixture.storage(), "the path is a symbolic link");
     fs::remove_file(target.path()).expect("the file is removed");
-    assert_insecure(&place.storage(), "the path is a symbolic link");
+    assert_insecure(&fixture.storage(), "the path is a symbolic link");
     assert!(!target.path().exists());
 }
 
 #[test]
-fn no_regular_file() {
-    let place = Place::new();
-    fs::create_dir(place.path()).expect("the directory is made");
-    assert_damaged(&place.storage(), "not a regular file");
+fn rejects_a_directory_as_the_file() {
+    let fixture = Fixture::new();
+    fs::create_dir(fixture.path()).expect("the directory is made");
+    assert_damaged(&fixture.storage(), "not a regular file");
 }
 
 #[test]
-fn no_database_is_left_as_it_is() {
+fn invalid_database_is_rejected_and_left_unchanged() {
     for (bytes, text) in [
         (&b""[..], "the file is empty"),
         (b"text", "not a redb database"),
         (&[0; 100_000], "not a redb database"),
         (b"redb\x1a\x0a\xa9\x0d\x0a and no more", "is damaged\n  "),
     ] {
-        let place = Place::new();
-        fs::write(place.path(), bytes).expect("the file is written");
-        set_mode(&place.path(), 0o600);
-        assert_damaged(&place.storage(), text);
-        assert_eq!(fs::read(place.path()).expect("the file is there"), bytes);
+        let fixture = Fixture::new();
+        fs::write(fixture.path(), bytes).expect("the file is written");
+        set_mode(&fixture.path(), 0o600);
+        assert_damaged(&fixture.storage(), text);
+        assert_eq!(fs::read(fixture.path()).expect("the file exists"), bytes);
     }
 }
 
 #[test]
-fn a_file_whose_end_is_missing() {
-    let place = Place::new();
-    let storage = place.filled();
-    let length = fs::metadata(place.path()).expect("it is there").len();
+fn truncated_file_is_rejected_and_left_unchanged() {
+    let fixture = Fixture::new();
+    let storage = fixture.populated();
+    let length = fs::metadata(fixture.path()).expect("metadata").len();
     for part in [1, 2, 3] {
-        let file = OpenOptions::new().write(true).open(place.path());
+        let file = OpenOptions::new().write(true).open(fixture.path());
         let file = file.expect("the file opens");
-        file.set_len(length * (4 - part) / 4).expect("it is cut");
-        let before = fs::read(place.path()).expect("the file is there");
+        file.set_len(length * (4 - part) / 4).expect("truncate");
+        let before = fs::read(fixture.path()).expect("the file exists");
         assert_damaged(&storage, "is damaged\n  ");
-        assert!(fs::read(place.path()).expect("the file is there") == before);
+        assert!(fs::read(fixture.path()).expect("the file exists") == before);
     }
 }
 
 #[test]
-fn the_database_of_another_program() {
+fn rejects_the_database_of_another_program() {
     const OTHER: TableDefinition<'_, u64, u64> = TableDefinition::new("other");
-    let place = Place::new();
-    let database = Database::create(place.path()).expect("the file is made");
+    let fixture = Fixture::new();
+    let database = Database::create(fixture.path()).expect("the file is made");
     let write = database.begin_write().expect("a write begins");
     write.open_table(OTHER).expect("the table is made");
-    write.commit().expect("the write ends");
+    write.commit().expect("commit");
     drop(database);
-    set_mode(&place.path(), 0o600);
-    assert_damaged(&place.storage(), "the database belongs to another program");
+    set_mode(&fixture.path(), 0o600);
+    assert_damaged(
+        &fixture.storage(),
+        "the database belongs to another program",
+    );
 }
 
-/// Writing checks the whole file. Reading does not: a change inside of a value
-/// is not detected, and redb panics over others, which ends in an error.
+/// A write verifies the whole file, but a read does not. A read misses corruption inside a value,
+/// and other corruption can make redb panic, which becomes an error.
 #[test]
-fn single_changed_bytes_end_in_values_or_errors() {
-    let mut found = [0; 2];
+fn corrupting_one_byte_never_panics() {
+    let mut counts = [0; 2];
     for step in 0..300_u64 {
-        let place = Place::new();
-        let storage = place.filled();
+        let fixture = Fixture::new();
+        let storage = fixture.populated();
         let mut file = OpenOptions::new()
             .read(true)
             .write(true)
-            .open(place.path())
+            .open(fixture.path())
             .expect("the file opens");
-        let length = file.metadata().expect("it is there").len();
-        // Half of them in the header.
-        let at = if step % 2 == 0 {
+        let length = file.metadata().expect("metadata").len();
+        // Half of the offsets are in the header.
+        let offset = if step % 2 == 0 {
             step * 2
         } else {
             step * 7919 % length
         };
         let mut byte = [0];
-        file.seek(SeekFrom::Start(at)).expect("it seeks");
-        file.read_exact(&mut byte).expect("it reads");
-        file.seek(SeekFrom::Start(at)).expect("it seeks");
-        file.write_all(&[byte[0] ^ 0xff]).expect("it writes");
+        file.seek(SeekFrom::Start(offset)).expect("seek");
+        file.read_exact(&mut byte).expect("read");
+        file.seek(SeekFrom::Start(offset)).expect("seek");
+        file.write_all(&[byte[0] ^ 0xff]).expect("write");
         drop(file);
         let get = storage.get("b", "k").map(|_| ());
-        let before = fs::read(place.path()).expect("the file is there");
+        let before = fs::read(fixture.path()).expect("the file exists");
         let set = storage.set("b", "l", b"v");
         if set.is_ok() {
-            // What is accepted is whole.
-            let kept = storage.get("b", "k").expect("it reads");
-            assert_eq!(kept.as_deref(), Some(&b"value"[..]), "byte {at}");
+            // A successful write implies that the existing data is intact.
+            let kept = storage.get("b", "k").expect("read");
+            assert_eq!(kept.as_deref(), Some(&b"value"[..]), "byte {offset}");
         } else {
-            let after = fs::read(place.path()).expect("the file is there");
-            assert!(before == after, "byte {at}");
+            let after = fs::read(fixture.path()).expect("the file exists");
+            assert!(before == after, "byte {offset}");
         }
         for result in [get, set, storage.keys("b").map(|_| ())] {
             match result {
-                Ok(()) => found[0] += 1,
-                Err(StorageError::Damaged { .. }) => found[1] += 1,
-                Err(other) => panic!("byte {at}: {other:?}"),
+                Ok(()) => counts[0] += 1,
+                Err(StorageError::Damaged { .. }) => counts[1] += 1,
+                Err(other) => panic!("byte {offset}: {other:?}"),
             }
         }
     }
-    eprintln!("{} answers and {} errors", found[0], found[1]);
-    assert!(found.iter().all(|&count| count > 0));
+    eprintln!("{} successes and {} errors", counts[0], counts[1]);
+    assert!(counts.iter().all(|&count| count > 0));
 }

@@ -1,4 +1,4 @@
-//! A redis server for one test.
+//! A Redis server for one test.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ pub(super) fn start_tls() -> (Server, TempDir) {
     let files = certificates();
     let path = |name: &str| {
         let path = files.path().join(name);
-        path.into_os_string().into_string().expect("it is text")
+        path.into_os_string().into_string().expect("UTF-8")
     };
     let (certificate, key, ca) = (path("server.pem"), path("server.key"), path("ca.pem"));
     let options = [
@@ -35,11 +35,11 @@ pub(super) fn certificates() -> TempDir {
     let directory = tempfile::tempdir().expect("a directory is made");
     let mut authority = CertificateParams::default();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let authority = CertifiedIssuer::self_signed(authority, new_key()).expect("it is signed");
+    let authority = CertifiedIssuer::self_signed(authority, new_key()).expect("signing succeeds");
     let key = new_key();
     let server = CertificateParams::new(["127.0.0.1".to_owned()])
         .and_then(|server| server.signed_by(&key, &authority))
-        .expect("it is signed");
+        .expect("signing succeeds");
     write(directory.path(), "ca.pem", &authority.pem());
     write(directory.path(), "server.pem", &server.pem());
     write(directory.path(), "server.key", &key.serialize_pem());
