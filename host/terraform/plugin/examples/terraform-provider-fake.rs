@@ -1,5 +1,5 @@
-//! A provider for tests: each call adds a line to the file of `FAKE_CALLS`, and the
-//! configuration says what goes wrong.
+//! A provider for tests. Each call appends a line to the file that `FAKE_CALLS` names, and the
+//! resource's configuration selects the failure to simulate.
 //!
 //! ```text
 //! start PID | validate NAME | open LEASE | opened LEASE | renew LEASE GENERATION
@@ -47,9 +47,9 @@ fn fail(message: &str) -> ExitCode {
 fn record(line: &str) {
     let path = env::var_os("FAKE_CALLS").expect("FAKE_CALLS");
     let file = OpenOptions::new().append(true).create(true).open(path);
-    let mut file = file.expect("the file of calls");
+    let mut file = file.expect("call log");
     file.write_all(format!("{line}\n").as_bytes())
-        .expect("the file of calls");
+        .expect("call log");
 }
 
 #[derive(Default)]
@@ -87,8 +87,8 @@ impl EphemeralResources for Fake {
             return Err(vec![Diagnostic::error(SUMMARY, "In open.").about("fail")]);
         }
         record(&format!("opened {lease}"));
-        let wrong = fails(config, "values");
-        let token = if wrong {
+        let has_wrong_type = fails(config, "values");
+        let token = if has_wrong_type {
             json!(1)
         } else {
             json!(format!("s3cr3t-{lease}"))
@@ -101,7 +101,7 @@ impl EphemeralResources for Fake {
     }
 
     fn renew(&self, _: &str, private: &[u8]) -> Result<Lease, Vec<Diagnostic>> {
-        let mut private = read(private);
+        let mut private = parse_private(private);
         let lease = private["lease"].as_str().expect("lease");
         record(&format!("renew {lease} {}", private["generation"]));
         if fails(config(&private), "renew") {
@@ -113,7 +113,7 @@ impl EphemeralResources for Fake {
     }
 
     fn close(&self, _: &str, private: &[u8]) -> Result<(), Vec<Diagnostic>> {
-        let private = read(private);
+        let private = parse_private(private);
         let lease = private["lease"].as_str().expect("lease");
         record(&format!("close {lease} {}", private["generation"]));
         sleep(milliseconds(config(&private), "close_takes"));
@@ -170,8 +170,8 @@ fn lease_of(private: &Value) -> Lease {
     }
 }
 
-fn read(private: &[u8]) -> Value {
-    serde_json::from_slice(private).expect("private bytes of the fake")
+fn parse_private(private: &[u8]) -> Value {
+    serde_json::from_slice(private).expect("private state")
 }
 
 fn config(private: &Value) -> &Map<String, Value> {

@@ -1,14 +1,14 @@
-//! Calls into the program that is served.
+//! Calls into the program's `EphemeralResources` implementation.
 
 use crate::diagnostic::Diagnostic;
 
-/// Runs a call on a thread where it may block. The thread cannot be stopped: it ends with
-/// the process.
+/// Runs `call` on a thread where it may block. The call cannot be cancelled, so if it hangs, its
+/// thread ends only with the process.
 ///
 /// # Errors
 ///
-/// What the call says, or that it panicked. What the panic says stays out: it may hold a
-/// secret.
+/// The call's diagnostics, or a generic one if it panicked. The panic message is omitted, because
+/// it may contain a secret.
 pub(crate) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, Vec<Diagnostic>> + Send + 'static,
 ) -> Result<T, Vec<Diagnostic>> {

@@ -1,4 +1,4 @@
-//! What terraform shows to its user.
+//! Errors and warnings that Terraform shows to the user.
 
 use crate::proto::tfplugin6;
 use crate::proto::tfplugin6::attribute_path::{Step, step::Selector};
@@ -8,26 +8,25 @@ use crate::proto::tfplugin6::attribute_path::{Step, step::Selector};
 pub enum Severity {
     /// The operation failed.
     Error,
-    /// The operation succeeded; the user should know something.
+    /// The operation succeeded, but something needs the user's attention.
     Warning,
 }
 
-/// A message to the user of terraform. It is printed and logged: it must hold no
-/// secret.
+/// A message for the user. Terraform prints and logs it, so it must not contain secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
     /// Whether it fails the run.
     pub severity: Severity,
     /// One line, without a full stop.
     pub summary: String,
-    /// Sentences that say what to do about it; may be empty.
+    /// Advice on what to do, in full sentences. May be empty.
     pub detail: String,
-    /// The attribute of the configuration that is meant, if it is one.
+    /// The configuration attribute that the diagnostic refers to, if any.
     pub attribute: Option<String>,
 }
 
 impl Diagnostic {
-    /// An error about no attribute in particular.
+    /// Creates an error that refers to no attribute.
     pub fn error(summary: impl Into<String>, detail: impl Into<String>) -> Self {
         Self {
             severity: Severity::Error,
@@ -37,7 +36,7 @@ impl Diagnostic {
         }
     }
 
-    /// A warning about no attribute in particular.
+    /// Creates a warning that refers to no attribute.
     pub fn warning(summary: impl Into<String>, detail: impl Into<String>) -> Self {
         Self {
             severity: Severity::Warning,
@@ -45,7 +44,7 @@ impl Diagnostic {
         }
     }
 
-    /// The same, about an attribute of the configuration.
+    /// Attaches the diagnostic to a configuration attribute.
     #[must_use]
     pub fn about(mut self, attribute: impl Into<String>) -> Self {
         self.attribute = Some(attribute.into());
@@ -53,7 +52,7 @@ impl Diagnostic {
     }
 }
 
-/// In one line, for a log.
+/// Formats the summary and detail as one log entry.
 impl std::fmt::Display for Diagnostic {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.summary)?;
@@ -84,14 +83,13 @@ impl From<Diagnostic> for tfplugin6::Diagnostic {
     }
 }
 
-/// For the wire.
 pub(crate) fn to_wire(diagnostics: Vec<Diagnostic>) -> Vec<tfplugin6::Diagnostic> {
     diagnostics.into_iter().map(Into::into).collect()
 }
 
-/// What a failed call reports: with an error in it, since without one the client
-/// would take the call for a success.
-pub(crate) fn of_failure(mut diagnostics: Vec<Diagnostic>, summary: &str) -> Vec<Diagnostic> {
+/// Adds an error to a failed call's diagnostics if they have none. The client would otherwise treat
+/// the call as successful.
+pub(crate) fn ensure_error(mut diagnostics: Vec<Diagnostic>, summary: &str) -> Vec<Diagnostic> {
     let has_error = |d: &Diagnostic| d.severity == Severity::Error;
     if !diagnostics.iter().any(has_error) {
         diagnostics.push(Diagnostic::error(summary, "The provider gave no reason."));

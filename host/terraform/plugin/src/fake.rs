@@ -1,4 +1,4 @@
-//! Resources for unit tests: what they were asked, and what they are to answer.
+//! Fake resources for unit tests, which record their calls and have configurable outcomes.
 
 use std::sync::{Mutex, PoisonError};
 use std::thread::sleep;
@@ -10,24 +10,24 @@ use crate::{
     Attribute, AttributeType, Diagnostic, EphemeralResources, Lease, Opened, ResourceType, Role,
 };
 
-/// How the calls of one kind end.
+/// The outcome of every call to one method.
 #[derive(Clone, Copy, Default)]
-pub(crate) enum Ending {
+pub(crate) enum Outcome {
     #[default]
     Success,
     Failure,
     Panic,
-    /// A success, after so long.
-    Late(Duration),
+    /// Succeeds after this delay.
+    Delayed(Duration),
 }
 
 /// One type, `session`: `name` is configured, `token` is computed.
 #[derive(Default)]
 pub(crate) struct Fake {
-    pub(crate) open: Ending,
-    pub(crate) renew: Ending,
-    pub(crate) close: Ending,
-    pub(crate) types: Ending,
+    pub(crate) open: Outcome,
+    pub(crate) renew: Outcome,
+    pub(crate) close: Outcome,
+    pub(crate) types: Outcome,
     pub(crate) token: Value,
     pub(crate) calls: Mutex<Vec<String>>,
 }
@@ -41,13 +41,13 @@ impl Fake {
         self.calls.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn call(&self, call: String, ending: Ending) -> Result<(), Vec<Diagnostic>> {
+    fn call(&self, call: String, outcome: Outcome) -> Result<(), Vec<Diagnostic>> {
         self.lock().push(call);
-        match ending {
-            Ending::Success => Ok(()),
-            Ending::Failure => Err(vec![Diagnostic::error("fake failure", "")]),
-            Ending::Panic => panic!("fake panic with a secret"),
-            Ending::Late(delay) => {
+        match outcome {
+            Outcome::Success => Ok(()),
+            Outcome::Failure => Err(vec![Diagnostic::error("fake failure", "")]),
+            Outcome::Panic => panic!("fake panic with a secret"),
+            Outcome::Delayed(delay) => {
                 sleep(delay);
                 Ok(())
             }

@@ -1,4 +1,4 @@
-//! How go-plugin starts a plugin: the environment in, one line out.
+//! The go-plugin handshake. The plugin reads environment variables and prints one line.
 
 use std::env;
 use std::io::{self, Write};
@@ -9,29 +9,29 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-/// Terraform's and OpenTofu's.
+/// The name and value of the magic cookie that Terraform and OpenTofu set.
 const COOKIE: (&str, &str) = (
     "TF_PLUGIN_MAGIC_COOKIE",
     "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2",
 );
 
-/// Where go-plugin puts the client's certificate, in PEM.
+/// The environment variable in which go-plugin passes the client's PEM certificate.
 const CLIENT_CERTIFICATE: &str = "PLUGIN_CLIENT_CERT";
 
-/// Whether terraform has started this program as a plugin. If not, a person has, who
-/// should read that it is not a program to start.
+/// Whether Terraform started this program as a plugin. If not, a user ran it directly, and should
+/// be told that it is a plugin.
 pub fn is_plugin_start() -> bool {
     env::var_os(COOKIE.0).is_some_and(|value| value == COOKIE.1)
 }
 
-/// The only certificate that a client may come with; `None` without a readable one.
+/// The only client certificate to accept, or `None` if it is missing or invalid.
 pub(crate) fn client_certificate() -> Option<CertificateDer<'static>> {
     let pem = env::var(CLIENT_CERTIFICATE).ok()?;
     CertificateDer::from_pem_slice(pem.as_bytes()).ok()
 }
 
-/// Tells the client where to connect, and whom to expect there: go-plugin's version
-/// 1, Terraform's protocol 6.
+/// Prints the handshake line with the socket path and the server's certificate. It announces
+/// go-plugin protocol 1 and Terraform protocol 6.
 ///
 /// # Errors
 ///

@@ -1,4 +1,4 @@
-//! Connections of the client, after it has shown who it is.
+//! Accepts connections and authenticates the client.
 
 use std::io;
 use std::sync::Arc;
@@ -16,40 +16,40 @@ use tokio_stream::wrappers::ReceiverStream;
 use crate::options::Options;
 
 /// A local peer needs milliseconds.
-const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// When the system refuses a connection, at its limit of open files for one.
-const PAUSE_AFTER_FAILURE: Duration = Duration::from_millis(100);
+/// The delay after `accept` fails, for example at the limit on open files.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// The client opens one; the rest wait.
-const WAITING_CONNECTIONS: usize = 4;
+/// The capacity of the connection queue. The client opens one connection, and any excess waits.
+const QUEUE_CAPACITY: usize = 4;
 
 type Connection = io::Result<TlsStream<UnixStream>>;
 
-/// Accepts connections for as long as somebody takes them. Tells `connected` of each
-/// one whose client is the right one.
+/// Accepts connections until the returned stream is dropped. Notifies `connected` of each one that
+/// authenticates.
 pub(crate) fn accept(
     listener: UnixListener,
     tls: ServerConfig,
     options: Arc<Options>,
     connected: Arc<Notify>,
 ) -> ReceiverStream<Connection> {
-    let (accepted, incoming) = channel(WAITING_CONNECTIONS);
+    let (accepted, incoming) = channel(QUEUE_CAPACITY);
     let acceptor = TlsAcceptor::from(Arc::new(tls));
     tokio::spawn(async move {
         while !accepted.is_closed() {
             let Ok((stream, _)) = listener.accept().await else {
-                sleep(PAUSE_AFTER_FAILURE).await;
+                sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
-            let handshake = timeout(HANDSHAKE_LIMIT, acceptor.accept(stream));
+            let handshake = timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream));
             let (options, connected) = (Arc::clone(&options), Arc::clone(&connected));
             let accepted = accepted.clone();
             tokio::spawn(async move {
                 match handshake.await {
                     Ok(Ok(connection)) => {
                         connected.notify_one();
-                        // Without a taker the plugin is ending, and this connection too.
+                        // If the receiver is gone, the plugin is exiting, so drop the connection.
                         let _ = accepted.send(Ok(connection)).await;
                     }
                     Ok(Err(error)) => (options.log)(&format!("Refused a connection: {error}")),

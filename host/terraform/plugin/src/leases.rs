@@ -1,9 +1,9 @@
-//! Every lease of a run: opened, renewed, and closed exactly once.
+//! Tracks leases as they are opened and renewed, and closes each exactly once.
 //!
-//! The client holds a token of each: the lease's identity, and the private bytes that
-//! closing needs. It closes with the token that opening gave, whatever renewals gave
-//! since; the identity leads to the newest bytes. In another process, which does not know
-//! the lease, those of the token have to do.
+//! The client holds a token for each lease, made of the lease's ID and the private state needed to
+//! close it. The client always closes with the token from the open call, even after renewals, so
+//! the ID is used to look up the latest private state. A process that does not know the lease falls
+//! back to the state in the token.
 
 mod lease;
 
@@ -16,46 +16,46 @@ use tokio::sync::{Mutex, RwLock};
 use tokio::time::timeout;
 
 use crate::calls::blocking;
-use crate::diagnostic::{Diagnostic, Severity, of_failure};
+use crate::diagnostic::{Diagnostic, Severity, ensure_error};
 use crate::options::Options;
 use crate::resources::EphemeralResources;
-use lease::{Lease, LeaseId, Open};
+use lease::{Lease, LeaseId, LeaseState};
 
-/// The client has no floor of its own: a time that has passed makes it call
-/// thousands of times a second.
-const SHORTEST_DELAY: Duration = Duration::from_secs(1);
+/// The client enforces no minimum. A renewal time in the past makes it call thousands of times a
+/// second.
+const MINIMUM_RENEWAL_DELAY: Duration = Duration::from_secs(1);
 
-/// The end of the year 9999, in seconds since 1970: the last time that the protocol has. For a
-/// later one the client's clock overflows into the past.
-const LAST_TIME: Duration = Duration::from_secs(253_402_300_799);
+/// The end of the year 9999, in seconds since 1970, which is the protocol's latest timestamp. A
+/// later one overflows in the client, and becomes a time in the past.
+const MAXIMUM_TIMESTAMP: Duration = Duration::from_secs(253_402_300_799);
 
-/// A value, and what the client has to know of its lease.
+/// The values of an opened resource, with its lease's token and renewal time.
 pub(crate) struct Opened {
     pub(crate) values: Map<String, Value>,
     pub(crate) token: Vec<u8>,
     pub(crate) renew_at: Option<SystemTime>,
 }
 
-/// What the client has to know after a renewal, be it a failed one.
+/// The response to a renewal, whether or not it succeeded.
 pub(crate) struct Renewed {
     pub(crate) token: Vec<u8>,
     pub(crate) renew_at: Option<SystemTime>,
     pub(crate) diagnostics: Vec<Diagnostic>,
 }
 
-/// The leases of this process. Its methods have to be run to their ends, also when
-/// the client no longer waits: a lease that nobody knows of would stay open.
+/// The leases of this process. Its futures must run to completion even if the client cancels the
+/// request, because an unrecorded lease would stay open.
 pub(crate) struct Leases {
     resources: Arc<dyn EphemeralResources>,
     options: Arc<Options>,
-    /// In the order of their opening. Closed ones stay: a second close must find them.
+    /// In opening order. Closed leases stay in the list, so that a second close finds them.
     all: std::sync::Mutex<Vec<Arc<Lease>>>,
-    /// Whether no lease may stay open any more.
-    ended: AtomicBool,
-    /// Shared by the opens that are running.
+    /// Set by the first `close_all`. From then on, no lease may stay open.
+    stopping: AtomicBool,
+    /// Each running `open` holds a read lock, so that `close_all` can wait for them.
     opening: RwLock<()>,
-    /// Held by a release.
-    releasing: Mutex<()>,
+    /// Serializes calls to `close_all`.
+    closing_all: Mutex<()>,
 }
 
 impl Leases {
@@ -64,27 +64,27 @@ impl Leases {
             resources,
             options,
             all: std::sync::Mutex::default(),
-            ended: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
             opening: RwLock::default(),
-            releasing: Mutex::default(),
+            closing_all: Mutex::default(),
         }
     }
 
-    /// Opens a resource. `type_name` is without the provider's prefix.
+    /// Opens a resource. `type_name` excludes the provider's prefix.
     ///
     /// # Errors
     ///
-    /// When there is no value, and no lease is left open.
+    /// If the resource cannot be opened, or the provider is stopping. No lease is left open.
     pub(crate) async fn open(
         &self,
         type_name: &str,
         config: Map<String, Value>,
     ) -> Result<Opened, Vec<Diagnostic>> {
         let _opening = self.opening.read().await;
-        if self.ended.load(Ordering::SeqCst) {
-            return Err(vec![stopped()]);
+        if self.stopping.load(Ordering::SeqCst) {
+            return Err(vec![stopping_error()]);
         }
-        // Before the open: after it, a failure would leave a lease.
+        // Generate the ID first, because a failure after the open would leak the lease.
         let mut id = LeaseId::default();
         getrandom::fill(&mut id).map_err(|_| {
             let detail = "the system's random number generator failed";
@@ -93,98 +93,100 @@ impl Leases {
         let (resources, name) = (Arc::clone(&self.resources), type_name.to_owned());
         let opened = blocking(move || resources.open(&name, &config))
             .await
-            .map_err(|diagnostics| of_failure(diagnostics, "The resource was not opened"))?;
-        let given = opened.lease;
-        let token = token(&id, &given.private);
-        let open = Open {
-            private: given.private,
-            ends_at: given.ends_at,
-            ..Open::default()
+            .map_err(|diagnostics| ensure_error(diagnostics, "The resource was not opened"))?;
+        let issued = opened.lease;
+        let token = token(&id, &issued.private);
+        let state = LeaseState {
+            private: issued.private,
+            ends_at: issued.ends_at,
+            ..LeaseState::default()
         };
-        let lease = self.get_or_add(id, type_name, open);
-        if self.ended.load(Ordering::SeqCst) {
-            self.log_all(type_name, &self.end(&lease).await);
-            return Err(vec![stopped()]);
+        let lease = self.get_or_add(id, type_name, state);
+        if self.stopping.load(Ordering::SeqCst) {
+            self.log_all(type_name, &self.close_once(&lease).await);
+            return Err(vec![stopping_error()]);
         }
         Ok(Opened {
             values: opened.values,
             token,
-            renew_at: next_renewal(given.renew_at),
+            renew_at: next_renewal(issued.renew_at),
         })
     }
 
-    /// Renews the lease of a token. After a failure, and once the lease is closed,
-    /// there is no next renewal.
+    /// Renews the token's lease. No further renewal is scheduled after a failure, or if the lease
+    /// is closed.
     pub(crate) async fn renew(&self, type_name: &str, old_token: &[u8]) -> Renewed {
-        let mut answer = Renewed {
+        let mut response = Renewed {
             token: old_token.to_vec(),
             renew_at: None,
             diagnostics: Vec::new(),
         };
         let Some(lease) = self.find(type_name, old_token) else {
-            answer.diagnostics.push(foreign_token());
-            return answer;
+            response.diagnostics.push(unknown_lease_error());
+            return response;
         };
-        let _turn = lease.turn.lock().await;
-        let Some(private) = lease.update(|open| open.private.clone()) else {
-            return answer;
+        let _operation = lease.operation.lock().await;
+        let Some(private) = lease.update(|state| state.private.clone()) else {
+            return response;
         };
         let (resources, name) = (Arc::clone(&self.resources), type_name.to_owned());
         let renewed = blocking(move || resources.renew(&name, &private)).await;
         let renewed = renewed.map_err(|diagnostics| {
-            answer.diagnostics = of_failure(diagnostics, "The lease was not renewed");
-            self.log_all(type_name, &answer.diagnostics);
+            response.diagnostics = ensure_error(diagnostics, "The lease was not renewed");
+            self.log_all(type_name, &response.diagnostics);
         });
-        // An error would make OpenTofu fail a run that has done all it had to do.
-        for diagnostic in &mut answer.diagnostics {
+        // An error would make OpenTofu fail an operation that has otherwise succeeded.
+        for diagnostic in &mut response.diagnostics {
             diagnostic.severity = Severity::Warning;
         }
-        let is_open = lease.update(|open| {
+        let is_open = lease.update(|state| {
             if let Ok(renewed) = renewed {
-                open.private = renewed.private;
-                open.ends_at = renewed.ends_at;
-                answer.renew_at = next_renewal(renewed.renew_at);
+                state.private = renewed.private;
+                state.ends_at = renewed.ends_at;
+                response.renew_at = next_renewal(renewed.renew_at);
             }
             // Terraform discards the diagnostics of a renewal, so the close repeats them.
-            open.warnings.extend_from_slice(&answer.diagnostics);
-            answer.token = token(&lease.id, &open.private);
+            state.warnings.extend_from_slice(&response.diagnostics);
+            response.token = token(&lease.id, &state.private);
         });
         if is_open.is_none() {
             let late = "A renewal finished after its lease was closed";
             self.log_all(type_name, &[Diagnostic::warning(late, "")]);
         }
-        answer
+        response
     }
 
-    /// Closes the lease of a token; does nothing if it is closed.
+    /// Closes the token's lease, unless it is already closed.
     pub(crate) async fn close(&self, type_name: &str, token: &[u8]) -> Vec<Diagnostic> {
         match self.find(type_name, token) {
-            Some(lease) => self.end(&lease).await,
-            None => vec![foreign_token()],
+            Some(lease) => self.close_once(&lease).await,
+            None => vec![unknown_lease_error()],
         }
     }
 
-    /// Closes every lease, the newest first, and lets no new one live.
-    pub(crate) async fn release(&self) {
-        let _releasing = self.releasing.lock().await;
-        let is_first = !self.ended.swap(true, Ordering::SeqCst);
-        // The leases of these are the newest: they close themselves. Waited for once:
-        // a process that has answered its shutdown has 2 s left.
+    /// Closes every lease, newest first, and prevents new ones.
+    pub(crate) async fn close_all(&self) {
+        let _closing_all = self.closing_all.lock().await;
+        let is_first = !self.stopping.swap(true, Ordering::SeqCst);
+        // Running opens have the newest leases and close them on their own, so wait for them first.
+        // Wait only once, because the process has just 2 s left after it responds to a shutdown
+        // request.
         let limit = self.options.close_time_limit;
         if is_first && timeout(limit, self.opening.write()).await.is_err() {
             (self.options.log)("Shutting down while a resource is still being opened");
         }
         let all = self.lock().clone();
         for lease in all.iter().rev() {
-            self.log_all(&lease.type_name, &self.end(lease).await);
+            self.log_all(&lease.type_name, &self.close_once(lease).await);
         }
     }
 
-    /// Closes a lease, or waits until it is closed. Only who closes it hears of it.
-    async fn end(&self, lease: &Lease) -> Vec<Diagnostic> {
+    /// Closes a lease, or waits for a concurrent close. Only the caller that closes it gets the
+    /// diagnostics.
+    async fn close_once(&self, lease: &Lease) -> Vec<Diagnostic> {
         let mut diagnostics = Vec::new();
-        let said = &mut diagnostics;
-        let close = || async move { *said = self.close_now(lease).await };
+        let slot = &mut diagnostics;
+        let close = || async move { *slot = self.close_now(lease).await };
         lease.closed.get_or_init(close).await;
         diagnostics
     }
@@ -192,14 +194,14 @@ impl Leases {
     async fn close_now(&self, lease: &Lease) -> Vec<Diagnostic> {
         let limit = self.options.close_time_limit;
         // A renewal that hangs must not keep the lease open for ever.
-        let _turn = timeout(limit, lease.turn.lock()).await;
-        let Some(open) = lease.take() else {
+        let _operation = timeout(limit, lease.operation.lock()).await;
+        let Some(state) = lease.take() else {
             return Vec::new();
         };
         let (resources, name) = (Arc::clone(&self.resources), lease.type_name.clone());
-        let close = blocking(move || resources.close(&name, &open.private));
-        let mut diagnostics = open.warnings;
-        if open.ends_at.is_some_and(|end| end < SystemTime::now()) {
+        let close = blocking(move || resources.close(&name, &state.private));
+        let mut diagnostics = state.warnings;
+        if state.ends_at.is_some_and(|end| end < SystemTime::now()) {
             diagnostics.push(Diagnostic::warning(
                 "The lease expired while its values were in use",
                 "Give the resource a longer lifetime.",
@@ -208,7 +210,7 @@ impl Leases {
         match timeout(limit, close).await {
             Ok(Ok(())) => {}
             Ok(Err(failure)) => {
-                diagnostics.extend(of_failure(failure, "The lease was not closed"));
+                diagnostics.extend(ensure_error(failure, "The lease was not closed"));
             }
             Err(_) => diagnostics.push(Diagnostic::error(
                 "The lease was not closed",
@@ -218,23 +220,23 @@ impl Leases {
         diagnostics
     }
 
-    /// The lease of a token, which may come from another process. `None` for bytes that no
-    /// provider of ours gave.
+    /// Finds the token's lease, and registers it if another process opened it. Returns `None` if
+    /// the token is too short to contain an ID.
     fn find(&self, type_name: &str, token: &[u8]) -> Option<Arc<Lease>> {
         let (id, private) = token.split_first_chunk()?;
-        let open = Open {
+        let state = LeaseState {
             private: private.to_vec(),
-            ..Open::default()
+            ..LeaseState::default()
         };
-        Some(self.get_or_add(*id, type_name, open))
+        Some(self.get_or_add(*id, type_name, state))
     }
 
-    fn get_or_add(&self, id: LeaseId, type_name: &str, open: Open) -> Arc<Lease> {
+    fn get_or_add(&self, id: LeaseId, type_name: &str, state: LeaseState) -> Arc<Lease> {
         let mut all = self.lock();
         if let Some(lease) = all.iter().find(|lease| lease.id == id) {
             return Arc::clone(lease);
         }
-        let lease = Arc::new(Lease::new(id, type_name, open));
+        let lease = Arc::new(Lease::new(id, type_name, state));
         all.push(Arc::clone(&lease));
         lease
     }
@@ -254,20 +256,21 @@ fn token(id: &LeaseId, private: &[u8]) -> Vec<u8> {
     [id, private].concat()
 }
 
-/// When the client shall renew: never at once, and never where it cannot tell the time.
+/// The renewal time for the client. It is at least [`MINIMUM_RENEWAL_DELAY`] from now, or `None` if
+/// the protocol cannot represent it.
 fn next_renewal(renew_at: Option<SystemTime>) -> Option<SystemTime> {
-    let at = renew_at.filter(|at| *at <= SystemTime::UNIX_EPOCH + LAST_TIME)?;
-    Some(at.max(SystemTime::now() + SHORTEST_DELAY))
+    let at = renew_at.filter(|at| *at <= SystemTime::UNIX_EPOCH + MAXIMUM_TIMESTAMP)?;
+    Some(at.max(SystemTime::now() + MINIMUM_RENEWAL_DELAY))
 }
 
-fn stopped() -> Diagnostic {
+fn stopping_error() -> Diagnostic {
     Diagnostic::error(
         "The provider is stopping",
         "No more resources can be opened.",
     )
 }
 
-fn foreign_token() -> Diagnostic {
+fn unknown_lease_error() -> Diagnostic {
     Diagnostic::error(
         "Unknown lease",
         "This provider did not issue the resource's private data.",

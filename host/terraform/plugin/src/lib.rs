@@ -1,9 +1,8 @@
 //! Serves ephemeral resources to Terraform and OpenTofu, over plugin protocol 6.10.
 //!
-//! A program implements [`EphemeralResources`], and calls [`serve`] when
-//! [`is_plugin_start`] says so. The crate keeps the promises that the client does
-//! not keep by itself: every lease is closed exactly once, whether the run succeeds,
-//! fails, is interrupted or killed.
+//! A program implements [`EphemeralResources`], and calls [`serve`] if [`is_plugin_start`] returns
+//! true. The crate adds a guarantee that the client (Terraform or OpenTofu) does not give: every
+//! lease is closed exactly once, whether the client succeeds, fails, is interrupted or is killed.
 
 mod calls;
 mod diagnostic;

@@ -1,4 +1,4 @@
-//! What ends a plugin.
+//! The events that shut the plugin down.
 
 use std::io;
 use std::sync::Arc;
@@ -11,71 +11,71 @@ use tokio::time::{sleep, timeout};
 
 use crate::leases::Leases;
 
-/// How often to look whether terraform lives.
-const PARENT_CHECK: Duration = Duration::from_millis(200);
+/// How often to check that Terraform is still running.
+const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// For the first connection. As long as go-plugin's client waits for the handshake.
-const FIRST_CONNECTION_LIMIT: Duration = Duration::from_secs(60);
+/// Equal to the time that go-plugin's client waits for the handshake.
+const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Everything that may end the plugin, watched from its start.
+/// Watches for shutdown events from the moment that the plugin starts.
 pub(crate) struct Lifetime {
     parent: Option<Pid>,
     interrupt: Signal,
     terminate: Signal,
     hang_up: Signal,
-    /// The client has said that the run is over.
-    pub(crate) end: Arc<Notify>,
-    /// The client has connected.
+    /// Notified when the client requests a shutdown.
+    pub(crate) shutdown: Arc<Notify>,
+    /// Notified when the client connects.
     pub(crate) connected: Arc<Notify>,
 }
 
 impl Lifetime {
     /// # Errors
     ///
-    /// When signals cannot be watched.
+    /// If a signal handler cannot be installed.
     pub(crate) fn watch() -> io::Result<Self> {
         Ok(Self {
             parent: getppid(),
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
             hang_up: signal(SignalKind::hangup())?,
-            end: Arc::default(),
+            shutdown: Arc::default(),
             connected: Arc::default(),
         })
     }
 
-    /// Waits for the end. Releases at an interrupt and goes on: it comes to terraform
-    /// too, which says when the run is over.
+    /// Waits until the plugin should exit. `SIGINT` closes all leases but does not end the wait,
+    /// because Terraform also receives it and then requests the shutdown.
     ///
-    /// A lost connection is no end: the client drops one that was idle for long, and
-    /// connects again. Nor is standard input, which is terraform's own.
-    pub(crate) async fn ended(mut self, leases: Arc<Leases>) {
-        let unused = async {
-            let connected = timeout(FIRST_CONNECTION_LIMIT, self.connected.notified());
+    /// A lost connection does not end the wait, because the client drops idle connections and
+    /// reconnects. Neither does the end of standard input, which is shared with Terraform.
+    pub(crate) async fn wait_for_shutdown(mut self, leases: Arc<Leases>) {
+        let never_connected = async {
+            let connected = timeout(FIRST_CONNECTION_TIMEOUT, self.connected.notified());
             if connected.await.is_ok() {
                 std::future::pending::<()>().await;
             }
         };
-        tokio::pin!(unused);
+        tokio::pin!(never_connected);
         loop {
             tokio::select! {
-                () = self.end.notified() => return,
+                () = self.shutdown.notified() => return,
                 () = orphaned(self.parent) => return,
-                () = &mut unused => return,
+                () = &mut never_connected => return,
                 _ = self.terminate.recv() => return,
                 _ = self.hang_up.recv() => return,
                 _ = self.interrupt.recv() => {
                     let leases = Arc::clone(&leases);
-                    tokio::spawn(async move { leases.release().await });
+                    tokio::spawn(async move { leases.close_all().await });
                 }
             }
         }
     }
 }
 
-/// Waits until this process is somebody else's child.
+/// Waits until this process is reparented, which means that its parent has exited.
 async fn orphaned(parent: Option<Pid>) {
     while getppid() == parent {
-        sleep(PARENT_CHECK).await;
+        sleep(PARENT_POLL_INTERVAL).await;
     }
 }

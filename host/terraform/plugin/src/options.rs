@@ -1,20 +1,19 @@
-//! How to serve.
+//! Server options.
 
 use std::time::Duration;
 
-/// What [`serve`](crate::serve) needs to know besides the resources.
+/// Options for [`serve`](crate::serve).
 pub struct Options {
     /// The provider's name, as in `terraform-provider-NAME`: the prefix of all types.
     pub provider_name: String,
-    /// How long one close may take before it counts as failed. OpenTofu waits as
-    /// long as the default for its own closes.
+    /// The timeout for closing one lease. The default equals OpenTofu's own timeout for closes.
     pub close_time_limit: Duration,
-    /// Told about failures that the client will not show, a line each.
+    /// Receives one line for each failure that the client will not show.
     pub log: Box<dyn Fn(&str) + Send + Sync>,
 }
 
 impl Options {
-    /// Closes within 10 s, no log.
+    /// Creates options with a close timeout of 10 s and no logging.
     pub fn new(provider_name: impl Into<String>) -> Self {
         Self {
             provider_name: provider_name.into(),

@@ -1,4 +1,4 @@
-//! What a program gives to be served: its ephemeral resources.
+//! The interface through which a program provides its ephemeral resources.
 
 use std::time::SystemTime;
 
@@ -6,60 +6,59 @@ use serde_json::{Map, Value};
 
 use crate::diagnostic::Diagnostic;
 
-/// Ephemeral resources: values that exist for the length of one run of terraform,
-/// and never in its state or plan.
+/// Ephemeral resources are values that exist for one Terraform run, and are never stored in its
+/// state or plan.
 ///
-/// Type names are without the provider's prefix. Configurations hold the attributes
-/// that are set and known: neither nulls nor unknown values. All calls may block,
-/// run on threads of their own and may run at the same time, except that two calls
-/// about one lease never do while [`close_time_limit`](crate::Options) allows.
-/// A panic is reported as an error of the call, without its text: that goes to
-/// standard error, which terraform writes to its own log, if it keeps one.
+/// Type names exclude the provider's prefix. Configurations omit null and unknown attributes. Each
+/// call runs on its own thread, may block, and may overlap with other calls. Two calls for the same
+/// lease overlap only if a renewal outlasts [`close_time_limit`](crate::Options). A panic is
+/// reported as an error without the panic message. That message goes to standard error, which
+/// Terraform copies to its log if logging is enabled.
 ///
-/// Nothing here may write to standard output: it belongs to the protocol.
+/// Implementations must not write to standard output, which the protocol uses.
 pub trait EphemeralResources: Send + Sync + 'static {
     /// Every type, with its schema. Must not change during a run.
     ///
     /// # Errors
     ///
-    /// Where there are none. Terraform shows this, and stops.
+    /// If the types cannot be determined. Terraform shows the diagnostics and stops.
     fn types(&self) -> Result<Vec<ResourceType>, Vec<Diagnostic>>;
 
-    /// What is wrong with a configuration. Called at `terraform validate`, and
-    /// again before each [`open`](Self::open).
+    /// Checks a configuration. Called by `terraform validate`, and again before each
+    /// [`open`](Self::open).
     fn validate(&self, type_name: &str, config: &Map<String, Value>) -> Vec<Diagnostic>;
 
-    /// Makes the value and starts its lease.
+    /// Creates the value and starts its lease.
     ///
     /// # Errors
     ///
-    /// When there is no value, and no lease: nothing will be closed.
+    /// If the value cannot be created. No lease may remain, because `close` will not be called.
     fn open(&self, type_name: &str, config: &Map<String, Value>)
     -> Result<Opened, Vec<Diagnostic>>;
 
-    /// Prolongs a lease, given its newest private bytes.
+    /// Renews a lease, given its latest private state.
     ///
     /// # Errors
     ///
-    /// When it is not prolonged. It is not tried again: the client has no way to.
-    /// The errors become warnings of the close, since the client drops them here.
+    /// If the lease was not renewed. The client has no way to retry. It also discards the errors of
+    /// a renewal, so they are reported as warnings when the lease is closed.
     fn renew(&self, type_name: &str, private: &[u8]) -> Result<Lease, Vec<Diagnostic>>;
 
-    /// Ends a lease, given its newest private bytes, perhaps in another process than
-    /// the one that opened it. Called once per lease, whatever becomes of it.
+    /// Closes a lease, given its latest private state, possibly in a different process from the one
+    /// that opened it. Called once per lease, even if it fails.
     ///
     /// # Errors
     ///
-    /// When the lease may still be alive.
+    /// If the lease may still be active.
     fn close(&self, type_name: &str, private: &[u8]) -> Result<(), Vec<Diagnostic>>;
 }
 
-/// A type of ephemeral resources.
+/// An ephemeral resource type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResourceType {
     /// Its name, without the provider's prefix, in lower case: `session`.
     pub name: String,
-    /// What it is, in plain text.
+    /// Its description, in plain text.
     pub description: String,
     /// Its arguments and results.
     pub attributes: Vec<Attribute>,
@@ -70,28 +69,28 @@ pub struct ResourceType {
 pub struct Attribute {
     /// Its name, in lower case.
     pub name: String,
-    /// What values it takes.
+    /// The type of its value.
     pub kind: AttributeType,
-    /// Who sets it.
+    /// Whether the user or the provider sets it.
     pub role: Role,
-    /// Hidden in what terraform prints.
+    /// Whether Terraform hides the value in its output.
     pub sensitive: bool,
-    /// What it is, in plain text.
+    /// Its description, in plain text.
     pub description: String,
 }
 
-/// Who sets an attribute.
+/// Whether the user or the provider sets an attribute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The user has to.
+    /// The user must set it.
     Required,
-    /// The user may.
+    /// The user may set it.
     Optional,
-    /// [`EphemeralResources::open`] does.
+    /// [`EphemeralResources::open`] sets it.
     Computed,
 }
 
-/// What values an attribute takes.
+/// The type of an attribute's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AttributeType {
     /// A JSON string.
@@ -106,23 +105,23 @@ pub enum AttributeType {
     MapOfString,
 }
 
-/// A value that was made. Secret: it cannot be printed.
+/// An opened resource. It holds secrets, so it does not implement `Debug`.
 pub struct Opened {
-    /// The computed attributes, secret ones included. One that is left out is null.
+    /// The computed attributes, including secret ones. Omitted attributes are null.
     pub values: Map<String, Value>,
-    /// How long it lives.
+    /// The lease on the values.
     pub lease: Lease,
 }
 
-/// A lease on a value. Secret: it cannot be printed.
+/// A lease on a value. It holds secrets, so it does not implement `Debug`.
 #[derive(Default)]
 pub struct Lease {
-    /// What renewing and closing need, in a fresh process too. The client keeps it
-    /// in memory only.
+    /// The private state needed to renew and close the lease, even in a new process. The client
+    /// keeps it only in memory.
     pub private: Vec<u8>,
-    /// When to renew; never, if `None` or after the year 9999. A time that has passed counts as
-    /// one second from now: the client would renew without a pause.
+    /// When to renew. `None` or a time after the year 9999 means never. A time in the past counts
+    /// as one second from now, because the client would otherwise renew in a tight loop.
     pub renew_at: Option<SystemTime>,
-    /// When it ends if it is not renewed; never, if `None`.
+    /// When the lease expires unless it is renewed. `None` means never.
     pub ends_at: Option<SystemTime>,
 }

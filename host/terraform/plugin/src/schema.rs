@@ -1,4 +1,4 @@
-//! The types of a provider, and their schemas on the wire.
+//! A provider's resource types and their protocol schemas.
 
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ impl Types {
         }
     }
 
-    /// The type of that full name, as the client says it.
+    /// Finds a type by its full name, which includes the provider's prefix.
     pub(crate) fn find(&self, full_name: &str) -> Option<&ResourceType> {
         let name = full_name.strip_prefix(&self.prefix)?;
         self.types.iter().find(|found| found.name == name)
@@ -29,11 +29,13 @@ impl Types {
     pub(crate) fn schemas(&self) -> HashMap<String, Schema> {
         let full_name = |found: &ResourceType| format!("{}{}", self.prefix, found.name);
         let types = self.types.iter();
-        types.map(|found| (full_name(found), of(found))).collect()
+        types
+            .map(|found| (full_name(found), resource_schema(found)))
+            .collect()
     }
 }
 
-/// The schema of something without attributes.
+/// A schema without attributes.
 pub(crate) fn empty() -> Schema {
     Schema {
         version: 0,
@@ -41,7 +43,7 @@ pub(crate) fn empty() -> Schema {
     }
 }
 
-fn of(resource_type: &ResourceType) -> Schema {
+fn resource_schema(resource_type: &ResourceType) -> Schema {
     Schema {
         version: 0,
         block: Some(schema::Block {

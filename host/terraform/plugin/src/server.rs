@@ -1,4 +1,4 @@
-//! A plugin, from the handshake to its exit.
+//! Runs the plugin server from the handshake until shutdown.
 
 use std::io;
 use std::sync::Arc;
@@ -18,36 +18,36 @@ use crate::resources::EphemeralResources;
 use crate::service::{Controller, Provider, Router};
 use crate::{socket, tls};
 
-/// For the answers that are on their way. The client kills the process 2 s after
-/// the answer to its shutdown.
-const LAST_ANSWERS: Duration = Duration::from_secs(1);
+/// The time allowed for in-flight responses. The client kills the process 2 s after the response to
+/// its shutdown request.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Why a plugin cannot be served.
+/// The plugin server failed to start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ServeError {
     /// See [`is_plugin_start`].
     #[error("not started by terraform")]
     NotStartedByTerraform,
-    /// A client without one could be any process of the user.
+    /// Without a client certificate, any of the user's processes could connect.
     #[error("terraform supplied no client certificate")]
     NoClientCertificate,
-    /// No key, or no certificate of it.
+    /// The server's key or certificate could not be generated.
     #[error("failed to generate the server certificate")]
     Identity,
-    /// The runtime, the signals, the socket or standard output.
+    /// Setting up the runtime, signal handlers or socket failed, or writing to standard output did.
     #[error("failed to start the server")]
     Io(#[from] io::Error),
 }
 
-/// Serves ephemeral resources to the terraform that has started this process, until
-/// the run is over. All leases are closed by then. Standard output is used up.
+/// Serves ephemeral resources to the Terraform process that started this one. Returns when the run
+/// is over and all leases are closed. Standard output is reserved for the handshake.
 ///
-/// The caller should exit at once: a call that did not end in time may still run.
+/// The caller should exit immediately, because a call that timed out may still be running.
 ///
 /// # Errors
 ///
-/// When serving cannot start. Later failures go to terraform and to the log.
+/// If the server cannot start. Later failures are reported to Terraform and to the log.
 pub fn serve(resources: Arc<dyn EphemeralResources>, options: Options) -> Result<(), ServeError> {
     if !is_plugin_start() {
         return Err(ServeError::NotStartedByTerraform);
@@ -57,7 +57,7 @@ pub fn serve(resources: Arc<dyn EphemeralResources>, options: Options) -> Result
         .enable_all()
         .build()?;
     let result = runtime.block_on(run(resources, Arc::new(options), client));
-    // Not by dropping it: that waits for calls that hang.
+    // Dropping the runtime would wait for calls that hang.
     runtime.shutdown_background();
     result
 }
@@ -75,23 +75,23 @@ async fn run(
     let leases = Arc::new(Leases::new(Arc::clone(&resources), Arc::clone(&options)));
     let controller = Controller {
         leases: Arc::clone(&leases),
-        end: Arc::clone(&lifetime.end),
+        shutdown: Arc::clone(&lifetime.shutdown),
     };
     let connected = Arc::clone(&lifetime.connected);
     let incoming = accept(listener, tls, Arc::clone(&options), connected);
     let provider = Provider::new(resources, options, Arc::clone(&leases));
-    let (end, ended) = oneshot::channel::<()>();
+    let (stop, stopped) = oneshot::channel::<()>();
     let server = tokio::spawn(Server::builder().serve_with_incoming_shutdown(
         Router::new(provider, controller),
         incoming,
-        async { drop(ended.await) },
+        async { drop(stopped.await) },
     ));
 
-    lifetime.ended(Arc::clone(&leases)).await;
-    leases.release().await;
-    drop(end);
-    // Nobody is left to be told of a failure.
-    let _ = timeout(LAST_ANSWERS, server).await;
+    lifetime.wait_for_shutdown(Arc::clone(&leases)).await;
+    leases.close_all().await;
+    drop(stop);
+    // A failure can no longer be reported to the client.
+    let _ = timeout(DRAIN_TIMEOUT, server).await;
     drop(directory);
     Ok(())
 }

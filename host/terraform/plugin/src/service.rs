@@ -17,8 +17,8 @@ use crate::proto::tfplugin6::provider_server::ProviderServer;
 pub(crate) use controller::Controller;
 pub(crate) use provider::Provider;
 
-/// All services. What none of them knows is answered as unimplemented: the client
-/// asks for go-plugin's others and does without.
+/// Routes requests to the services, and responds "unimplemented" for unknown ones. The client tries
+/// go-plugin's other services, but works without them.
 #[derive(Clone)]
 pub(crate) struct Router {
     provider: ProviderServer<Provider>,
@@ -52,7 +52,7 @@ impl Service<http::Request<Body>> for Router {
     }
 }
 
-/// Of `/package.Service/Method`.
+/// Extracts `package.Service` from `/package.Service/Method`.
 fn service_name(path: &str) -> &str {
     let path = path.strip_prefix('/').unwrap_or(path);
     path.split_once('/').map_or(path, |(service, _)| service)

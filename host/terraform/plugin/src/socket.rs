@@ -8,14 +8,14 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::net::UnixListener;
 
-/// `sun_path` of unix(7) holds 108 bytes, one of them the final zero.
-const LONGEST_PATH: usize = 107;
+/// `sun_path` in unix(7) holds 108 bytes, including the terminating NUL.
+const MAXIMUM_PATH_LENGTH: usize = 107;
 
-/// A socket and its path. Both go when the directory is dropped.
+/// Binds a socket in a new private directory. Dropping the `TempDir` removes both.
 pub(crate) fn bind() -> io::Result<(TempDir, PathBuf, UnixListener)> {
     let mut directory = private_directory(&std::env::temp_dir())?;
     let mut path = directory.path().join("socket");
-    if path.as_os_str().len() > LONGEST_PATH {
+    if path.as_os_str().len() > MAXIMUM_PATH_LENGTH {
         directory = private_directory(Path::new("/tmp"))?;
         path = directory.path().join("socket");
     }

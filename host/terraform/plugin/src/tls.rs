@@ -1,4 +1,4 @@
-//! Who the two sides are: each knows the other's one certificate.
+//! Mutual TLS, in which each side pins the other's certificate.
 
 mod p521;
 
@@ -13,14 +13,14 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, ServerConfig};
 use rustls::{SignatureScheme, version::TLS13};
 
-/// The name by which go-plugin's client checks the certificate.
+/// The name that go-plugin's client expects in the server's certificate.
 const SERVER_NAME: &str = "localhost";
 
-/// A fresh certificate, and how to serve under it to the client of that certificate.
+/// Generates a self-signed server certificate, and a configuration that accepts only `client`.
 ///
 /// # Errors
 ///
-/// When no key can be made.
+/// If the key or certificate cannot be generated.
 pub(crate) fn configure(
     client: CertificateDer<'static>,
 ) -> Result<(CertificateDer<'static>, ServerConfig), Box<dyn Error>> {
@@ -28,7 +28,7 @@ pub(crate) fn configure(
     let certificate = CertificateParams::new(vec![SERVER_NAME.to_owned()])?.self_signed(&key)?;
     let certificate = certificate.der().clone();
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
-    // Named, not the process's default.
+    // Select the provider explicitly instead of relying on the process default.
     let crypto = Arc::new(ring::default_provider());
     let verifier = PinnedClient {
         certificate: client,
@@ -42,8 +42,8 @@ pub(crate) fn configure(
     Ok((certificate, config))
 }
 
-/// Lets the client in that shows this very certificate. Not by WebPKI: that refuses
-/// go-plugin's, which calls itself an authority.
+/// Accepts only a client that presents exactly this certificate. WebPKI verification would reject
+/// go-plugin's certificate, because it is marked as a CA.
 #[derive(Debug)]
 struct PinnedClient {
     certificate: CertificateDer<'static>,

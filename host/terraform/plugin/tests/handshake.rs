@@ -1,5 +1,5 @@
-//! How a plugin starts, whom it lets in, and how it ends: without terraform, by the
-//! fake provider of `examples/`.
+//! Tests startup, client authentication and shutdown without Terraform, using the fake provider in
+//! `examples/`.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -21,12 +21,12 @@ use tempfile::TempDir;
 
 const COOKIE: &str = "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca9872b2";
 
-/// What HTTP/2 begins with, and an empty SETTINGS frame.
-const HTTP2_START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+/// The HTTP/2 connection preface and an empty SETTINGS frame.
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A client's certificate as go-plugin makes it: an authority's.
+/// A client certificate that is marked as a CA, like go-plugin's.
 struct Identity {
     certificate: CertificateDer<'static>,
     key: KeyPair,
@@ -48,7 +48,7 @@ impl Identity {
     }
 }
 
-/// A started plugin, and what its handshake line said.
+/// A running plugin, with the socket and certificate from its handshake line.
 struct Plugin {
     child: Child,
     stdout: BufReader<ChildStdout>,
@@ -83,7 +83,8 @@ impl Plugin {
         }
     }
 
-    /// Connects as `client`, or as nobody. The answer to the start of HTTP/2.
+    /// Connects with or without a client certificate, and returns the header of the server's first
+    /// HTTP/2 frame.
     fn connect(&self, client: Option<&Identity>) -> io::Result<[u8; 9]> {
         let mut roots = RootCertStore::empty();
         roots.add(self.certificate.clone()).expect("a root");
@@ -106,9 +107,9 @@ impl Plugin {
         let name = ServerName::try_from("localhost").expect("name");
         let connection = ClientConnection::new(Arc::new(config), name).expect("connection");
         let socket = UnixStream::connect(&self.socket)?;
-        socket.set_read_timeout(Some(PATIENCE))?;
+        socket.set_read_timeout(Some(READ_TIMEOUT))?;
         let mut stream = StreamOwned::new(connection, socket);
-        stream.write_all(HTTP2_START)?;
+        stream.write_all(HTTP2_PREFACE)?;
         let mut frame = [0; 9];
         stream.read_exact(&mut frame)?;
         Ok(frame)
@@ -118,7 +119,8 @@ impl Plugin {
         kill_process(Pid::from_child(&self.child), signal).expect("a process");
     }
 
-    /// Its exit, what else it printed, and whether its directory is gone.
+    /// Waits for the plugin to exit. Returns its status, its remaining output, and whether the
+    /// socket's directory was removed.
     fn finish(mut self) -> (ExitStatus, String, bool) {
         let status = self.child.wait().expect("the plugin ends");
         let mut rest = String::new();
@@ -142,7 +144,7 @@ fn fake(home: &Path) -> Command {
 }
 
 #[test]
-fn without_a_cookie_it_tells_a_person() {
+fn explains_itself_when_run_without_the_cookie() {
     let home = tempfile::tempdir().expect("home");
     for cookie in [None, Some("another")] {
         let mut command = fake(home.path());
@@ -150,13 +152,13 @@ fn without_a_cookie_it_tells_a_person() {
         let output = command.output().expect("an output");
         assert_eq!(output.status.code(), Some(1));
         assert!(output.stdout.is_empty());
-        let said = String::from_utf8(output.stderr).expect("UTF-8");
-        assert_eq!(said, "This program is a plugin: terraform starts it.\n");
+        let message = String::from_utf8(output.stderr).expect("UTF-8");
+        assert_eq!(message, "This program is a plugin: terraform starts it.\n");
     }
 }
 
 #[test]
-fn without_a_client_certificate_it_does_not_serve() {
+fn refuses_to_serve_without_a_client_certificate() {
     let home = tempfile::tempdir().expect("home");
     for pem in [None, Some("-----BEGIN CERTIFICATE-----")] {
         let mut command = fake(home.path());
@@ -169,20 +171,20 @@ fn without_a_client_certificate_it_does_not_serve() {
 }
 
 #[test]
-fn lets_in_only_the_client_that_started_it() {
+fn accepts_only_the_client_that_started_it() {
     let client = Identity::new();
     let plugin = Plugin::start(&client);
     assert!(plugin.connect(Some(&Identity::new())).is_err());
     assert!(plugin.connect(None).is_err());
-    let frame = plugin.connect(Some(&client)).expect("the start of HTTP/2");
-    // The type of SETTINGS.
+    let frame = plugin.connect(Some(&client)).expect("an HTTP/2 frame");
+    // Frame type 4 is SETTINGS.
     assert_eq!(frame[3], 4);
     plugin.signal(Signal::TERM);
     plugin.finish();
 }
 
 #[test]
-fn only_its_user_reaches_the_socket() {
+fn socket_directory_is_private() {
     let plugin = Plugin::start(&Identity::new());
     let directory = plugin.socket.parent().expect("a directory");
     let mode = fs::metadata(directory)
@@ -195,7 +197,7 @@ fn only_its_user_reaches_the_socket() {
 }
 
 #[test]
-fn leaves_nothing_when_it_is_terminated() {
+fn removes_its_socket_when_terminated() {
     for signal in [Signal::TERM, Signal::HUP] {
         let plugin = Plugin::start(&Identity::new());
         plugin.signal(signal);
@@ -207,7 +209,7 @@ fn leaves_nothing_when_it_is_terminated() {
 }
 
 #[test]
-fn outlives_an_interrupt() {
+fn keeps_serving_after_an_interrupt() {
     let client = Identity::new();
     let plugin = Plugin::start(&client);
     plugin.signal(Signal::INT);

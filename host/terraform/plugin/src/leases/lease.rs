@@ -5,52 +5,52 @@ use std::time::SystemTime;
 
 use crate::diagnostic::Diagnostic;
 
-/// Identifies a lease in all processes: it is random.
+/// Random, so that it is unique across processes.
 pub(super) type LeaseId = [u8; 16];
 
 pub(super) struct Lease {
     pub(super) id: LeaseId,
     /// Without the provider's prefix.
     pub(super) type_name: String,
-    /// Held while it is renewed or closed.
-    pub(super) turn: tokio::sync::Mutex<()>,
-    /// Set at the end of its only close.
+    /// Held while the lease is being renewed or closed.
+    pub(super) operation: tokio::sync::Mutex<()>,
+    /// Set when the lease's single close has finished.
     pub(super) closed: tokio::sync::OnceCell<()>,
-    /// What is left of it; nothing once its close has begun.
-    open: Mutex<Option<Open>>,
+    /// `None` once the close has begun.
+    state: Mutex<Option<LeaseState>>,
 }
 
-/// What closing needs.
+/// The state needed to close a lease.
 #[derive(Default)]
-pub(super) struct Open {
+pub(super) struct LeaseState {
     pub(super) private: Vec<u8>,
     pub(super) ends_at: Option<SystemTime>,
-    /// Warnings that only the close can bring to the user.
+    /// Renewal warnings, which reach the user only through the close response.
     pub(super) warnings: Vec<Diagnostic>,
 }
 
 impl Lease {
-    pub(super) fn new(id: LeaseId, type_name: &str, open: Open) -> Self {
+    pub(super) fn new(id: LeaseId, type_name: &str, state: LeaseState) -> Self {
         Self {
             id,
             type_name: type_name.to_owned(),
-            turn: tokio::sync::Mutex::default(),
+            operation: tokio::sync::Mutex::default(),
             closed: tokio::sync::OnceCell::new(),
-            open: Mutex::new(Some(open)),
+            state: Mutex::new(Some(state)),
         }
     }
 
-    /// Reads or changes what closing needs; `None` once its close has begun.
-    pub(super) fn update<T>(&self, work: impl FnOnce(&mut Open) -> T) -> Option<T> {
+    /// Runs `work` on the state. Returns `None` once the close has begun.
+    pub(super) fn update<T>(&self, work: impl FnOnce(&mut LeaseState) -> T) -> Option<T> {
         self.lock().as_mut().map(work)
     }
 
-    /// Begins its close; `None` if that has begun before.
-    pub(super) fn take(&self) -> Option<Open> {
+    /// Takes the state to begin the close. Returns `None` if the close has already begun.
+    pub(super) fn take(&self) -> Option<LeaseState> {
         self.lock().take()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Open>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Option<LeaseState>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

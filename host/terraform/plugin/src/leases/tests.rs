@@ -1,17 +1,17 @@
-//! Each lease is closed once, whatever happens in whatever order.
+//! Each lease is closed exactly once, in any order of events.
 
 use serde_json::json;
 
 use super::*;
-use crate::fake::{Ending, Fake};
+use crate::fake::{Fake, Outcome};
 
-const LIMIT: Duration = Duration::from_millis(100);
-const LONGER: Duration = Duration::from_millis(300);
+const TIMEOUT: Duration = Duration::from_millis(100);
+const OVER_TIMEOUT: Duration = Duration::from_millis(300);
 
 fn leases(fake: Fake) -> (Arc<Fake>, Arc<Leases>) {
     let fake = Arc::new(fake);
     let options = Options {
-        close_time_limit: LIMIT,
+        close_time_limit: TIMEOUT,
         ..Options::new("fake")
     };
     let leases = Leases::new(Arc::clone(&fake) as _, Arc::new(options));
@@ -25,12 +25,12 @@ async fn open(leases: &Leases, name: &str) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn closes_with_the_newest_private_bytes() {
+async fn closes_with_the_latest_private_state() {
     let (fake, leases) = leases(Fake::default());
     let token = open(&leases, "a").await;
     let renewed = leases.renew("session", &token).await;
     leases.renew("session", &renewed.token).await;
-    // The client comes with the bytes of the open.
+    // The client closes with the original token.
     assert_eq!(leases.close("session", &token).await, []);
     let calls = ["open a", "renew a", "renew a+", "close a++"];
     assert_eq!(fake.calls(), calls);
@@ -43,56 +43,56 @@ async fn closes_a_lease_of_another_process() {
     let (fake, second) = leases(Fake::default());
     assert_eq!(second.close("session", &token).await, []);
     assert_eq!(second.close("session", &token).await, []);
-    second.release().await;
+    second.close_all().await;
     assert_eq!(fake.calls(), ["close a"]);
 }
 
 #[tokio::test]
-async fn releases_the_newest_first() {
+async fn close_all_closes_the_newest_first() {
     let (fake, leases) = leases(Fake::default());
     for name in ["a", "b", "c"] {
         open(&leases, name).await;
     }
-    leases.release().await;
+    leases.close_all().await;
     assert_eq!(fake.calls()[3..], ["close c", "close b", "close a"]);
 }
 
-/// Equal private bytes are two leases all the same.
+/// Two leases with the same private state are still distinct.
 #[tokio::test]
-async fn closes_once_who_ever_asks() {
+async fn concurrent_callers_close_each_lease_once() {
     let (fake, leases) = leases(Fake {
-        close: Ending::Late(LIMIT / 4),
+        close: Outcome::Delayed(TIMEOUT / 4),
         ..Fake::default()
     });
     let token = open(&leases, "a").await;
     open(&leases, "a").await;
     let close = || leases.close("session", &token);
-    tokio::join!(leases.release(), close(), leases.release(), close());
+    tokio::join!(leases.close_all(), close(), leases.close_all(), close());
     assert_eq!(close().await, []);
     assert_eq!(fake.calls()[2..], ["close a", "close a"]);
 }
 
 #[tokio::test]
-async fn opens_nothing_after_the_release() {
+async fn open_fails_after_close_all() {
     let (fake, leases) = leases(Fake::default());
-    leases.release().await;
+    leases.close_all().await;
     assert!(leases.open("session", Map::new()).await.is_err());
     assert_eq!(fake.calls(), [""; 0]);
 }
 
 #[tokio::test]
-async fn closes_what_opens_during_the_release() {
+async fn closes_a_lease_opened_during_close_all() {
     let (fake, leases) = leases(Fake {
-        open: Ending::Late(LIMIT / 2),
+        open: Outcome::Delayed(TIMEOUT / 2),
         ..Fake::default()
     });
     let opening = leases.open("session", Map::new());
-    let release = async {
-        tokio::time::sleep(LIMIT / 4).await;
-        leases.release().await;
+    let close_all = async {
+        tokio::time::sleep(TIMEOUT / 4).await;
+        leases.close_all().await;
         fake.calls()
     };
-    let (opened, calls) = tokio::join!(opening, release);
+    let (opened, calls) = tokio::join!(opening, close_all);
     assert!(opened.is_err());
     assert_eq!(calls, ["open none", "close none"]);
 }
@@ -100,7 +100,7 @@ async fn closes_what_opens_during_the_release() {
 #[tokio::test]
 async fn a_failed_renewal_keeps_the_lease_and_warns_at_its_close() {
     let (fake, leases) = leases(Fake {
-        renew: Ending::Failure,
+        renew: Outcome::Failure,
         ..Fake::default()
     });
     let token = open(&leases, "a").await;
@@ -117,8 +117,12 @@ async fn a_failed_renewal_keeps_the_lease_and_warns_at_its_close() {
 }
 
 #[tokio::test]
-async fn a_close_that_fails_counts_all_the_same() {
-    for close in [Ending::Failure, Ending::Panic, Ending::Late(LONGER)] {
+async fn a_failed_close_is_not_retried() {
+    for close in [
+        Outcome::Failure,
+        Outcome::Panic,
+        Outcome::Delayed(OVER_TIMEOUT),
+    ] {
         let (fake, leases) = leases(Fake {
             close,
             ..Fake::default()
@@ -128,7 +132,7 @@ async fn a_close_that_fails_counts_all_the_same() {
         assert_eq!(diagnostics.len(), 1);
         assert_eq!(diagnostics[0].severity, Severity::Error);
         assert!(!diagnostics[0].to_string().contains("secret"));
-        leases.release().await;
+        leases.close_all().await;
         assert_eq!(fake.calls(), ["open a", "close a"]);
     }
 }
@@ -136,12 +140,12 @@ async fn a_close_that_fails_counts_all_the_same() {
 #[tokio::test]
 async fn closes_in_spite_of_a_renewal_that_hangs() {
     let (fake, leases) = leases(Fake {
-        renew: Ending::Late(LONGER),
+        renew: Outcome::Delayed(OVER_TIMEOUT),
         ..Fake::default()
     });
     let token = open(&leases, "a").await;
     let close = async {
-        tokio::time::sleep(LIMIT / 4).await;
+        tokio::time::sleep(TIMEOUT / 4).await;
         leases.close("session", &token).await
     };
     let (renewed, closed) = tokio::join!(leases.renew("session", &token), close);
@@ -151,43 +155,46 @@ async fn closes_in_spite_of_a_renewal_that_hangs() {
 }
 
 #[tokio::test]
-async fn refuses_a_token_of_nobody() {
+async fn rejects_a_malformed_token() {
     let (fake, leases) = leases(Fake::default());
-    assert_eq!(leases.close("session", b"short").await, [foreign_token()]);
+    assert_eq!(
+        leases.close("session", b"short").await,
+        [unknown_lease_error()]
+    );
     let renewed = leases.renew("session", b"short").await;
     assert_eq!(renewed.token, b"short");
-    assert_eq!(renewed.diagnostics, [foreign_token()]);
+    assert_eq!(renewed.diagnostics, [unknown_lease_error()]);
     assert_eq!(fake.calls(), [""; 0]);
 }
 
 #[tokio::test]
-async fn waits_only_once_for_what_hangs() {
+async fn waits_only_once_for_a_hanging_open() {
     let (fake, leases) = leases(Fake {
-        open: Ending::Late(10 * LIMIT),
+        open: Outcome::Delayed(10 * TIMEOUT),
         ..Fake::default()
     });
     let hanging = Arc::clone(&leases);
     let opening = tokio::spawn(async move { hanging.open("session", Map::new()).await.is_err() });
-    tokio::time::sleep(LIMIT / 4).await;
-    leases.release().await;
+    tokio::time::sleep(TIMEOUT / 4).await;
+    leases.close_all().await;
     let start = std::time::Instant::now();
-    leases.release().await;
-    assert!(start.elapsed() < LIMIT / 2);
+    leases.close_all().await;
+    assert!(start.elapsed() < TIMEOUT / 2);
     assert_eq!(fake.calls(), ["open none"]);
-    // A process that still lives then closes it.
-    assert!(opening.await.expect("an end"));
+    // If the process is still running when the open finishes, it closes the lease.
+    assert!(opening.await.expect("the task finishes"));
     assert_eq!(fake.calls(), ["open none", "close none"]);
 }
 
 #[test]
-fn no_time_makes_the_client_renew_without_a_pause() {
+fn renewal_time_is_never_immediate_or_out_of_range() {
     let late = SystemTime::now() + Duration::from_secs(60);
     assert_eq!(next_renewal(Some(late)), Some(late));
     assert_eq!(next_renewal(None), None);
-    let soon = SystemTime::now() + SHORTEST_DELAY;
+    let soon = SystemTime::now() + MINIMUM_RENEWAL_DELAY;
     assert!(next_renewal(Some(SystemTime::UNIX_EPOCH)) >= Some(soon));
     for beyond in [
-        LAST_TIME + Duration::from_secs(1),
+        MAXIMUM_TIMESTAMP + Duration::from_secs(1),
         Duration::from_secs(i64::MAX as u64),
     ] {
         assert_eq!(next_renewal(Some(SystemTime::UNIX_EPOCH + beyond)), None);

@@ -8,20 +8,20 @@ use tonic::{Request, Response, Status};
 use crate::leases::Leases;
 use crate::proto::plugin::{Empty, grpc_controller_server::GrpcController};
 
-/// Ends the plugin when the client says so.
+/// Shuts the plugin down at the client's request.
 pub(crate) struct Controller {
     pub(crate) leases: Arc<Leases>,
-    pub(crate) end: Arc<Notify>,
+    pub(crate) shutdown: Arc<Notify>,
 }
 
 #[tonic::async_trait]
 impl GrpcController for Controller {
-    /// Releases before it answers: the client waits for the answer without a limit,
-    /// but kills the process 2 s after it.
+    /// Closes all leases before responding. The client waits indefinitely for the response, but
+    /// kills the process 2 s after it.
     async fn shutdown(&self, _: Request<Empty>) -> Result<Response<Empty>, Status> {
         let leases = Arc::clone(&self.leases);
-        super::provider::to_the_end(async move { leases.release().await }).await?;
-        self.end.notify_one();
+        super::provider::run_to_completion(async move { leases.close_all().await }).await?;
+        self.shutdown.notify_one();
         Ok(Response::new(Empty {}))
     }
 }

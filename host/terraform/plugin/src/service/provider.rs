@@ -19,11 +19,11 @@ use crate::proto::tfplugin6::{
 };
 use crate::resources::{EphemeralResources, ResourceType};
 use crate::schema::{Types, empty};
-use crate::value::{Config, opened, undecided};
+use crate::value::{Config, encode_deferred, encode_opened};
 
-type Answer<T> = Result<Response<T>, Status>;
+type RpcResult<T> = Result<Response<T>, Status>;
 
-/// A provider without a configuration, of ephemeral resources only.
+/// A provider that has only ephemeral resources, and no configuration of its own.
 #[derive(Clone)]
 pub(crate) struct Provider {
     resources: Arc<dyn EphemeralResources>,
@@ -47,15 +47,15 @@ impl Provider {
     }
 
     async fn types(&self) -> Result<&Types, Vec<Diagnostic>> {
-        let ask = || async {
+        let load = || async {
             let resources = Arc::clone(&self.resources);
             let types = blocking(move || resources.types()).await?;
             Ok(Types::new(&self.options.provider_name, types))
         };
-        self.types.get_or_try_init(ask).await
+        self.types.get_or_try_init(load).await
     }
 
-    /// The type of that full name.
+    /// Finds a type by its full name, which includes the provider's prefix.
     async fn resource_type(&self, full_name: &str) -> Result<&ResourceType, Vec<Diagnostic>> {
         self.types().await?.find(full_name).ok_or_else(|| {
             let summary = format!("Unknown ephemeral resource `{full_name}`");
@@ -83,10 +83,10 @@ impl Provider {
         if !config.unknown().is_empty() {
             let client = request.client_capabilities;
             if !client.is_some_and(|client| client.deferral_allowed) {
-                return Err(config.unknown().iter().map(not_known).collect());
+                return Err(config.unknown().iter().map(unknown_value_error).collect());
             }
             return Ok(open_resource::Response {
-                result: Some(undecided(attributes, &config)?),
+                result: Some(encode_deferred(attributes, &config)?),
                 deferred: Some(Deferred {
                     reason: Reason::ResourceConfigUnknown.into(),
                 }),
@@ -94,7 +94,7 @@ impl Provider {
             });
         }
         let lease = self.leases.open(name, config.known().clone()).await?;
-        match opened(attributes, &config, &lease.values) {
+        match encode_opened(attributes, &config, &lease.values) {
             Ok(object) => Ok(open_resource::Response {
                 renew_at: lease.renew_at.map(Into::into),
                 result: Some(object),
@@ -102,7 +102,7 @@ impl Provider {
                 ..Default::default()
             }),
             Err(mut diagnostics) => {
-                // The client closes nothing whose open failed.
+                // The client does not close a resource whose open failed.
                 diagnostics.extend(self.leases.close(name, &lease.token).await);
                 Err(diagnostics)
             }
@@ -137,7 +137,10 @@ impl Provider {
 
 #[tonic::async_trait]
 impl provider_server::Provider for Provider {
-    async fn get_provider_schema(&self, _: Request<schema::Request>) -> Answer<schema::Response> {
+    async fn get_provider_schema(
+        &self,
+        _: Request<schema::Request>,
+    ) -> RpcResult<schema::Response> {
         let mut response = schema::Response {
             provider: Some(empty()),
             ..schema::Response::default()
@@ -152,21 +155,21 @@ impl provider_server::Provider for Provider {
     async fn validate_provider_config(
         &self,
         _: Request<validate::Request>,
-    ) -> Answer<validate::Response> {
+    ) -> RpcResult<validate::Response> {
         Ok(Response::new(validate::Response::default()))
     }
 
     async fn configure_provider(
         &self,
         _: Request<configure::Request>,
-    ) -> Answer<configure::Response> {
+    ) -> RpcResult<configure::Response> {
         Ok(Response::new(configure::Response::default()))
     }
 
     async fn validate_ephemeral_resource_config(
         &self,
         request: Request<validate_resource::Request>,
-    ) -> Answer<validate_resource::Response> {
+    ) -> RpcResult<validate_resource::Response> {
         let found = self.validate(request.into_inner()).await;
         let diagnostics = to_wire(found.unwrap_or_else(|failure| failure));
         Ok(Response::new(validate_resource::Response { diagnostics }))
@@ -175,9 +178,9 @@ impl provider_server::Provider for Provider {
     async fn open_ephemeral_resource(
         &self,
         request: Request<open_resource::Request>,
-    ) -> Answer<open_resource::Response> {
+    ) -> RpcResult<open_resource::Response> {
         let provider = self.clone();
-        to_the_end(async move {
+        run_to_completion(async move {
             let result = provider.open(request.into_inner()).await;
             result.unwrap_or_else(|diagnostics| open_resource::Response {
                 diagnostics: to_wire(diagnostics),
@@ -190,49 +193,49 @@ impl provider_server::Provider for Provider {
     async fn renew_ephemeral_resource(
         &self,
         request: Request<renew::Request>,
-    ) -> Answer<renew::Response> {
+    ) -> RpcResult<renew::Response> {
         let provider = self.clone();
-        to_the_end(async move { provider.renew(request.into_inner()).await }).await
+        run_to_completion(async move { provider.renew(request.into_inner()).await }).await
     }
 
     async fn close_ephemeral_resource(
         &self,
         request: Request<close::Request>,
-    ) -> Answer<close::Response> {
+    ) -> RpcResult<close::Response> {
         let provider = self.clone();
-        to_the_end(async move {
+        run_to_completion(async move {
             let diagnostics = to_wire(provider.close(request.into_inner()).await);
             close::Response { diagnostics }
         })
         .await
     }
 
-    /// The user has interrupted the run. The client may never close what is open.
-    async fn stop_provider(&self, _: Request<stop::Request>) -> Answer<stop::Response> {
+    /// Called when the user interrupts the run. The client may then never close the open leases.
+    async fn stop_provider(&self, _: Request<stop::Request>) -> RpcResult<stop::Response> {
         let leases = Arc::clone(&self.leases);
-        to_the_end(async move {
-            leases.release().await;
+        run_to_completion(async move {
+            leases.close_all().await;
             stop::Response::default()
         })
         .await
     }
 }
 
-/// Runs a call on when the client no longer waits for it.
+/// Runs `call` in its own task, so that it completes even if the client cancels the request.
 ///
 /// # Errors
 ///
-/// When it panics: a bug of this crate.
-pub(super) async fn to_the_end<T: Send + 'static>(
+/// If the call panics, which is a bug in this crate.
+pub(super) async fn run_to_completion<T: Send + 'static>(
     call: impl Future<Output = T> + Send + 'static,
-) -> Answer<T> {
+) -> RpcResult<T> {
     let result = tokio::spawn(call).await;
     result
         .map(Response::new)
         .map_err(|_| Status::internal("the call failed unexpectedly"))
 }
 
-fn not_known(attribute: &String) -> Diagnostic {
+fn unknown_value_error(attribute: &String) -> Diagnostic {
     Diagnostic::error(
         "The configuration is not known yet",
         "The resource can be opened only when all its arguments are known.",

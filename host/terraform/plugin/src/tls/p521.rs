@@ -43,7 +43,7 @@ impl SignatureVerificationAlgorithm for EcdsaP521 {
 mod tests {
     use super::*;
 
-    /// Made by OpenSSL 3.0.19.
+    /// Generated with OpenSSL 3.0.19.
     const PUBLIC_KEY: &str = "\
         BAATvxdVRi8M6ZTZhLVMeYIgUG70Q1cGj+Vnx+XqXvDpdsOe4J4+mGvqtLF4AWc/C1IO28iU1An5 \
         bSkERTYW/XTDxAHT0wBgC0bShgmys0Y2tahtceBZOwszVKkkvgK6JevLHW/9GXV6uo37rqK7VEDY \
@@ -54,7 +54,7 @@ mod tests {
         FrjiH64QIwDceexMRmXgXf2BRxgvD5D9";
 
     #[test]
-    fn verifies_what_openssl_signed() {
+    fn verifies_an_openssl_signature() {
         let (key, signature) = (decode(PUBLIC_KEY), decode(SIGNATURE));
         assert!(
             EcdsaP521

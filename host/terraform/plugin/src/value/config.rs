@@ -9,7 +9,7 @@ use crate::diagnostic::Diagnostic;
 use crate::proto::tfplugin6::DynamicValue;
 use crate::resources::Attribute;
 
-/// Why a configuration cannot be read.
+/// A configuration cannot be decoded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DecodeError {
     #[error("the configuration is neither MessagePack nor JSON")]
@@ -27,8 +27,8 @@ impl From<DecodeError> for Vec<Diagnostic> {
     }
 }
 
-/// The attributes of a configuration, as they came: what is configured has to come
-/// back unchanged in the result.
+/// A decoded configuration. It keeps the original values, because the result must repeat configured
+/// attributes unchanged.
 pub(crate) struct Config {
     values: HashMap<String, rmpv::Value>,
     json: Map<String, Json>,
@@ -38,7 +38,7 @@ pub(crate) struct Config {
 impl Config {
     /// # Errors
     ///
-    /// When it is not an object of attributes of their types.
+    /// If the value is malformed or not an object, or an attribute has the wrong type.
     pub(crate) fn decode(
         value: Option<&DynamicValue>,
         attributes: &[Attribute],
@@ -78,7 +78,7 @@ impl Config {
         &self.unknown
     }
 
-    /// The attribute's value as it came, null if it is not set.
+    /// The attribute's value as the client sent it, or null if it is not set.
     pub(super) fn as_sent(&self, name: &str) -> rmpv::Value {
         self.values.get(name).cloned().unwrap_or(rmpv::Value::Nil)
     }
@@ -124,8 +124,8 @@ fn from_json_text(
     given.collect()
 }
 
-/// Any extension stands for an unknown value, with or without what is known about
-/// it. One unknown element makes the attribute unknown.
+/// Every MessagePack extension encodes an unknown value, with or without refinements. One unknown
+/// element makes the whole attribute unknown.
 fn is_unknown(value: &rmpv::Value) -> bool {
     match value {
         rmpv::Value::Ext(..) => true,

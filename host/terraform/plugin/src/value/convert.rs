@@ -1,13 +1,14 @@
-//! Between JSON and MessagePack, by the type of the attribute.
+//! Converts between JSON and MessagePack, according to the attribute's type.
 //!
-//! Source of the encoding: Terraform's `object-wire-format.md`. Numbers that no
-//! binary number holds exactly travel as decimal strings.
+//! Terraform's `object-wire-format.md` defines the encoding. Numbers without an exact binary
+//! representation are sent as decimal strings.
 
 use serde_json::{Number, Value as Json};
 
 use crate::resources::AttributeType;
 
-/// A known value as JSON; `None` if it is not of that type. Nil is of every type.
+/// Converts a known value to JSON, or returns `None` if it is not of type `kind`. Nil is valid for
+/// every type.
 pub(super) fn to_json(value: &rmpv::Value, kind: AttributeType) -> Option<Json> {
     let element = |value| to_json(value, AttributeType::String);
     match (kind, value) {
@@ -34,7 +35,8 @@ fn number(value: &rmpv::Value) -> Option<Number> {
             .or_else(|| integer.as_i64().map(Number::from)),
         rmpv::Value::F32(float) => Number::from_f64((*float).into()),
         rmpv::Value::F64(float) => Number::from_f64(*float),
-        // Exactly if it fits, else the nearest: JSON numbers end there.
+        // Exact if it fits an `i64`. Otherwise use the nearest `f64`, because a JSON `Number` has
+        // no arbitrary precision.
         rmpv::Value::String(decimal) => {
             let decimal = decimal.as_str()?;
             let integer = decimal.parse::<i64>().map(Number::from);
@@ -46,7 +48,8 @@ fn number(value: &rmpv::Value) -> Option<Number> {
     }
 }
 
-/// A value for the wire; `None` if it is not of that type. Null is of every type.
+/// Converts JSON to MessagePack, or returns `None` if it is not of type `kind`. Null is valid for
+/// every type.
 pub(super) fn from_json(value: &Json, kind: AttributeType) -> Option<rmpv::Value> {
     let element = |value| from_json(value, AttributeType::String);
     match (kind, value) {

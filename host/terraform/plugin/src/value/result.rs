@@ -1,7 +1,7 @@
-//! The object that opening a resource gives to the client.
+//! Encodes the result of opening a resource.
 //!
-//! In MessagePack, not in JSON: a number that was configured comes back with all
-//! its digits, and an unknown value can be said.
+//! The result uses MessagePack rather than JSON, so that configured numbers round-trip exactly and
+//! unknown values can be represented.
 
 use serde_json::{Map, Value as Json};
 
@@ -11,27 +11,25 @@ use crate::diagnostic::Diagnostic;
 use crate::proto::tfplugin6::DynamicValue;
 use crate::resources::{Attribute, Role};
 
-/// An unknown value without anything known about it: in the bytes that go-cty has for
-/// it, an extension of type 0 with one zero.
+/// An unknown value without refinements, as go-cty encodes it: extension type 0 with one zero byte.
 fn unknown() -> rmpv::Value {
     rmpv::Value::Ext(0, vec![0])
 }
 
-/// What is wrong with the values that a program gave.
-fn wrong(detail: &str) -> Vec<Diagnostic> {
+fn invalid_values(detail: &str) -> Vec<Diagnostic> {
     vec![Diagnostic::error(
         "The provider returned invalid values",
         detail,
     )]
 }
 
-/// Every attribute: what is configured as it came, what is computed from `values`,
-/// the rest null.
+/// Encodes every attribute. Configured ones are repeated as sent, computed ones come from `values`,
+/// and the rest are null.
 ///
 /// # Errors
 ///
-/// When `values` does not agree with the schema.
-pub(crate) fn opened(
+/// If `values` does not match the schema.
+pub(crate) fn encode_opened(
     attributes: &[Attribute],
     config: &Config,
     values: &Map<String, Json>,
@@ -42,26 +40,27 @@ pub(crate) fn opened(
             .any(|a| a.role == Role::Computed && a.name == name)
     };
     if let Some(name) = values.keys().find(|name| !is_computed(name)) {
-        return Err(wrong(&format!(
+        return Err(invalid_values(&format!(
             "`{name}` is not a computed attribute of its schema"
         )));
     }
     object(attributes, |attribute| {
         let name = &attribute.name;
         match values.get(name) {
-            Some(value) => from_json(value, attribute.kind)
-                .ok_or_else(|| wrong(&format!("`{name}` does not have the type in its schema"))),
+            Some(value) => from_json(value, attribute.kind).ok_or_else(|| {
+                invalid_values(&format!("`{name}` does not have the type in its schema"))
+            }),
             None => Ok(config.as_sent(name)),
         }
     })
 }
 
-/// The object of a deferred resource: all that is not configured is unknown.
+/// Encodes the result of a deferred resource, in which all computed attributes are unknown.
 ///
 /// # Errors
 ///
 /// When it cannot be encoded.
-pub(crate) fn undecided(
+pub(crate) fn encode_deferred(
     attributes: &[Attribute],
     config: &Config,
 ) -> Result<DynamicValue, Vec<Diagnostic>> {
@@ -81,7 +80,7 @@ fn object(
     let entries: Vec<_> = attributes.iter().map(entry).collect::<Result<_, _>>()?;
     let mut msgpack = Vec::new();
     rmpv::encode::write_value(&mut msgpack, &rmpv::Value::Map(entries))
-        .map_err(|_| wrong("the values exceed the message size limit"))?;
+        .map_err(|_| invalid_values("the values exceed the message size limit"))?;
     Ok(DynamicValue {
         msgpack,
         json: Vec::new(),

@@ -1,21 +1,21 @@
-//! What terraform made the fake provider do.
+//! The fake provider's call log.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// The lines of the file of calls, in order.
+/// The lines of the call log, in order.
 #[derive(Debug)]
 pub(crate) struct Calls(Vec<String>);
 
 impl Calls {
-    /// Of a file that may not be there yet.
+    /// Reads the log. A missing file counts as empty.
     pub(crate) fn read(path: &Path) -> Self {
         let text = fs::read_to_string(path).unwrap_or_default();
         Self(text.lines().map(str::to_owned).collect())
     }
 
-    /// What follows the verb in each of its lines.
+    /// The arguments of each line that starts with `verb`.
     pub(crate) fn of(&self, verb: &str) -> Vec<&str> {
         let lines = self.0.iter().filter_map(|line| line.split_once(' '));
         lines
@@ -28,7 +28,7 @@ impl Calls {
         self.of(verb).len()
     }
 
-    /// The processes of the provider.
+    /// The IDs of the provider's processes.
     pub(crate) fn processes(&self) -> Vec<u32> {
         let ids = self.of("start").into_iter();
         ids.map(|id| id.parse().expect("a process")).collect()
@@ -42,7 +42,7 @@ impl Calls {
             .collect()
     }
 
-    /// Every lease that was opened was closed, all were closed once.
+    /// Asserts that every opened lease was closed exactly once, and that no other lease was closed.
     #[track_caller]
     pub(crate) fn assert_closed_once(&self) {
         let mut closes: BTreeMap<&str, i32> = BTreeMap::new();

@@ -9,7 +9,7 @@ fn session(fail: &str) -> Fixture {
 }
 
 #[track_caller]
-fn plan_fails_saying(fail: &str, message: &str) {
+fn assert_plan_fails_with(fail: &str, message: &str) {
     let client = session(fail);
     let run = client.run(&["plan"]).expect_failure();
     assert!(run.output().contains(message), "{run:?}");
@@ -18,30 +18,30 @@ fn plan_fails_saying(fail: &str, message: &str) {
 
 #[test]
 fn an_invalid_configuration_fails_the_plan() {
-    plan_fails_saying("validate", "In validate.");
+    assert_plan_fails_with("validate", "In validate.");
 }
 
 #[test]
 fn a_failed_open_fails_the_plan() {
-    plan_fails_saying("open", "In open.");
+    assert_plan_fails_with("open", "In open.");
 }
 
 #[test]
 fn a_panic_fails_the_plan_like_an_error() {
-    plan_fails_saying("panic", "The provider failed unexpectedly");
+    assert_plan_fails_with("panic", "The provider failed unexpectedly");
 }
 
 #[test]
-fn wrong_values_fail_the_plan_and_close() {
-    plan_fails_saying("values", "The provider returned invalid values");
+fn invalid_values_fail_the_plan_and_close_the_lease() {
+    assert_plan_fails_with("values", "The provider returned invalid values");
 }
 
 #[test]
 fn a_failed_close_fails_the_plan() {
-    plan_fails_saying("close", "In close.");
+    assert_plan_fails_with("close", "In close.");
 }
 
-/// Terraform closes nothing then: the plugin does, and is given the time.
+/// Terraform closes no leases in this case, so the plugin does, and the client waits for it.
 #[test]
 fn a_failed_consumer_leaves_nothing_open() {
     let client = Fixture::new(

@@ -50,21 +50,21 @@ impl Fixture {
         Calls::read(&self.home().join("calls"))
     }
 
-    /// Waits until the provider was called like this.
+    /// Waits until the call log has at least `count` lines for `verb`.
     #[track_caller]
     pub(crate) fn wait_for_call(&self, verb: &str, count: usize) {
         let called = || self.calls().count(verb) >= count;
         assert!(eventually(called), "no {verb}: {:#?}", self.calls());
     }
 
-    /// Each lease was closed once, no process is left, no socket.
+    /// Asserts that each lease was closed once, and that no process or socket remains.
     #[track_caller]
     pub(crate) fn assert_nothing_left(&self) {
         let processes = self.calls().processes();
-        let ended = || !processes.iter().any(|process| lives(*process));
+        let ended = || !processes.iter().any(|process| is_running(*process));
         assert!(
             eventually(ended),
-            "the provider lives on: {:#?}",
+            "the provider is still running: {:#?}",
             self.calls()
         );
         self.calls().assert_closed_once();
@@ -75,8 +75,8 @@ impl Fixture {
     }
 }
 
-/// A process that has ended may wait for its parent to notice.
-fn lives(process: u32) -> bool {
+/// A zombie, which has exited but was not yet reaped, does not count as running.
+fn is_running(process: u32) -> bool {
     let Ok(stat) = fs::read_to_string(format!("/proc/{process}/stat")) else {
         return false;
     };

@@ -1,4 +1,4 @@
-//! Runs that somebody ends.
+//! Runs that are interrupted or killed.
 
 use crate::fixture::Fixture;
 
@@ -56,11 +56,11 @@ fn an_interrupted_apply_leaves_nothing_open() {
     let run = running.finish().expect_failure();
     assert!(!run.output().contains("plugin"), "{run:?}");
     client.assert_nothing_left();
-    // The plan's were closed by terraform, in an order of its own.
+    // Terraform closed the plan's two leases in an order of its own choosing.
     assert_eq!(client.calls().closed_names()[2..], ["second", "first"]);
 }
 
-/// The call cannot be stopped, but the process ends without it.
+/// The call cannot be cancelled, but the process exits without waiting for it to finish.
 #[test]
 fn an_open_that_hangs_ends_with_the_run() {
     let client = Fixture::new(
@@ -106,7 +106,7 @@ fn a_killed_apply_leaves_nothing_open() {
     assert_eq!(client.calls().count("close"), 4);
 }
 
-/// A closed terminal ends terraform without a word to its plugins.
+/// Closing the terminal ends Terraform without a shutdown request to its plugins.
 #[test]
 fn a_lost_terminal_leaves_nothing_open() {
     let client = Fixture::new(SLOW_APPLY);

@@ -1,6 +1,6 @@
 //! `tofu` or `terraform` runs the fake provider in `examples/`.
 //!
-//! However a run ends: each lease was closed once, no process is left, no socket.
+//! However a run ends, each lease must be closed once, and no process or socket may remain.
 
 mod calls;
 mod fixture;

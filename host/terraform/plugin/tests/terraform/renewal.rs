@@ -22,12 +22,12 @@ resource "terraform_data" "consumer" {{
 }
 
 #[test]
-fn a_slow_apply_renews_and_closes_the_newest() {
+fn a_slow_apply_renews_and_closes_with_the_latest_state() {
     let client = client("nothing");
     client.apply().expect_success();
     let calls = client.calls();
     assert_eq!(calls.count("renew"), 2, "{calls:#?}");
-    // Of the plan, then of the apply: its close knows the second renewal.
+    // The first close is the plan's. The second is the apply's, with the second renewal's state.
     let closes = calls.of("close");
     assert!(closes[0].ends_with(" 0"), "{closes:?}");
     assert!(closes[1].ends_with(" 2"), "{closes:?}");

@@ -1,8 +1,8 @@
-//! Runs in which all goes well.
+//! Successful runs.
 
 use crate::fixture::Fixture;
 
-/// Every kind of attribute, and a consumer that writes down what it gets.
+/// Every attribute type, and a consumer that writes the values to files.
 const CONFIGURATION: &str = r#"
 variable "hosts" {
   default = ["a", "b"]
@@ -57,7 +57,7 @@ fn plan_opens_and_closes() {
 }
 
 #[test]
-fn apply_brings_the_value_to_its_consumer() {
+fn apply_passes_the_value_to_its_consumer() {
     let client = Fixture::new(CONFIGURATION);
     let run = client.apply().expect_success();
     assert_eq!(client.calls().count("opened"), 2);

@@ -1,11 +1,11 @@
-//! Calls as the client makes them, without a connection.
+//! Calls the service as the client would, but without a connection.
 
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use super::*;
-use crate::fake::{Ending, Fake};
+use crate::fake::{Fake, Outcome};
 use crate::proto::tfplugin6::deferred::Reason;
 use crate::proto::tfplugin6::provider_server::Provider as _;
 use crate::proto::tfplugin6::{ClientCapabilities, DynamicValue};
@@ -42,7 +42,7 @@ const NAMED: &[u8] = b"\x81\xa4name\xa1n";
 const NAME_UNKNOWN: &[u8] = b"\x81\xa4name\xd4\x00\x00";
 
 #[tokio::test]
-async fn answers_every_attribute() {
+async fn result_contains_every_attribute() {
     for (token, sent) in [
         (json!("t"), &b"\x82\xa4name\xa1n\xa5token\xa1t"[..]),
         (Value::Null, &b"\x82\xa4name\xa1n\xa5token\xc0"[..]),
@@ -58,7 +58,7 @@ async fn answers_every_attribute() {
 }
 
 #[tokio::test]
-async fn closes_at_once_what_gave_wrong_values() {
+async fn invalid_values_close_the_lease_immediately() {
     let (fake, provider) = provider(Fake {
         token: json!(1),
         ..Fake::default()
@@ -73,7 +73,7 @@ async fn closes_at_once_what_gave_wrong_values() {
 }
 
 #[tokio::test]
-async fn defers_what_is_not_known_if_the_client_can() {
+async fn defers_unknown_configuration_if_the_client_allows() {
     let (fake, provider) = provider(Fake::default());
     let response = open(&provider, NAME_UNKNOWN, true).await;
     let reason = response.deferred.expect("deferred").reason;
@@ -91,7 +91,7 @@ async fn defers_what_is_not_known_if_the_client_can() {
 }
 
 #[tokio::test]
-async fn validates_what_is_known() {
+async fn validates_only_known_attributes() {
     let (fake, provider) = provider(Fake::default());
     for msgpack in [NAMED, NAME_UNKNOWN] {
         let request = validate_resource::Request {
@@ -116,9 +116,9 @@ async fn validates_what_is_known() {
 }
 
 #[tokio::test]
-async fn a_panic_is_a_diagnostic_without_its_text() {
+async fn panic_becomes_a_diagnostic_without_its_message() {
     let (_, provider) = provider(Fake {
-        open: Ending::Panic,
+        open: Outcome::Panic,
         ..Fake::default()
     });
     let response = open(&provider, NAMED, false).await;
@@ -130,9 +130,9 @@ async fn a_panic_is_a_diagnostic_without_its_text() {
 }
 
 #[tokio::test]
-async fn a_panic_in_the_types_is_a_diagnostic_of_the_schema() {
+async fn panic_in_types_becomes_a_schema_diagnostic() {
     let (_, provider) = provider(Fake {
-        types: Ending::Panic,
+        types: Outcome::Panic,
         ..Fake::default()
     });
     let response = provider
@@ -143,7 +143,7 @@ async fn a_panic_in_the_types_is_a_diagnostic_of_the_schema() {
 }
 
 #[tokio::test]
-async fn says_every_type_with_its_prefix() {
+async fn schema_lists_types_with_the_provider_prefix() {
     let (_, provider) = provider(Fake::default());
     let response = provider
         .get_provider_schema(Request::new(schema::Request {}))
@@ -160,7 +160,7 @@ async fn says_every_type_with_its_prefix() {
 }
 
 #[tokio::test]
-async fn stopping_closes_and_opens_no_more() {
+async fn stop_closes_leases_and_refuses_new_opens() {
     let (fake, provider) = provider(Fake::default());
     let opened = open(&provider, NAMED, false).await;
     let stopped = provider.stop_provider(Request::new(stop::Request {})).await;

@@ -1,11 +1,11 @@
-//! Configurations in the bytes that terraform sends.
+//! Decodes configurations in Terraform's wire format.
 
 use serde_json::json;
 
 use super::*;
 use crate::resources::{AttributeType, Role};
 
-/// cty's unknown value, without and with what is known about it.
+/// cty's unknown value, and the extension type of an unknown value with refinements.
 const UNKNOWN: rmpv::Value = rmpv::Value::Ext(0, Vec::new());
 const REFINED: i8 = 12;
 
@@ -89,7 +89,7 @@ fn reads_numbers_of_every_encoding() {
 }
 
 #[test]
-fn names_unknown_attributes() {
+fn lists_unknown_attributes() {
     let refined = rmpv::Value::Ext(REFINED, vec![0x81, 0x01, 0xc2]);
     let config = decode(&object(&[
         ("name", UNKNOWN),
@@ -127,7 +127,7 @@ fn reads_json() {
 }
 
 #[test]
-fn refuses_what_is_not_a_configuration() {
+fn rejects_malformed_configurations() {
     assert_eq!(
         failure(Config::decode(None, &attributes())),
         DecodeError::Malformed
@@ -149,7 +149,7 @@ fn refuses_what_is_not_a_configuration() {
 
 #[test]
 fn survives_deep_nesting() {
-    // An array of one array of one array…
+    // Arrays of one element, nested about a million levels deep.
     let deep = decode_bytes(vec![0x91; 1 << 20]);
     assert_eq!(failure(deep), DecodeError::Malformed);
 }
