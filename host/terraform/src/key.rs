@@ -1,4 +1,5 @@
-//! `keyhost_key`: the key of a configured key provider, which stays the same.
+//! The `keyhost_key` resource, which returns a key provider's key. The key is the same in every
+//! run.
 
 use keyhost::ephemeral::EphemeralResources;
 use keyhost_config::reference::Address;
@@ -57,14 +58,15 @@ pub(crate) fn open(
         Diagnostic::error("Cannot get the key", error.to_string()).about(PROVIDER)
     })?;
     let encodings = [("hex", Encoding::Hex), ("base64", Encoding::Base64)];
-    let values = encodings.map(|(name, encoding)| (name.to_owned(), text(&encode(&key, encoding))));
+    let values = encodings
+        .map(|(name, encoding)| (name.to_owned(), secret_to_json(&encode(&key, encoding))));
     Ok(Opened {
         values: values.into_iter().collect(),
         lease: Lease::default(),
     })
 }
 
-/// A secret text, as the plugin gives it.
-pub(crate) fn text(secret: &Secret) -> Value {
+/// Converts a secret to a JSON string for Terraform.
+pub(crate) fn secret_to_json(secret: &Secret) -> Value {
     String::from_utf8_lossy(secret.expose()).into()
 }

@@ -32,23 +32,23 @@ keyhost_secrets::detect_closed_output!();
 
 fn main() -> ExitCode {
     keyhost_secrets::process::harden();
-    let done = if is_plugin_start() {
+    let result = if is_plugin_start() {
         let mut options = Options::new(PROVIDER);
-        options.log = Box::new(|line| say(&format!("warning: {line}")));
+        options.log = Box::new(|line| log_line(&format!("warning: {line}")));
         serve(Arc::new(Provider::new(config())), options).map_err(|error| error.to_string())
     } else {
-        for_people(env::args().nth(1).as_deref())
+        run_command(env::args().nth(1).as_deref())
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            say(&format!("error: {error}"));
+            log_line(&format!("error: {error}"));
             ExitCode::FAILURE
         }
     }
 }
 
-fn for_people(command: Option<&str>) -> Result<(), String> {
+fn run_command(command: Option<&str>) -> Result<(), String> {
     let text = match command {
         Some("dev-overrides") => overrides::text().map_err(|error| error.to_string())?,
         Some("docs") => Provider::new(config()).reference().map_err(|errors| {
@@ -71,13 +71,13 @@ fn for_people(command: Option<&str>) -> Result<(), String> {
 fn config() -> keyhost::Result<Config> {
     let inputs = Inputs::from_environment(env::vars_os())?;
     let path = config_path()?;
-    let is_found = defaults::named_config().is_none();
+    let is_discovered = defaults::named_config().is_none();
     let module = match path.parent() {
-        _ if is_found => "".as_ref(),
+        _ if is_discovered => "".as_ref(),
         _ if path.is_dir() => &*path,
         parent => parent.unwrap_or(&path),
     };
-    unit::load_config(&path, is_found, &inputs, &workspace::chosen(module))
+    unit::load_config(&path, is_discovered, &inputs, &workspace::chosen(module))
 }
 
 /// The configuration that `keyhost exec` uses for this module.
@@ -89,8 +89,9 @@ fn config_path() -> keyhost::Result<PathBuf> {
     Ok(found.unwrap_or_else(|| defaults::CONFIG.into()))
 }
 
-/// Terraform keeps standard error in its own log, if it keeps one.
-fn say(text: &str) {
+/// Writes to keyhost's log file and to standard error, which Terraform copies to its own log if
+/// logging is enabled.
+fn log_line(text: &str) {
     let _ = writeln!(io::stderr(), "{text}");
     log_file::append(text, |failure| {
         let _ = writeln!(io::stderr(), "warning: {failure}");

@@ -1,11 +1,11 @@
-//! How Terraform finds a plugin that is in no registry.
+//! The `dev_overrides` settings through which Terraform finds a plugin that is in no registry.
 
 use std::{env, io};
 
-/// Settings for Terraform and for a module.
+/// Returns snippets for Terraform's CLI configuration and for a module.
 ///
 /// # Errors
-/// Where the system does not tell where this program is, and where Terraform cannot be told.
+/// If this program's path cannot be determined, or its directory contains a `$`.
 pub(crate) fn text() -> io::Result<String> {
     let program = env::current_exe()?.canonicalize()?;
     let directory = program.parent().unwrap_or(&program).display().to_string();

@@ -1,4 +1,4 @@
-//! Documentation of every type, for people.
+//! Generates the reference documentation of the resource types.
 
 use std::fmt::Write;
 
@@ -6,25 +6,32 @@ use keyhost_terraform_plugin::{Attribute, AttributeType, ResourceType, Role};
 
 use crate::schema::PROVIDER;
 
-/// The types of a configuration, in Markdown.
+/// Renders one Markdown section per type.
 pub(crate) fn reference(types: &[ResourceType]) -> String {
     types.iter().map(page).collect::<Vec<_>>().join("\n")
 }
 
-fn page(described: &ResourceType) -> String {
-    let name = format!("{PROVIDER}_{}", described.name);
+fn page(resource_type: &ResourceType) -> String {
+    let name = format!("{PROVIDER}_{}", resource_type.name);
     let mut text = format!(
         "# {name}\n\n{}\n\n```hcl\nephemeral \"{name}\" \"example\" {{\n",
-        plain(&described.description)
+        escape_markdown(&resource_type.description)
     );
-    let (values, arguments): (Vec<_>, Vec<_>) = described
+    let (values, arguments): (Vec<_>, Vec<_>) = resource_type
         .attributes
         .iter()
-        .partition(|one| one.role == Role::Computed);
-    let required = || arguments.iter().filter(|one| one.role == Role::Required);
-    let width = required().map(|one| one.name.len()).max().unwrap_or(0);
+        .partition(|attribute| attribute.role == Role::Computed);
+    let required = || {
+        arguments
+            .iter()
+            .filter(|attribute| attribute.role == Role::Required)
+    };
+    let width = required()
+        .map(|attribute| attribute.name.len())
+        .max()
+        .unwrap_or(0);
     for argument in required() {
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(text, "  {:width$} = {}", argument.name, example(argument));
     }
     text.push_str("}\n```\n\n| argument | type | |\n|---|---|---|\n");
@@ -51,20 +58,20 @@ fn row(text: &mut String, attribute: &Attribute, remark: &str) {
         "| `{}` | {} | {remark}. {} |",
         attribute.name,
         kind(attribute.kind),
-        plain(&attribute.description)
+        escape_markdown(&attribute.description)
     );
 }
 
-/// A component's text, which is no Markdown.
-fn plain(text: &str) -> String {
-    let mut plain = String::new();
+/// Escapes a component's description, which is plain text.
+fn escape_markdown(text: &str) -> String {
+    let mut escaped = String::new();
     for character in text.chars() {
         if "\\`*_[]<>|&#".contains(character) {
-            plain.push('\\');
+            escaped.push('\\');
         }
-        plain.push(character);
+        escaped.push(character);
     }
-    plain
+    escaped
 }
 
 fn kind(kind: AttributeType) -> &'static str {

@@ -1,4 +1,4 @@
-//! Components, as the plugin serves them.
+//! Serves components as Terraform ephemeral resources.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
@@ -21,34 +21,34 @@ use keyhost_terraform_plugin::{Diagnostic, EphemeralResources, Lease, Opened, Re
 use serde_json::{Map, Value};
 
 use crate::reference::reference;
-use crate::{key, say, schema};
+use crate::{key, log_line, schema};
 
-/// The name of what terraform configures, in messages and for keys.
+/// The name in the address of every resource that Terraform configures. It is used in messages and
+/// for keys.
 const NAME: &str = "terraform";
 
-/// What is served: the ephemeral resource components of a configuration, or what is wrong
-/// with it.
+/// The ephemeral resource components of a configuration, or the error from loading it.
 pub(crate) struct Provider {
     components: Result<Components<'static>, Diagnostic>,
     log: Arc<PluginLog>,
 }
 
-/// Terraform keeps messages in its own log, and shows none: they are kept for the next
-/// error.
+/// Buffers warnings to attach to the next error, because Terraform only logs a plugin's messages
+/// and never shows them.
 #[derive(Default)]
 struct PluginLog(Mutex<Vec<String>>);
 
-/// The most messages that are shown with an error.
-const SHOWN_MESSAGES: usize = 10;
+/// The maximum number of messages attached to an error.
+const MAXIMUM_MESSAGES: usize = 10;
 
 impl LogSink for PluginLog {
     fn record(&self, component: &str, level: Level, message: &str) {
         if level >= Level::Warn {
             let text = format!("{level}: component \"{component}\": {message}");
-            say(&text);
-            let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            if kept.len() < SHOWN_MESSAGES {
-                kept.push(text);
+            log_line(&text);
+            let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            if messages.len() < MAXIMUM_MESSAGES {
+                messages.push(text);
             }
         }
     }
@@ -60,7 +60,7 @@ impl PluginLog {
     }
 }
 
-/// What Terraform keeps for itself in every block.
+/// Names that Terraform reserves in every resource block.
 const RESERVED: [&str; 7] = [
     "connection",
     "count",
@@ -71,13 +71,13 @@ const RESERVED: [&str; 7] = [
     "provisioner",
 ];
 
-type Answer<T> = Result<T, Vec<Diagnostic>>;
+type ProviderResult<T> = Result<T, Vec<Diagnostic>>;
 
 impl Provider {
-    /// A provider over a configuration. What is wrong with one is told as a
-    /// diagnostic, when a resource is asked for.
+    /// Creates a provider. A configuration error is reported later, as a diagnostic in response to
+    /// a request.
     pub(crate) fn new(config: keyhost::Result<Config>) -> Self {
-        let wrong = |error| match error {
+        let config_error = |error| match error {
             Error::Config(error) if error.is_unreadable() => Diagnostic::error(
                 "Missing configuration",
                 format!(
@@ -88,7 +88,7 @@ impl Provider {
             error => Diagnostic::error("Invalid configuration", error.to_string()),
         };
         let log = Arc::new(PluginLog::default());
-        let components = config.map_err(wrong);
+        let components = config.map_err(config_error);
         Self {
             components: components.and_then(|config| self::components(config, Arc::clone(&log))),
             log,
@@ -96,14 +96,14 @@ impl Provider {
     }
 
     /// The documentation of every type, in Markdown.
-    pub(crate) fn reference(&self) -> Answer<String> {
+    pub(crate) fn reference(&self) -> ProviderResult<String> {
         Ok(reference(&self.types()?))
     }
 
-    fn with<T>(
+    fn with_components<T>(
         &self,
         work: impl FnOnce(&Components<'static>) -> Result<T, Diagnostic>,
-    ) -> Answer<T> {
+    ) -> ProviderResult<T> {
         let components = self.components.as_ref().map_err(Clone::clone);
         components.and_then(work).map_err(|mut error| {
             for message in self.log.take() {
@@ -115,11 +115,11 @@ impl Provider {
     }
 }
 
-/// The components of a configuration. Like it, they live as long as the process: what is
-/// loaded and derived serves later calls.
+/// The components and the configuration live as long as the process, so that later calls reuse
+/// loaded components and derived keys.
 fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>, Diagnostic> {
     let config: &'static Config = Box::leak(Box::new(config));
-    let warn = |text: &str| say(&format!("warning: {text}"));
+    let warn = |text: &str| log_line(&format!("warning: {text}"));
     let cache = defaults::cache().map_or_else(Cache::none, |directory| {
         Cache::new(directory, Box::new(warn))
     });
@@ -133,22 +133,24 @@ fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>
     Ok(Components::new(providers, storage))
 }
 
-/// What a type is called in messages, by the component that it is.
+/// The address of the component that implements a resource type.
 fn address(components: &Components<'_>, type_name: &str) -> Result<Address, Diagnostic> {
-    let named = components.components(|name| schema::type_name(name) == type_name);
-    let named = named.map_err(told)?;
-    // The operator's own comes before one of the same type that comes with keyhost.
-    let own = named.iter().find(|component| component.official.is_none());
-    let address = own
-        .or(named.first())
+    let matching = components.components(|name| schema::type_name(name) == type_name);
+    let matching = matching.map_err(to_diagnostic)?;
+    // A configured component takes precedence over a bundled one of the same type.
+    let configured = matching
+        .iter()
+        .find(|component| component.official.is_none());
+    let address = configured
+        .or(matching.first())
         .map(|component| Address::new(PluginKind::EphemeralResource, &component.name, NAME));
     address.ok_or_else(|| Diagnostic::error("Unknown type", "keyhost has no such component."))
 }
 
 impl EphemeralResources for Provider {
-    fn types(&self) -> Answer<Vec<ResourceType>> {
-        self.with(|components| {
-            let mut declared = components.types().map_err(told)?;
+    fn types(&self) -> ProviderResult<Vec<ResourceType>> {
+        self.with_components(|components| {
+            let mut declared = components.types().map_err(to_diagnostic)?;
             declared.sort_by_key(|(component, _)| component.official.is_some());
             let mut types = vec![("", key::resource_type())];
             for (component, descriptor) in &declared {
@@ -156,11 +158,11 @@ impl EphemeralResources for Provider {
                 let new = schema::resource_type(name, descriptor);
                 match types.iter().find(|(_, known)| known.name == new.name) {
                     Some(_) if component.official.is_some() => continue,
-                    Some((other, _)) => return Err(same_type(name, other, &new.name)),
+                    Some((other, _)) => return Err(duplicate_type_error(name, other, &new.name)),
                     None => {}
                 }
                 let mut attributes = new.attributes.iter();
-                let reserved = attributes.find(|one| RESERVED.contains(&one.name.as_str()));
+                let reserved = attributes.find(|attribute| RESERVED.contains(&attribute.name.as_str()));
                 if let Some(reserved) = reserved {
                     let detail = format!(
                         "The component \"{name}\" has an attribute or output named {}, which Terraform reserves.",
@@ -178,24 +180,23 @@ impl EphemeralResources for Provider {
         if type_name == key::TYPE {
             return key::address(config).err().into_iter().collect();
         }
-        // Values that are not known yet are missing here: the rest is judged when
-        // the resource is opened.
+        // Unknown values are missing here, so the other types are validated when they are opened.
         Vec::new()
     }
 
-    fn open(&self, type_name: &str, config: &Map<String, Value>) -> Answer<Opened> {
-        self.with(|components| {
+    fn open(&self, type_name: &str, config: &Map<String, Value>) -> ProviderResult<Opened> {
+        self.with_components(|components| {
             if type_name == key::TYPE {
                 return key::open(components, config);
             }
             let resource = components.load_given(&address(components, type_name)?, config);
             let now = WallClock::system().seconds();
             let open = resource.and_then(|resource| resource.open(now));
-            let open = open.map_err(told)?;
+            let open = open.map_err(to_diagnostic)?;
             let outputs = open.outputs();
             let mut values = outputs.values.clone();
             for (name, secret) in &outputs.secrets {
-                values.insert(name.clone(), key::text(secret));
+                values.insert(name.clone(), key::secret_to_json(secret));
             }
             Ok(Opened {
                 values,
@@ -204,29 +205,30 @@ impl EphemeralResources for Provider {
         })
     }
 
-    fn renew(&self, type_name: &str, private: &[u8]) -> Answer<Lease> {
-        self.with(|components| {
+    fn renew(&self, type_name: &str, private: &[u8]) -> ProviderResult<Lease> {
+        self.with_components(|components| {
             let address = address(components, type_name)?;
-            let open = components.resume(&address, resumed(private));
-            let mut open = open.map_err(told)?;
-            open.renew(WallClock::system().seconds()).map_err(told)?;
+            let open = components.resume(&address, host_lease(private));
+            let mut open = open.map_err(to_diagnostic)?;
+            open.renew(WallClock::system().seconds())
+                .map_err(to_diagnostic)?;
             Ok(lease(open.lease()))
         })
     }
 
-    fn close(&self, type_name: &str, private: &[u8]) -> Answer<()> {
+    fn close(&self, type_name: &str, private: &[u8]) -> ProviderResult<()> {
         if type_name == key::TYPE {
             return Ok(());
         }
-        self.with(|components| {
+        self.with_components(|components| {
             let address = address(components, type_name)?;
-            let open = components.resume(&address, resumed(private));
-            open.and_then(|open| open.close()).map_err(told)
+            let open = components.resume(&address, host_lease(private));
+            open.and_then(|open| open.close()).map_err(to_diagnostic)
         })
     }
 }
 
-fn same_type(name: &str, other: &str, served: &str) -> Diagnostic {
+fn duplicate_type_error(name: &str, other: &str, served: &str) -> Diagnostic {
     let other = match other {
         "" => "keyhost's own type".to_owned(),
         other => format!("the component \"{other}\""),
@@ -237,8 +239,8 @@ fn same_type(name: &str, other: &str, served: &str) -> Diagnostic {
     Diagnostic::error("Duplicate resource type", detail)
 }
 
-/// What terraform kept in memory for the component.
-fn resumed(private: &[u8]) -> HostLease {
+/// Rebuilds the host's lease from the private state that Terraform kept in memory.
+fn host_lease(private: &[u8]) -> HostLease {
     HostLease {
         private: String::from_utf8_lossy(private).into_owned(),
         renew_at: None,
@@ -247,7 +249,7 @@ fn resumed(private: &[u8]) -> HostLease {
 }
 
 fn lease(lease: &HostLease) -> Lease {
-    // Terraform renews at the very time, which is too late for a lease's end.
+    // Terraform renews at exactly the given time, which is too late if the lease expires then.
     let now = WallClock::system().seconds();
     let renew_at = lease.renew_at.map(|at| with_margin(at, now));
     let time = |seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds));
@@ -258,7 +260,7 @@ fn lease(lease: &HostLease) -> Lease {
     }
 }
 
-fn told(error: Error) -> Diagnostic {
+fn to_diagnostic(error: Error) -> Diagnostic {
     match error {
         Error::Attribute(error) => {
             let attribute = error.attribute.clone();

@@ -1,4 +1,4 @@
-//! What terraform is told of a type.
+//! Converts component descriptors to Terraform schemas.
 
 use keyhost_policy::descriptor::{
     Attribute as Declared, AttributeType as Kind, Descriptor, Output,
@@ -8,7 +8,7 @@ use keyhost_terraform_plugin::{Attribute, AttributeType, ResourceType, Role};
 /// The provider's name.
 pub(crate) const PROVIDER: &str = "keyhost";
 
-/// The type of a component: its name, as far as Terraform takes it.
+/// A component's resource type name, which is its name in a form that Terraform accepts.
 pub(crate) fn type_name(component: &str) -> String {
     component.to_lowercase().replace('-', "_")
 }
@@ -58,7 +58,7 @@ fn result(output: &Output) -> Attribute {
     }
 }
 
-/// References are written as texts.
+/// Key provider references are written as strings.
 fn kind(kind: Kind) -> AttributeType {
     match kind {
         Kind::String | Kind::Passphrase | Kind::Key | Kind::KeyProvider => AttributeType::String,

@@ -82,14 +82,14 @@ impl Fixture {
         self.storage().keys("ephemeral/session").expect("leases")
     }
 
-    /// What the storage has of a lease: encrypted, and so another at each renewal.
+    /// The stored record of a lease. It is encrypted, so it changes at each renewal.
     pub(crate) fn lease(&self, name: &str) -> Option<Vec<u8>> {
         let record = self.storage().get("ephemeral/session", name);
-        record.expect("it reads")
+        record.expect("read")
     }
 
-    /// The lease that the apply opened: the one of the plan is closed before
-    /// the command runs.
+    /// Waits for the lease that the apply phase opens. The plan's lease is closed before the
+    /// provisioner runs.
     pub(crate) fn wait_for_lease(&self) -> String {
         self.wait_for_file("token");
         let leases = self.leases();

@@ -14,7 +14,7 @@ use rustix::process::Signal;
 
 use fixture::{Fixture, KEY};
 
-/// A session that a command uses for a while.
+/// A session that a provisioner uses for seven seconds.
 const SESSION: &str = r#"
 ephemeral "keyhost_session" "ci" {
   key      = "key_provider.static.main"
@@ -42,7 +42,7 @@ fn a_session_is_renewed_during_the_apply_and_revoked_after() {
     }
     apply.finish().expect_success();
     records.dedup();
-    // Seven seconds with a lease of three.
+    // The command runs for seven seconds, and the lease lasts three.
     assert!(records.len() >= 3, "renewed {} times", records.len() - 1);
     client.assert_nothing_open();
     let token = fs::read_to_string(client.work().join("token")).expect("token");
@@ -77,7 +77,7 @@ resource "terraform_data" "consumer" {
     let keys = fs::read_to_string(client.work().join("keys")).expect("keys");
     let (key, subkey) = keys.split_once(' ').expect("two keys");
     assert_eq!(key, KEY);
-    // As in the guest's own cases.
+    // The subkey must match the guest's compliance cases.
     let cases = guest("derived-key").with_extension("compliance.toml");
     let cases = fs::read_to_string(cases).expect("cases");
     assert!(cases.contains(&format!("hex = \"{subkey}\"")), "{subkey}");
@@ -85,10 +85,10 @@ resource "terraform_data" "consumer" {
     client.assert_not_in_state(subkey);
 }
 
-/// The program that has the key is asked once, before terraform starts, and again where a new
-/// storage is encrypted with it.
+/// The key's command runs once before Terraform starts, and once more if a new store must be
+/// encrypted with the key.
 #[test]
-fn a_run_answers_the_plugin() {
+fn plugin_gets_keys_from_the_agent_under_exec() {
     let configuration = r#"
 ephemeral "keyhost_key" "main" {
   key_provider = "key_provider.static.main"
@@ -127,7 +127,7 @@ resource "terraform_data" "consumer" {
     assert_eq!(read("asked"), "asked\n".repeat(3));
 }
 
-/// A child module hands the value on by an ephemeral output.
+/// A child module passes the value on through an ephemeral output.
 #[test]
 fn an_ephemeral_output_carries_the_value() {
     let configuration = r#"
@@ -156,7 +156,7 @@ output "token" {
     let client = Fixture::new(configuration);
     client.write_module("session", module);
     client.run(&["get"]).expect_success();
-    // A saved plan opens in the plan and again in its apply.
+    // The resource is opened when the plan is saved, and again when it is applied.
     for arguments in [
         &["plan", "-out=plan"][..],
         &["apply", "plan"],
@@ -176,8 +176,8 @@ output "token" {
 }
 
 #[test]
-fn mistakes_are_told_at_their_attribute() {
-    for (from, to, told) in [
+fn invalid_attributes_are_reported() {
+    for (from, to, expected) in [
         (
             "lifetime = 3",
             "lifetime = 1",
@@ -202,7 +202,7 @@ fn mistakes_are_told_at_their_attribute() {
         let client = Fixture::new(&SESSION.replace(from, to));
         let run = client.run(&["plan"]).expect_failure();
         let output = run.output();
-        assert!(output.contains(told), "{told}: {output}");
+        assert!(output.contains(expected), "{expected}: {output}");
         client.assert_nothing_open();
     }
 }
@@ -220,10 +220,10 @@ fn a_missing_configuration_is_a_diagnostic() {
 }
 
 #[test]
-fn what_is_wrong_with_the_configuration_is_shown() {
+fn configuration_errors_are_reported() {
     let grants = "grants {\n storage = true\n}";
     let session = |name: &str| component(name, &guest("session"), grants);
-    for (more, told) in [
+    for (more, expected) in [
         ("variable {".to_owned(), "invalid HCL"),
         (
             "component \"ours\" {\n  path = \"ours.wasm\"\n}\n".to_owned(),
@@ -242,7 +242,7 @@ fn what_is_wrong_with_the_configuration_is_shown() {
         client.configure(&more);
         let run = client.run(&["plan"]).expect_failure();
         let output = run.output();
-        assert!(output.contains(told), "{told}: {output}");
+        assert!(output.contains(expected), "{expected}: {output}");
     }
 }
 
@@ -251,8 +251,8 @@ fn a_lease_that_ends_too_early_is_a_warning() {
     let short = SESSION.replace("lifetime = 3", "lifetime = 3\n  maximum_lifetime = 3");
     let client = Fixture::new(&short);
     let run = client.run(&["apply", "-auto-approve"]).expect_success();
-    let told = "The lease expired while its values were in use";
-    assert!(run.output().contains(told), "{run:?}");
+    let expected = "The lease expired while its values were in use";
+    assert!(run.output().contains(expected), "{run:?}");
 }
 
 #[test]
@@ -293,7 +293,7 @@ fn the_reference_has_every_type() {
         client
             .storage()
             .keys("ephemeral/session")
-            .expect("it reads")
+            .expect("read")
             .is_empty()
     );
 }
