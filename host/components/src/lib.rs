@@ -1,18 +1,19 @@
-//! The components that come with keyhost. `make components` builds them from
-//! `guest-providers`, and CI compares.
+//! The components bundled with keyhost. `make components` builds them from `guest-providers`, and
+//! CI checks that the committed files match.
 
 use keyhost_policy::grants::Grants;
 
-/// A component that needs no `component` block.
+/// A bundled component, which needs no `component` block.
 #[derive(Debug)]
 pub struct Official {
     /// Its type: the first label of the blocks that use it.
     pub name: &'static str,
-    /// The component.
+    /// The WebAssembly binary.
     pub bytes: &'static [u8],
-    /// The same, compiled for wasmtime's interpreter: it runs at once, on every processor.
+    /// The component precompiled for Wasmtime's interpreter. It runs on any CPU without
+    /// compilation.
     pub bytecode: &'static [u8],
-    /// Whether it keeps values. It is granted that.
+    /// Whether it stores values, and therefore gets the `storage` grant.
     storage: bool,
 }
 
@@ -65,13 +66,13 @@ pub static ALL: [Official; 8] = [
     official!("xor"),
 ];
 
-/// The component of a type.
+/// Finds a bundled component by its type name.
 pub fn named(name: &str) -> Option<&'static Official> {
     BUNDLED.iter().find(|official| official.name == name)
 }
 
 impl Official {
-    /// What it may do where the operator says nothing.
+    /// The grants that apply unless the operator configures others.
     pub fn grants(&self) -> Grants {
         Grants {
             storage: self.storage,

@@ -1,5 +1,5 @@
-//! Everything that reads what others write. Each target takes any bytes, and panics where a
-//! promise does not hold.
+//! Fuzz targets for the parsers of untrusted input. Each target accepts arbitrary bytes, and panics
+//! if an invariant is violated.
 
 use std::sync::{Arc, LazyLock};
 
@@ -36,7 +36,7 @@ pub fn age_keys(data: &[u8]) {
     }
 }
 
-/// A team key file, and the metadata that a state has for it.
+/// A team key file, and a state's team key metadata.
 pub fn team_file(data: &[u8]) {
     let report = keyhost::team::describe_for_fuzzing(data);
     assert!(!report.contains(['\u{1b}', '\u{202e}']));
@@ -54,7 +54,7 @@ fn indent(data: &[u8]) {
     );
 }
 
-/// Case files of the compliance suite, which come with a component.
+/// Compliance case files, which are distributed with a component.
 pub fn cases(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         let _ = Cases::parse("fuzz.toml", text);
@@ -184,13 +184,14 @@ pub fn tf_encryption(data: &[u8]) {
     }
 }
 
-/// Whether a text may run, read or compute without a bound, as configurations are trusted to.
-fn is_trusted(text: &str) -> bool {
+/// Whether the input might run commands, read files or compute without bound. Configurations are
+/// trusted to do that, so the targets skip such input.
+fn may_be_unbounded(text: &str) -> bool {
     let words = ["command", "file", "(", "for", "\\u"];
     words.iter().any(|word| text.contains(word))
 }
 
-/// A module file with a backend, and after a NUL a value of `-backend-config`.
+/// A module file with a backend, then a NUL byte and a `-backend-config` value.
 pub fn backend(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (file, value) = text.split_once('\0').unwrap_or((&text, ""));
@@ -200,7 +201,7 @@ pub fn backend(data: &[u8]) {
     };
     let source = Source::new("fuzz".to_owned(), file.to_owned());
     if let Ok(Some(block)) = BackendBlock::parse(source, syntax)
-        && !is_trusted(&text)
+        && !may_be_unbounded(&text)
     {
         let (context, overrides) = (Context::default(), [format!("name={value}")]);
         let result = block.evaluate(
@@ -213,9 +214,9 @@ pub fn backend(data: &[u8]) {
     }
 }
 
-/// Reads a configuration, and every target of it.
+/// Parses a configuration and resolves each of its targets.
 fn read(text: &str, syntax: Syntax, encryption: Option<&str>) {
-    if is_trusted(text) || encryption.is_some_and(is_trusted) {
+    if may_be_unbounded(text) || encryption.is_some_and(may_be_unbounded) {
         return;
     }
     let inputs = Inputs {
@@ -230,12 +231,12 @@ fn read(text: &str, syntax: Syntax, encryption: Option<&str>) {
     }
 }
 
-/// Objects that clients store.
+/// The credentials objects that clients store.
 pub fn credentials_object(data: &[u8]) {
     let _ = CredentialsObject::parse(data);
 }
 
-/// What components say of themselves: a text on each line.
+/// Component descriptors, with one string per line.
 pub fn description(data: &[u8]) {
     const TYPES: [descriptor::AttributeType; 8] = [
         descriptor::AttributeType::String,
@@ -288,7 +289,7 @@ encryption {{
     Config::parse(source, Syntax::Hcl, ".".as_ref(), &Inputs::default()).expect("configuration")
 });
 
-/// States and plans, encrypted or not: what is encrypted again opens as it was.
+/// States and plans, encrypted or not. Any plaintext that is recovered must round-trip.
 pub fn envelope(data: &[u8]) {
     indent(data);
     let Ok(contents) = Contents::of(data.to_vec().into()) else {
@@ -306,12 +307,12 @@ pub fn envelope(data: &[u8]) {
         let mut written = Vec::new();
         sealed.write(&mut written).expect("written");
         let again = Contents::of(written.into()).expect("an envelope");
-        let again = states.open(again, Kind::State).expect("it opens");
+        let again = states.open(again, Kind::State).expect("decrypts");
         assert!(again.plaintext == opened.plaintext);
     }
 }
 
-/// What an external method or key provider answers.
+/// Responses from an external method or key provider.
 pub fn external_answer(data: &[u8]) {
     read_external_answer(data);
     keyhost::key_provider::is_external_response(data);
@@ -322,27 +323,27 @@ pub fn agent_message(data: &[u8]) {
     keyhost::tofu::Callback::parse_messages(data);
 }
 
-/// What OpenTofu asks an external key provider.
+/// OpenTofu's request to an external key provider.
 pub fn external_request(data: &[u8]) {
     let _ = read_request(data);
 }
 
-/// Metadata of a key provider, which anybody can write.
+/// Key provider metadata, which an attacker can write.
 pub fn metadata(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         let _ = check("key_provider.pbkdf2.main", text, &Limits::default());
     }
 }
 
-/// What stands in a storage that others can write.
+/// An entry in a store that an attacker can write to.
 pub fn storage_entry(data: &[u8]) {
     let storage = Arc::new(MemoryStorage::default());
-    storage.set("bucket", "key", data).expect("it is in memory");
+    storage.set("bucket", "key", data).expect("set");
     let sealed = SealedStorage::new(storage, Secret::new(vec![7; KEY_LENGTH])).bucket("bucket");
     assert!(sealed.get("key").is_err());
-    sealed.set("key", data).expect("it is in memory");
-    let back = sealed.get("key").expect("it opens").expect("it is there");
-    assert_eq!(back.expose(), data);
+    sealed.set("key", data).expect("set");
+    let decrypted = sealed.get("key").expect("decrypts").expect("exists");
+    assert_eq!(decrypted.expose(), data);
 }
 
 /// OCI references and manifests, Sigstore bundles, and registry credential files.
