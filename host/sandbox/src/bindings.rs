@@ -1,9 +1,8 @@
-//! The contract in `wit/`, as Rust. Generated; the adapters around it are the
-//! only users.
+//! Generated Rust bindings for the contract in `wit/`. Only the adapters use them.
 
 #![allow(missing_docs, unreachable_pub, unused_qualifications)]
 
-/// What components import, whatever their kind, with what the operator can allow.
+/// The host interfaces for every kind of component, including those that need a grant.
 pub mod imports {
     wasmtime::component::bindgen!({
         path: "wit",
@@ -28,7 +27,7 @@ pub mod imports {
     });
 }
 
-/// What every component exports.
+/// The exports that all components share.
 pub mod configuration {
     wasmtime::component::bindgen!({
         path: "wit",
@@ -98,10 +97,10 @@ macro_rules! exports_of_kinds {
 }
 
 exports_of_kinds! {
-    /// What key providers export.
+    /// The exports of key providers.
     key_provider: "keyhost:host/key-provider",
-    /// What credentials helpers export.
+    /// The exports of credentials helpers.
     credentials_helper: "keyhost:host/credentials-helper",
-    /// What ephemeral resources export.
+    /// The exports of ephemeral resources.
     ephemeral_resource: "keyhost:host/ephemeral-resource",
 }

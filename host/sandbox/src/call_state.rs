@@ -1,4 +1,4 @@
-//! What the host keeps for one call of a guest.
+//! The host's state for one call to a guest.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -15,15 +15,15 @@ use crate::meter::Meter;
 use crate::network::Network;
 use crate::recipe::{Recipe, RevealKey};
 use crate::sandbox::Sandbox;
-use crate::wasi::context::ClosedWasi;
+use crate::wasi::context::RestrictedWasi;
 
-/// What the shortest message takes of the log's limit, in bytes.
-const LEAST_MESSAGE: usize = 64;
+/// The minimum that a message counts against the `log` limit, in bytes.
+const MINIMUM_MESSAGE_COST: usize = 64;
 
-/// Computes a key of what was made so far.
+/// Computes a key from the steps recorded so far.
 pub type Reveal = Arc<dyn Fn(&Made, Key) -> wasmtime::Result<Secret> + Send + Sync>;
 
-/// The data of a store.
+/// The data of a Wasmtime `Store`.
 pub(crate) struct State {
     pub(crate) sandbox: Sandbox,
     pub(crate) table: ResourceTable,
@@ -31,14 +31,14 @@ pub(crate) struct State {
     pub(crate) recipe: Recipe,
     pub(crate) texts: Vec<TextStep>,
     pub(crate) random: Random,
-    /// The random bytes that the component got, to know them again as a salt.
-    pub(crate) random_answers: HashSet<Vec<u8>>,
-    /// Computes keys now, for components that may see them.
+    /// The outputs of `random-bytes`, kept to recognize one when it is used as a salt.
+    pub(crate) random_outputs: HashSet<Vec<u8>>,
+    /// Computes keys during the call, for a component with the `secrets` grant.
     pub(crate) reveal: Option<RevealKey>,
-    /// The secrets that the component saw.
+    /// The secrets that the component revealed or concealed.
     pub(crate) redactions: Redactions,
-    /// Made when a guest first uses WASI.
-    pub(crate) wasi: Option<ClosedWasi>,
+    /// Created when the guest first uses WASI.
+    pub(crate) wasi: Option<RestrictedWasi>,
     pub(crate) network: Network,
 }
 
@@ -50,7 +50,7 @@ impl State {
             recipe: Recipe::default(),
             texts: Vec::new(),
             random: Random::new(sandbox.seed),
-            random_answers: HashSet::new(),
+            random_outputs: HashSet::new(),
             reveal: None,
             redactions: Redactions::default(),
             wasi: None,
@@ -59,26 +59,30 @@ impl State {
         }
     }
 
-    /// Makes a guest's text fit to be shown.
-    pub(crate) fn fit(&self, text: &str) -> String {
+    /// Sanitizes a guest's string for display and redacts secrets, unless redaction is off.
+    pub(crate) fn sanitize(&self, text: &str) -> String {
         match self.sandbox.redacts {
             true => self.redactions.fit(text),
             false => text.to_owned(),
         }
     }
 
-    /// Passes a guest's message on.
+    /// Logs a guest's message.
     pub(crate) fn record(&mut self, level: Level, message: &str) -> Result<(), LimitExceeded> {
-        let length = message.len().max(LEAST_MESSAGE);
+        let length = message.len().max(MINIMUM_MESSAGE_COST);
         self.meter.spend(Limit::Log, length as u64)?;
         let (log, component) = (&self.sandbox.log, &self.sandbox.component);
-        log.record(component, level, &self.fit(message));
+        log.record(component, level, &self.sanitize(message));
         Ok(())
     }
 
-    /// Passes on what a guest printed, as far as the log has room.
+    /// Logs the guest's standard output and standard error, up to the `log` limit.
     pub(crate) fn record_output(&mut self) {
-        let lines = self.wasi.take().map(ClosedWasi::lines).unwrap_or_default();
+        let lines = self
+            .wasi
+            .take()
+            .map(RestrictedWasi::lines)
+            .unwrap_or_default();
         for (level, line) in lines {
             if self.record(level, &line).is_err() {
                 return;

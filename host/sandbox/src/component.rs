@@ -1,12 +1,12 @@
-//! From a file to something that runs: read, pinned, checked against the
-//! grants, compiled.
+//! Loading a component: read the file, verify its pin, check its imports against the grants, and
+//! compile it.
 
+mod bundled;
 pub mod cache;
-pub mod imports;
-mod official;
-mod source;
 #[cfg(any(feature = "compiler", fuzzing))]
-mod weight;
+mod cost;
+pub mod imports;
+mod source;
 
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
@@ -32,14 +32,14 @@ use crate::wasi;
 use cache::Cache;
 use imports::{Interface, InterfaceError};
 
-/// Why a component was refused before it ran. Most name its file first.
+/// Why a component was refused before it ran. Most messages start with the file's path.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refused {
     /// The file cannot be read, or is too large.
     #[error("the component {path} {1}", path = shown_text::path(.0))]
     Source(PathBuf, String),
-    /// The file is not the one that was vetted.
+    /// The file does not have the pinned digest.
     #[error(
         "the component {path} does not match its pinned digest\n  expected {expected}\n  found    {actual}\n\
          help: review the new file, then run `keyhost pin`",
@@ -53,13 +53,13 @@ pub enum Refused {
         /// The digest of the file.
         actual: Digest,
     },
-    /// It is no component of ours, or wants what was not granted.
+    /// The file is not a keyhost plugin, or has an import that is not granted.
     #[error("{path} {1}", path = shown_text::path(.0))]
     Interface(PathBuf, InterfaceError),
-    /// It cannot be kept compiled, for which it is not to blame.
+    /// The compile cache cannot be located or written. The component is not at fault.
     #[error("{0}")]
     Cache(String),
-    /// It does not compile, or imports a function that the host does not have.
+    /// The component does not compile, or imports a function that the host does not have.
     #[error("{path} cannot be used\n  {1}", path = shown_text::path(.0))]
     Invalid(PathBuf, String),
     /// The component store does not have the pinned component.
@@ -78,34 +78,34 @@ pub enum Refused {
 pub struct Request<'a> {
     /// The file.
     pub path: &'a Path,
-    /// What comes with keyhost. `None`: the file is read.
+    /// The bundled component to load. If `None`, the file is read.
     pub official: Option<&'static Official>,
-    /// The digest that the operator vetted. `None` is for looking at files, not
-    /// for running operators' configurations.
+    /// The digest that the operator pinned. `None` is for inspecting and testing files, not for
+    /// running an operator's configuration.
     pub sha256: Option<Digest>,
-    /// What it may do.
+    /// The component's grants.
     pub grants: Grants,
-    /// Its limits.
+    /// The component's limits.
     pub limits: &'a Limits,
-    /// What it is to be; `None`: whatever it is.
+    /// The required plugin kind. `None` accepts any kind.
     pub kind: Option<PluginKind>,
 }
 
-/// What was found in a component's file.
+/// A summary of a component's file.
 #[derive(Clone, Debug)]
 pub struct Contents {
-    /// In bytes.
+    /// The file's size in bytes.
     pub size: usize,
-    /// Of the whole file.
+    /// The file's digest.
     pub digest: Digest,
-    /// What it imports and exports.
+    /// The imports and exports.
     pub interface: Interface,
-    /// What it is.
+    /// The plugin kind.
     pub kind: PluginKind,
 }
 
 impl<'a> Request<'a> {
-    /// A component that nobody vetted, with no grant.
+    /// Creates a request without a pin or grants.
     pub fn new(path: &'a Path, official: Option<&'static Official>, limits: &'a Limits) -> Self {
         Self {
             path,
@@ -129,8 +129,8 @@ impl<'a> Request<'a> {
         }
     }
 
-    /// Reads the file, and refuses one that may not run.
-    fn vet(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
+    /// Reads the file, and checks its pin, kind and imports.
+    fn read_verified(&self) -> Result<(Cow<'static, [u8]>, Contents), Refused> {
         let bytes = self.read()?;
         let digest = Digest::of(&bytes);
         if let Some(expected) = self.sha256.filter(|expected| *expected != digest) {
@@ -173,16 +173,16 @@ impl<'a> Request<'a> {
     }
 }
 
-/// Loads a component, compiled and linked.
+/// Verifies, compiles and links a component.
 pub(crate) fn load(
     engine: &Engine,
     cache: &Cache,
     request: &Request<'_>,
 ) -> Result<(InstancePre<State>, Contents), Refused> {
-    let (bytes, contents) = request.vet()?;
+    let (bytes, contents) = request.read_verified()?;
     let invalid = |error: wasmtime::Error| request.invalid(&error);
     let component = match request.official {
-        Some(official) => official::load(engine, official),
+        Some(official) => bundled::load(engine, official),
         None => cache.compile(engine, contents.digest, &bytes),
     };
     let component = component.map_err(invalid)?;
@@ -207,19 +207,20 @@ fn link(component: &Component, interface: &Interface) -> wasmtime::Result<Instan
     linker.instantiate_pre(component)
 }
 
-/// The functions that a component of a kind has to export, and does not.
+/// The functions that the component's kind requires and that it does not export.
 fn missing_exports(component: &Component, contents: &Contents) -> Vec<String> {
     let (export, functions) = contents.interface.contract(contents.kind);
-    let wanted = [
+    let required = [
         ("keyhost:plugin/configuration", &["describe", "check"][..]),
         (export.as_str(), functions),
     ];
     let mut missing = Vec::new();
-    for (name, functions) in wanted {
+    for (name, functions) in required {
         let exported = contents.interface.export(name);
         let exported = exported.and_then(|(export, _)| component.get_export_index(None, export));
         for function in functions {
-            let found = exported.and_then(|of| component.get_export_index(Some(&of), function));
+            let found =
+                exported.and_then(|instance| component.get_export_index(Some(&instance), function));
             if found.is_none() {
                 missing.push(format!("{name}#{function}"));
             }
@@ -228,7 +229,7 @@ fn missing_exports(component: &Component, contents: &Contents) -> Vec<String> {
     missing
 }
 
-/// Refuses exports of other types than the contract's.
+/// Checks that the exports have the types that the contract specifies.
 fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Result<()> {
     AnyPluginPre::new(pre.clone())?;
     match contents.kind {
@@ -244,28 +245,27 @@ fn check_exports(pre: &InstancePre<State>, contents: &Contents) -> wasmtime::Res
     }
 }
 
-/// Weighs a component. `true`: it may be compiled.
+/// Whether a component's estimated compile cost is within the budget.
 #[cfg(any(feature = "compiler", fuzzing))]
 #[doc(hidden)]
 pub fn weigh(bytes: &[u8]) -> bool {
-    weight::check(bytes).is_ok()
+    cost::check(bytes).is_ok()
 }
 
-/// What a component is.
+/// Returns a component's plugin kind.
 ///
 /// # Errors
-/// [`Refused`] where it is none of ours.
+/// [`Refused`] if the file cannot be read or is not a keyhost plugin.
 pub fn kind_of(request: &Request<'_>) -> Result<PluginKind, Refused> {
     let interface = Interface::of(&request.read()?);
     let kind = interface.and_then(|interface| interface.kind(None));
     kind.map_err(|error| request.refused(error))
 }
 
-/// Compiles a component into the cache, whether it is there or not. Returns the
-/// entry's path.
+/// Compiles a component into the cache, replacing any existing entry. Returns the entry's path.
 #[cfg(feature = "compiler")]
 pub fn precompile(cache: &Cache, request: &Request<'_>) -> Result<PathBuf, Refused> {
-    let (bytes, contents) = request.vet()?;
+    let (bytes, contents) = request.read_verified()?;
     let entry = cache.entry(contents.digest).ok_or_else(|| {
         Refused::Cache(
             "cannot locate the compile cache\nhelp: pass --cache-dir DIRECTORY".to_owned(),

@@ -1,56 +1,56 @@
-//! How keys and secret texts are made, in a component's words: steps over keys that it
-//! knows by number alone. No secret is within reach of what answers a component.
+//! The steps that a component requests to derive keys and secret strings. The component knows keys
+//! only by index, and the host functions that record the steps cannot access the secrets.
 
 use keyhost_secrets::crypto::encoding::Encoding;
 use keyhost_secrets::crypto::{HashFunction, pbkdf2};
 use keyhost_secrets::secret::Secret;
 
-/// A key of one call, by its number.
+/// The index of a key within one call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Key(pub(crate) usize);
 
-/// How one key is made. Steps refer to earlier ones.
+/// How one key is derived. A step refers only to earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// The key of this number among those that were given.
+    /// The component's input with this index.
     Given(usize),
     /// PBKDF2-HMAC.
     Pbkdf2(Pbkdf2),
-    /// The bitwise exclusive or.
+    /// The bitwise XOR.
     Xor(Key, Key),
-    /// The bytes of this number among those that the component concealed.
+    /// The entry of [`Made::concealed`] with this index.
     Concealed(usize),
 }
 
 /// The public parameters of a derivation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pbkdf2 {
-    /// What the key is derived from.
+    /// The secret input.
     pub password: Key,
     /// The salt.
     pub salt: Vec<u8>,
-    /// Whether the salt is a whole answer of `random-bytes` in this call.
+    /// Whether the salt is the unmodified output of `random-bytes` from this call.
     pub salt_is_random: bool,
-    /// At least 1.
+    /// The iteration count, at least 1.
     pub iterations: u32,
-    /// Of the key, in bytes; at least 1.
+    /// The key length in bytes, at least 1.
     pub length: u32,
     /// The hash function of the HMAC.
     pub hash: HashFunction,
 }
 
 impl Pbkdf2 {
-    /// What it counts against the limit for key derivation.
+    /// The cost that counts against the `key_derivation` limit.
     pub fn work(&self) -> u64 {
         pbkdf2::work(&self.salt, self.iterations, self.length, self.hash)
     }
 }
 
-/// A secret text of one call, by its number.
+/// The index of a secret string within one call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Text(pub(crate) usize);
 
-/// How one secret text is made.
+/// How one secret string is computed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TextStep {
     /// The HMAC of a message.
@@ -61,44 +61,44 @@ pub enum TextStep {
         message: Vec<u8>,
         /// The hash function.
         hash: HashFunction,
-        /// How the digest is spelled.
+        /// The encoding of the digest.
         encoding: Encoding,
     },
-    /// A subkey by HKDF-SHA-256.
+    /// A subkey derived with HKDF-SHA-256.
     Hkdf {
         /// The key.
         key: Key,
-        /// What the component put into `info`.
+        /// The component's part of HKDF's `info`.
         info: Vec<u8>,
-        /// In bytes.
+        /// The length in bytes, before encoding.
         length: u32,
-        /// How the subkey is spelled.
+        /// The encoding of the subkey.
         encoding: Encoding,
     },
     /// Random bytes.
     Random {
-        /// In bytes.
+        /// The length in bytes, before encoding.
         length: u32,
-        /// How they are spelled.
+        /// The encoding of the bytes.
         encoding: Encoding,
     },
-    /// The text of this number among those that the component concealed.
+    /// The entry of [`Made::concealed`] with this index.
     Concealed(usize),
 }
 
-/// What a component had made in one call, for the host to compute.
+/// The steps that a component requested in one call, for the host to compute.
 #[derive(Clone, Debug, Default)]
 pub struct Made {
-    /// How keys are made.
+    /// One step per key.
     pub steps: Vec<Step>,
-    /// How secret texts are made.
+    /// One step per secret string.
     pub texts: Vec<TextStep>,
-    /// What the component concealed.
+    /// The bytes that the component concealed.
     pub concealed: Vec<Secret>,
 }
 
 impl Made {
-    /// Adds a step, and gives the key that it makes.
+    /// Appends a step, and returns its key.
     pub fn add(&mut self, step: Step) -> Key {
         self.steps.push(step);
         Key(self.steps.len() - 1)
@@ -106,14 +106,14 @@ impl Made {
 }
 
 impl Key {
-    /// Its place among the steps.
+    /// The index into [`Made::steps`].
     pub fn index(self) -> usize {
         self.0
     }
 }
 
 impl Text {
-    /// Its place among the steps of texts.
+    /// The index into [`Made::texts`].
     pub fn index(self) -> usize {
         self.0
     }

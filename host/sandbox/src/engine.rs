@@ -1,5 +1,5 @@
-//! The two engines of a process, and their clock: one runs native code, the other
-//! interprets what comes with keyhost.
+//! The two Wasmtime engines and their epoch clock. One runs native code, and the other interprets
+//! the bundled components.
 
 mod clock;
 
@@ -13,11 +13,11 @@ use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails};
 use clock::Clock;
 pub(crate) use clock::{RunningClock, TICK};
 
-/// Guest stacks, in bytes. Interpreted languages need more than Rust does.
+/// The size of a guest's stack, in bytes. Interpreted languages need more than Rust does.
 const STACK_SIZE: usize = 1 << 20;
 
-/// Compiled components hold an image of their memory. One of this size may be sparse, in
-/// bytes: a small file would fill the cache otherwise.
+/// The size in bytes up to which a compiled component's memory image may be sparse. With a higher
+/// bound, a small file could fill the cache.
 const WASM_PAGE: u64 = 64 << 10;
 
 /// The engine could not be set up.
@@ -25,7 +25,7 @@ const WASM_PAGE: u64 = 64 << 10;
 #[error("failed to start the WebAssembly engine\n  {0}")]
 pub struct EngineError(String);
 
-/// The runtime of guests. Cheap to clone.
+/// The runtime for guests. Cheap to clone.
 #[derive(Clone)]
 pub struct Engine {
     native: wasmtime::Engine,
@@ -34,8 +34,8 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Sets up an engine for a few calls: deterministic fuel, epochs for
-    /// deadlines, and none of the proposals that widen what a guest can do.
+    /// Creates an engine for a few calls, with deterministic fuel and epochs for deadlines.
+    /// Proposals that would give a guest more power, such as memory64 and relaxed SIMD, are off.
     ///
     /// # Errors
     /// [`EngineError`] on machines that wasmtime does not support.
@@ -43,12 +43,11 @@ impl Engine {
         Self::with(&mut config())
     }
 
-    /// The same for thousands of calls, also from several threads: memories are
-    /// set aside once, which takes hundreds of gigabytes of addresses, and used
-    /// again.
+    /// Creates an engine for thousands of calls, including parallel ones. Memories are reserved
+    /// once and reused, which takes hundreds of gigabytes of address space.
     ///
     /// # Errors
-    /// [`EngineError`] where the addresses are not to be had.
+    /// [`EngineError`] if the address space cannot be reserved.
     pub fn pooling() -> Result<Self, EngineError> {
         if is_address_space_small() {
             return Self::new();
@@ -61,7 +60,7 @@ impl Engine {
     fn with(native: &mut Config) -> Result<Self, EngineError> {
         let failed = |error: wasmtime::Error| EngineError(error.to_string());
         let native = runtime(native).map_err(failed)?;
-        let interpreter = interpreted().and_then(|mut config| runtime(&mut config));
+        let interpreter = interpreter_config().and_then(|mut config| runtime(&mut config));
         let interpreter = interpreter.map_err(failed)?;
         let clock = Arc::new(Clock::new([native.clone(), interpreter.clone()]));
         Ok(Self {
@@ -71,27 +70,27 @@ impl Engine {
         })
     }
 
-    /// Compiles a component to native code for this processor, up to `threads`
-    /// functions at once. Optimising would take half as long again, and save an
-    /// interpreter one or two milliseconds a call.
+    /// Compiles a component to native code for this CPU, up to `threads` functions in parallel.
+    /// Optimizing would take 50% longer, and save a guest in an interpreted language only one or
+    /// two milliseconds per call.
     #[cfg(feature = "compiler")]
     pub(crate) fn precompile(wasm: &[u8], threads: usize) -> wasmtime::Result<Vec<u8>> {
         let mut config = config();
         config.cranelift_opt_level(wasmtime::OptLevel::None);
-        // Processors differ in the bits of what is no number.
+        // NaN bit patterns differ between CPUs.
         config.cranelift_nan_canonicalization(true);
         let engine = wasmtime::Engine::new(&config)?;
-        let processors = thread::available_parallelism().map_or(1, usize::from);
+        let cores = thread::available_parallelism().map_or(1, usize::from);
         let pool = rayon::ThreadPoolBuilder::new()
-            .num_threads(threads.min(processors))
+            .num_threads(threads.min(cores))
             .build()?;
         pool.install(|| engine.precompile_component(wasm))
     }
 
-    /// Compiles a component that comes with keyhost for the interpreter.
+    /// Compiles a bundled component for the interpreter.
     #[cfg(all(feature = "compiler", test))]
     pub(crate) fn bytecode(wasm: &[u8]) -> wasmtime::Result<Vec<u8>> {
-        wasmtime::Engine::new(&interpreted()?)?.precompile_component(wasm)
+        wasmtime::Engine::new(&interpreter_config()?)?.precompile_component(wasm)
     }
 
     pub(crate) fn native(&self) -> &wasmtime::Engine {
@@ -102,7 +101,7 @@ impl Engine {
         &self.interpreter
     }
 
-    /// Lets the epochs advance until the result is dropped.
+    /// Advances the epochs until the returned guard is dropped.
     pub(crate) fn run_clock(&self) -> io::Result<RunningClock<'_>> {
         self.clock.run()
     }
@@ -136,16 +135,16 @@ fn config() -> Config {
     config
 }
 
-/// The interpreter's stack, in bytes: what comes with keyhost needs little.
-const INTERPRETED_STACK_SIZE: usize = 256 << 10;
+/// The size of the interpreter's stack, in bytes. The bundled components need little.
+const INTERPRETER_STACK_SIZE: usize = 256 << 10;
 
-/// Bytecode is the same on every processor, and under every `ulimit -v`.
-fn interpreted() -> wasmtime::Result<Config> {
+/// The interpreter's settings, which depend on neither the CPU nor `ulimit -v`.
+fn interpreter_config() -> wasmtime::Result<Config> {
     let mut config = config();
     config
         .target("pulley64")?
         .debug_symbols(false)
-        .max_wasm_stack(INTERPRETED_STACK_SIZE)
+        .max_wasm_stack(INTERPRETER_STACK_SIZE)
         .signals_based_traps(false)
         .memory_init_cow(false)
         .memory_reservation(0)
@@ -154,11 +153,11 @@ fn interpreted() -> wasmtime::Result<Config> {
     Ok(config)
 }
 
-/// Addresses that wasmtime sets aside for a few memories, in bytes.
+/// The address space that wasmtime reserves for a few memories, in bytes.
 const USUAL_ADDRESS_SPACE: u64 = 64 << 30;
 
-/// Whether a limit (`ulimit -v`) forbids to set aside addresses. Guests check each access
-/// then, and their code is another one.
+/// Whether `ulimit -v` is too low for wasmtime's usual reservations. Guests then need a bounds
+/// check on each memory access, so they compile to different code.
 pub(crate) fn is_address_space_small() -> bool {
     let limit = rustix::process::getrlimit(rustix::process::Resource::As);
     limit
@@ -169,12 +168,12 @@ pub(crate) fn is_address_space_small() -> bool {
 /// How many calls can run at once on a pooling engine.
 const POOL_SIZE: u32 = 64;
 
-/// Interpreters come with tables of this many elements.
+/// Guests in interpreted languages need tables of this many elements.
 const POOLED_TABLE_ELEMENTS: usize = 1 << 17;
 
-/// What of a memory or table is wiped and kept, in bytes, where the rest is
-/// given back to the system.
-const KEPT: usize = 256 << 10;
+/// How many bytes of a memory or table are zeroed and kept resident after a call. The rest is
+/// returned to the system.
+const KEEP_RESIDENT: usize = 256 << 10;
 
 fn pool() -> PoolingAllocationConfig {
     let mut pool = PoolingAllocationConfig::new();
@@ -184,7 +183,7 @@ fn pool() -> PoolingAllocationConfig {
         .total_tables(16 * POOL_SIZE)
         .table_elements(POOLED_TABLE_ELEMENTS)
         .pagemap_scan(Enabled::Auto)
-        .linear_memory_keep_resident(KEPT)
-        .table_keep_resident(KEPT);
+        .linear_memory_keep_resident(KEEP_RESIDENT)
+        .table_keep_resident(KEEP_RESIDENT);
     pool
 }

@@ -1,4 +1,4 @@
-//! Why a guest did not come to its end.
+//! Why a call to a guest did not complete.
 
 use std::io;
 
@@ -11,25 +11,25 @@ use wasmtime_wasi::I32Exit;
 
 use super::call_state::State;
 
-/// A guest was stopped, or stopped itself.
+/// The host stopped a guest, or the guest trapped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Fault {
-    /// It wanted more than it may have.
+    /// The guest exceeded a limit.
     #[error(transparent)]
     Limit(#[from] LimitExceeded),
-    /// It trapped.
+    /// The guest trapped.
     #[error("the component trapped: {reason}{}", in_function(function.as_deref()))]
     Trap {
-        /// What happened.
+        /// The cause of the trap.
         reason: String,
-        /// The guest's own function, where the file has names.
+        /// The innermost named function, if the file has function names.
         function: Option<String>,
     },
-    /// The storage failed, whatever the component would make of it.
+    /// The store failed. This ends the call, so that the component cannot hide the failure.
     #[error("{0}")]
     Storage(String),
-    /// The host could not run it.
+    /// The host could not run the guest.
     #[error("failed to run the component: {0}")]
     Internal(String),
     /// A derivation exceeds the memory budget of the process.
@@ -46,7 +46,7 @@ impl Fault {
         Self::Internal(shown_text::fit(&error.root_cause().to_string()))
     }
 
-    /// Tells why a call into a guest failed.
+    /// Classifies the error of a call to a guest.
     pub(crate) fn of(error: &wasmtime::Error, store: &Store<State>) -> Self {
         if let Some(exceeded) = error.downcast_ref::<LimitExceeded>() {
             return Self::Limit(exceeded.clone());
@@ -71,7 +71,7 @@ impl Fault {
             (Some(trap), _) => describe(*trap),
             (None, Some(I32Exit(status))) => format!("exit was called with status {status}"),
             (None, None) if error.root_cause().is::<io::Error>() => return Self::internal(error),
-            (None, None) => store.data().fit(&error.root_cause().to_string()),
+            (None, None) => store.data().sanitize(&error.root_cause().to_string()),
         };
         Self::Trap {
             reason,

@@ -1,5 +1,5 @@
-//! What components can call. Thin functions over the store's state: each counts the
-//! call, checks the limits, and notes what the host is to do.
+//! The host functions that components import. Each is a thin function over the call's state: it
+//! counts the call, checks the limits, and records the requested operation.
 
 mod derivation;
 mod handles;
@@ -17,34 +17,37 @@ use crate::call_state::State;
 use crate::derivation::{Key, Text, TextStep};
 use crate::recipe::Operation;
 
-/// What a step and the secret that it makes cost the host beside its texts, in bytes.
+/// The host's memory for a step and its secret, in bytes, excluding its public inputs.
 const STEP_SIZE: u64 = 2 << 10;
 
-/// Provides the contract's interfaces to a component. Which of them it may
-/// import was checked before.
+/// Links the contract's interfaces. The component's imports have already been checked against its
+/// grants.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     Imports::add_to_linker::<_, HasSelf<_>>(linker, |state| state)
 }
 
 impl State {
-    /// Counts one call of the component to the host.
+    /// Counts one call against the `host_calls` limit.
     fn count_call(&mut self) -> wasmtime::Result<()> {
         Ok(self.meter.spend(Limit::HostCalls, 1)?)
     }
 
-    /// Makes a handle to the key of a step, made with so many public bytes.
-    pub(crate) fn make(
+    /// Records a step, and returns a handle to its key. `public_size` is the size of the step's
+    /// public inputs, in bytes.
+    pub(crate) fn add_key(
         &mut self,
         step: Operation,
-        public: usize,
+        public_size: usize,
     ) -> wasmtime::Result<Resource<Key>> {
-        self.meter.spend(Limit::Memory, STEP_SIZE + public as u64)?;
+        self.meter
+            .spend(Limit::Memory, STEP_SIZE + public_size as u64)?;
         Ok(self.table.push(self.recipe.add(step))?)
     }
 
-    /// Makes a handle to the secret text of a step, made with so many public bytes.
-    fn make_text(&mut self, step: TextStep, public: usize) -> wasmtime::Result<Resource<Text>> {
-        self.meter.spend(Limit::Memory, STEP_SIZE + public as u64)?;
+    /// Like [`Self::add_key`], for a secret string.
+    fn add_text(&mut self, step: TextStep, public_size: usize) -> wasmtime::Result<Resource<Text>> {
+        self.meter
+            .spend(Limit::Memory, STEP_SIZE + public_size as u64)?;
         self.texts.push(step);
         Ok(self.table.push(Text(self.texts.len() - 1))?)
     }

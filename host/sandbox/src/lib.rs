@@ -1,5 +1,5 @@
-//! Runs components: vetted, compiled, linked to nothing but the contract and what was
-//! granted, in a fresh store for each call.
+//! Verifies, compiles and runs components. A component is linked only to the contract and its
+//! granted interfaces, and each call gets a fresh Wasmtime store.
 
 mod bindings;
 pub mod call_state;

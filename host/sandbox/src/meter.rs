@@ -1,4 +1,4 @@
-//! What a call has used of its limits.
+//! Tracks a call's resource usage against its limits.
 
 use std::io;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use wasmtime::ResourceLimiter;
 /// A table element is a pointer.
 const TABLE_ELEMENT_SIZE: u64 = 8;
 
-/// Counts what one call uses, and remembers the first limit that it met.
+/// Counts the usage of one call, and remembers the first limit that it exceeded.
 pub(crate) struct Meter {
     limits: Arc<Limits>,
     used: [u64; Limit::ALL.len()],
@@ -28,7 +28,7 @@ impl Meter {
         }
     }
 
-    /// Adds to what is used, or refuses and adds nothing.
+    /// Adds `amount` to the usage. If that would exceed the limit, fails and adds nothing.
     pub(crate) fn spend(&mut self, limit: Limit, amount: u64) -> Result<(), LimitExceeded> {
         let total = self.used[limit as usize].saturating_add(amount);
         self.check(limit, total)?;
@@ -45,12 +45,12 @@ impl Meter {
         result
     }
 
-    /// What is used of a limit.
+    /// The amount counted against a limit so far.
     pub(crate) fn used(&self, limit: Limit) -> u64 {
         self.used[limit as usize]
     }
 
-    /// The first limit that was met.
+    /// The first limit that was exceeded.
     pub(crate) fn exceeded(&self) -> Option<&LimitExceeded> {
         self.exceeded.as_ref()
     }
@@ -63,14 +63,14 @@ impl Meter {
         }
     }
 
-    /// What is left of the guest's time.
+    /// The time until the guest's deadline.
     pub(crate) fn remaining_time(&self) -> Duration {
         self.limits
             .deadline()
             .saturating_sub(self.started.elapsed())
     }
 
-    /// Counts growth; a start counts as growth from nothing.
+    /// Counts growth against the `memory` limit. The initial allocation is growth from zero.
     fn grow(&mut self, current: usize, desired: usize, size: u64) -> wasmtime::Result<bool> {
         let growth = (desired.saturating_sub(current) as u64).saturating_mul(size);
         self.spend(Limit::Memory, growth)?;
@@ -91,11 +91,11 @@ impl ResourceLimiter for Meter {
         self.grow(current, desired, 1)
     }
 
-    /// An answer would tell the guest of the machine: it could say one thing where memory is
-    /// scarce, and another where it is inspected.
+    /// Traps, because a failed `memory.grow` would reveal the machine's state. A guest could then
+    /// behave differently when memory is scarce than when it is inspected.
     fn memory_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
-        let scarce = io::Error::new(io::ErrorKind::OutOfMemory, error.to_string());
-        Err(scarce.into())
+        let out_of_memory = io::Error::new(io::ErrorKind::OutOfMemory, error.to_string());
+        Err(out_of_memory.into())
     }
 
     fn table_growing(
@@ -107,7 +107,7 @@ impl ResourceLimiter for Meter {
         self.grow(current, desired, TABLE_ELEMENT_SIZE)
     }
 
-    /// Tables of a pool end sooner than others.
+    /// Also traps, because a pooling engine's tables have a lower maximum size than others.
     fn table_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
         Err(error)
     }
@@ -136,18 +136,18 @@ mod tests {
     }
 
     #[test]
-    fn a_guest_learns_of_its_own_maximum_alone() {
+    fn failed_growth_traps_unless_the_guest_declared_the_maximum() {
         let mut meter = Meter::new(Arc::default());
         let over = meter.memory_growing(0, 65_536, Some(0));
-        assert!(!over.expect("an answer"));
+        assert!(!over.expect("no trap"));
         assert_eq!(meter.used(Limit::Memory), 0);
-        let scarce = || wasmtime::Error::msg("the system has no memory left");
-        assert!(meter.memory_grow_failed(scarce()).is_err());
-        assert!(meter.table_grow_failed(scarce()).is_err());
+        let out_of_memory = || wasmtime::Error::msg("the system has no memory left");
+        assert!(meter.memory_grow_failed(out_of_memory()).is_err());
+        assert!(meter.table_grow_failed(out_of_memory()).is_err());
     }
 
     #[test]
-    fn what_was_refused_is_not_spent() {
+    fn a_refused_amount_is_not_counted() {
         let mut meter = Meter::new(Arc::default());
         assert!(meter.spend(Limit::KeyDerivation, 20_000_000).is_err());
         assert!(meter.spend(Limit::KeyDerivation, 10_000_000).is_ok());

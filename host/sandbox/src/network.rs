@@ -1,5 +1,4 @@
-//! HTTP for components that are granted `network`: to the hosts that the operator
-//! names, and to no other.
+//! HTTP for components with the `network` grant, limited to the hosts that the operator lists.
 
 mod client;
 
@@ -17,25 +16,25 @@ use wasmtime_wasi_http::{
 
 use crate::observer::Observer;
 use crate::sandbox::Sandbox;
-use client::{MAXIMUM_REQUESTS, RequestError, allow, send};
+use client::{MAXIMUM_REQUESTS, RequestError, authorize, send};
 
 pub(crate) use client::MAXIMUM_BODY;
 
-/// What the headers of a request or an answer may take, in bytes.
+/// The maximum size of the headers of a request or response, in bytes.
 const MAXIMUM_HEADERS: usize = 16 << 10;
 
-/// What the host keeps for a component that makes requests.
+/// The HTTP state of one call.
 pub(crate) struct Network {
     context: WasiHttpCtx,
     hooks: Hooks,
 }
 
 struct Hooks {
-    /// Those that may be asked.
+    /// The granted hosts.
     hosts: Vec<String>,
     sent: u32,
-    /// What is left of the call.
-    time: Duration,
+    /// The time until the call's deadline.
+    remaining_time: Duration,
     component: String,
     log: Arc<dyn LogSink>,
     observer: Option<Arc<dyn Observer>>,
@@ -48,7 +47,7 @@ impl Network {
         let hooks = Hooks {
             hosts: sandbox.grants.network.clone(),
             sent: 0,
-            time: Duration::ZERO,
+            remaining_time: Duration::ZERO,
             component: sandbox.component.clone(),
             log: Arc::clone(&sandbox.log),
             observer: sandbox.observer.clone(),
@@ -56,13 +55,13 @@ impl Network {
         Self { context, hooks }
     }
 
-    /// For requests that have so much time left.
+    /// Returns the `wasi:http` view. Requests made through it time out after `remaining_time`.
     pub(crate) fn view<'a>(
         &'a mut self,
         table: &'a mut ResourceTable,
-        time: Duration,
+        remaining_time: Duration,
     ) -> WasiHttpCtxView<'a> {
-        self.hooks.time = time;
+        self.hooks.remaining_time = remaining_time;
         WasiHttpCtxView {
             ctx: &mut self.context,
             table,
@@ -71,7 +70,7 @@ impl Network {
     }
 }
 
-type Sent = Result<
+type SendResult = Result<
     (
         Response<WasiBody>,
         Box<dyn Future<Output = Result<(), Error>> + Send>,
@@ -85,22 +84,23 @@ impl WasiHttpHooks for Hooks {
         request: Request<WasiBody>,
         _: Option<RequestOptions>,
         _: Box<dyn Future<Output = Result<(), Error>> + Send>,
-    ) -> Box<dyn Future<Output = Sent> + Send> {
+    ) -> Box<dyn Future<Output = SendResult> + Send> {
         self.sent += 1;
         let host = match self.sent {
-            ..=MAXIMUM_REQUESTS => allow(&self.hosts, request.uri()),
+            ..=MAXIMUM_REQUESTS => authorize(&self.hosts, request.uri()),
             _ => Err(RequestError::TooMany),
         };
-        let end = Instant::now() + self.time;
+        let deadline = Instant::now() + self.remaining_time;
         let (component, log) = (self.component.clone(), Arc::clone(&self.log));
         let observer = self.observer.clone();
         Box::new(async move {
-            let answer = match host {
-                Ok(host) => send(host, request, end).await,
+            let response = match host {
+                Ok(host) => send(host, request, deadline).await,
                 Err(error) => Err(error),
             };
-            let answer = answer.map_err(|error| {
-                // The component gets a code. Only the operator can mend it.
+            let response = response.map_err(|error| {
+                // The component gets only an error code. Log the cause, which only the operator can
+                // fix.
                 log.record(
                     &component,
                     Level::Warn,
@@ -109,13 +109,13 @@ impl WasiHttpHooks for Hooks {
                 Error::from(error)
             })?;
             if let Some(observer) = observer {
-                observer.response(answer.status().as_u16());
+                observer.response(response.status().as_u16());
             }
-            let answer = answer.map(|body| {
+            let response = response.map(|body| {
                 let body = Full::new(Bytes::from(body));
                 body.map_err(Error::from).boxed_unsync()
             });
-            Ok((answer, Box::new(std::future::ready(Ok(()))) as Box<_>))
+            Ok((response, Box::new(std::future::ready(Ok(()))) as Box<_>))
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Typed adapters around what components export: one fresh instance for each call.
+//! Typed adapters for the exports of components. Each call gets a fresh instance.
 
 pub mod component;
 mod configuration;

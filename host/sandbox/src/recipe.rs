@@ -62,7 +62,7 @@ impl Recipe {
             .sum()
     }
 
-    /// What computing a key counts against the `key_derivation` limit.
+    /// The cost of computing a key, which counts against the `key_derivation` limit.
     pub(crate) fn work(&self, key: Key) -> u64 {
         let (mut pending, mut seen) = (vec![key], HashSet::new());
         let mut work: u64 = 0;

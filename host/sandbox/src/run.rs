@@ -1,4 +1,4 @@
-//! One store per call: a guest runs in it, meets its limits, and is gone.
+//! Runs each call in a fresh Wasmtime store that enforces the limits.
 
 use keyhost_policy::limits::Limit;
 use wasmtime::{Engine, Store, UpdateDeadline};
@@ -9,8 +9,8 @@ use crate::fault::Fault;
 use crate::network::MAXIMUM_BODY;
 use crate::sandbox::Sandbox;
 
-/// What a component may hold of requests, answers and their parts at a time. Each is at
-/// most as large as a body, and no other limit counts them.
+/// How many resources, such as requests, responses and their parts, a component may hold at once.
+/// Each is at most as large as a body, and no other limit counts them.
 const MAXIMUM_RESOURCES: usize = 500;
 
 impl Sandbox {
@@ -33,7 +33,7 @@ impl Sandbox {
             .set_fuel(self.limits.get(Limit::Fuel))
             .map_err(|error| Fault::internal(&error))?;
         set_deadline(&mut store);
-        // What a guest passes to the host is copied before any other limit sees it.
+        // The arguments of a host call are copied before any other limit applies to them.
         let metadata = usize::try_from(self.limits.get(Limit::Metadata)).unwrap_or(usize::MAX);
         store.set_hostcall_fuel(MAXIMUM_BODY.max(metadata.saturating_mul(2)));
         if !self.grants.network.is_empty() {
@@ -42,7 +42,8 @@ impl Sandbox {
         let result = call(&mut store);
         store.data_mut().record_output();
         let result = result?;
-        // A guest that waits in the host meets no deadline unless it goes on.
+        // Epochs interrupt only running guest code, so a guest that was blocked in the host can
+        // return after its deadline.
         let meter = &store.data().meter;
         if meter.remaining_time().is_zero() {
             return Err(Fault::Limit(meter.exceeded_without_value(Limit::Deadline)).into());
@@ -51,7 +52,7 @@ impl Sandbox {
     }
 }
 
-/// Stops the guest once it has used up its time.
+/// Stops the guest at its deadline.
 fn set_deadline(store: &mut Store<State>) {
     store.set_epoch_deadline(ticks(store.data()));
     store.epoch_deadline_callback(|context| {

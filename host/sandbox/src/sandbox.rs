@@ -1,4 +1,4 @@
-//! The rules that a component runs under.
+//! The settings that a component runs with.
 
 use std::sync::Arc;
 
@@ -10,19 +10,19 @@ use keyhost_storage::Bucket;
 use crate::engine::Engine;
 use crate::observer::Observer;
 
-/// The rules that one component runs under.
+/// The limits, grants and host services of one component.
 #[derive(Clone)]
 pub(crate) struct Sandbox {
     pub(crate) engine: Engine,
     pub(crate) component: String,
     pub(crate) limits: Arc<Limits>,
     pub(crate) grants: Grants,
-    /// The component's storage, where it is granted.
+    /// The component's bucket, if it has the `storage` grant.
     pub(crate) bucket: Option<Bucket>,
     pub(crate) log: Arc<dyn LogSink>,
-    /// Whether secrets are hidden in the guest's texts.
+    /// Whether the guest's messages are sanitized and secrets in them redacted.
     pub(crate) redacts: bool,
-    /// Of random bytes that are always the same, to judge a component.
+    /// If set, makes the guest's random bytes deterministic.
     pub(crate) seed: Option<u64>,
     /// Whether the component makes HTTP requests, so that WASI's clocks and randomness are real.
     pub(crate) is_online: bool,
@@ -30,9 +30,8 @@ pub(crate) struct Sandbox {
 }
 
 impl Sandbox {
-    /// The same rules with nothing that changes between two calls: random bytes
-    /// repeat, and there is no storage.
-    pub(crate) fn repeating(&self) -> Self {
+    /// A copy for calls that must be repeatable: it has a fixed random seed and no storage.
+    pub(crate) fn deterministic(&self) -> Self {
         Self {
             bucket: None,
             seed: Some(0),

@@ -9,7 +9,7 @@ use wasmtime_wasi::p2::DynPollable;
 use wasmtime_wasi::p2::bindings::clocks::monotonic_clock::Host as _;
 use wasmtime_wasi::{HostMonotonicClock as _, WasiCtxView, WasiView};
 
-use context::ClosedWasi;
+use context::RestrictedWasi;
 
 use crate::call_state::State;
 
@@ -22,9 +22,9 @@ impl WasiView for State {
             sandbox,
             ..
         } = self;
-        let shut = wasi.get_or_insert_with(|| ClosedWasi::new(meter, sandbox));
+        let restricted = wasi.get_or_insert_with(|| RestrictedWasi::new(meter, sandbox));
         WasiCtxView {
-            ctx: &mut shut.context,
+            ctx: &mut restricted.context,
             table,
         }
     }
@@ -44,7 +44,7 @@ pub(crate) fn provides(import: &str) -> bool {
     .any(|package| import.starts_with(package))
 }
 
-/// Provides WASI, shut, to a component that imports it.
+/// Links the restricted WASI for a component that imports it.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     wasmtime_wasi::p2::add_to_linker_sync(linker)?;
     replace_waits(linker)
@@ -72,7 +72,7 @@ fn wait(
     state: &mut State,
     duration_from: impl FnOnce(u64) -> u64,
 ) -> wasmtime::Result<Resource<DynPollable>> {
-    let new = || ClosedWasi::new(&state.meter, &state.sandbox);
+    let new = || RestrictedWasi::new(&state.meter, &state.sandbox);
     let clock = &state.wasi.get_or_insert_with(new).clock;
     // The deadline cannot interrupt a guest that is blocked in the host.
     let duration = clock.wait(duration_from(clock.now()), state.meter.remaining_time());

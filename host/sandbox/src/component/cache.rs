@@ -1,7 +1,7 @@
 //! The compile cache: native code by component digest and engine settings.
 //!
-//! Native code runs with the host's rights, so an entry counts only when it
-//! lies in a directory that nobody else can write, and is whole.
+//! Native code runs with the host's privileges, so an entry is used only if it is intact and is in
+//! a directory that no other user can write.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
 use std::io::{self, Read, Seek, Write};
@@ -16,27 +16,27 @@ use sha2::{Digest as _, Sha256};
 use wasmtime::component::Component;
 
 #[cfg(feature = "compiler")]
-use super::weight;
+use super::cost;
 use crate::engine::{Engine, is_address_space_small};
 
-/// What follows the native code in an entry, before the digest of component and code. The
-/// number counts the layouts of entries and the engine's settings.
+/// The marker between an entry's native code and the digest of component and code. Its number
+/// versions the entry layout and the engine's settings.
 const MAGIC: &[u8; 16] = b"keyhost-cache-5\n";
 
-/// The length of all that follows the native code, in bytes.
+/// The length of the marker and the digest, in bytes.
 const FOOTER_LENGTH: usize = MAGIC.len() + 32;
 
 /// How much of an entry is read at once, in bytes.
 const READ_SIZE: usize = 32 << 10;
 
-/// Write rights of group and others.
+/// The write permission bits for group and others.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
-/// The mode of an entry. Neither git nor a download makes files that their owner cannot
-/// write.
+/// The mode of an entry. Neither Git nor a download creates read-only files, so neither can plant
+/// an entry.
 const MODE: u32 = 0o400;
 
-/// Takes the warnings of a cache that cannot be used. Work goes on without it.
+/// Receives a warning when the cache cannot be used. Loading continues without the cache.
 pub type Warn = Box<dyn Fn(&str) + Send + Sync>;
 
 /// A directory of compiled components.
@@ -45,7 +45,7 @@ pub struct Cache {
     warn: Warn,
 }
 
-/// Where the native code of a component is kept.
+/// The file that holds a component's native code, or a note.
 pub(crate) struct Entry<'a> {
     pub(crate) directory: &'a Path,
     pub(crate) path: PathBuf,
@@ -53,7 +53,7 @@ pub(crate) struct Entry<'a> {
 }
 
 impl Cache {
-    /// A cache in a directory, which is made when something is to be kept.
+    /// A cache in `directory`, which is created on the first write.
     pub fn new(directory: PathBuf, warn: Warn) -> Self {
         Self {
             directory: Some(directory),
@@ -61,7 +61,7 @@ impl Cache {
         }
     }
 
-    /// No cache: everything is compiled anew.
+    /// A disabled cache: every component is compiled on each load.
     pub fn none() -> Self {
         Self {
             directory: None,
@@ -69,7 +69,7 @@ impl Cache {
         }
     }
 
-    /// Compiles a component, or takes what was compiled before.
+    /// Loads a component from the cache, or compiles and caches it.
     pub(crate) fn compile(
         &self,
         engine: &Engine,
@@ -103,7 +103,8 @@ impl Cache {
         load(engine, &code)
     }
 
-    /// What was noted under a name that is no component's.
+    /// Returns the bytes that [`Self::set_note`] stored under `name`, which must not be a
+    /// component's digest.
     pub fn note(&self, name: Digest) -> Option<Vec<u8>> {
         let mut file = self.note_entry(name)?.open().ok()?;
         let length = file.metadata().ok()?.len() - FOOTER_LENGTH as u64;
@@ -113,13 +114,14 @@ impl Cache {
         Some(bytes)
     }
 
-    /// Notes something, where there is a directory.
+    /// Stores `bytes` under `name`, unless the cache is disabled.
     pub fn set_note(&self, name: Digest, bytes: &[u8]) {
-        // Work goes on without it.
+        // Notes are optional, so a failed write is ignored.
         let _ = self.note_entry(name).map(|entry| entry.write(bytes));
     }
 
-    /// The entry of a component, be it there or not. Its name binds it to this version.
+    /// A component's entry, which may not exist yet. Its name depends on the versions of keyhost
+    /// and wasmtime.
     pub(crate) fn entry(&self, component: Digest) -> Option<Entry<'_>> {
         self.entry_for(component, wasmtime_environ::VERSION)
     }
@@ -151,7 +153,7 @@ fn entry_name(component: Digest, wasmtime_version: &str) -> String {
 
 #[cfg(feature = "compiler")]
 pub(super) fn compile(wasm: &[u8]) -> wasmtime::Result<Vec<u8>> {
-    Engine::precompile(wasm, weight::check(wasm)?)
+    Engine::precompile(wasm, cost::check(wasm)?)
 }
 
 #[cfg(not(feature = "compiler"))]
@@ -164,29 +166,28 @@ fn compile(_: &[u8]) -> wasmtime::Result<Vec<u8>> {
 
 #[allow(unsafe_code)]
 fn load(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
-    // SAFETY: the compiler made this code a moment ago.
+    // SAFETY: the caller has just compiled this code.
     unsafe { Component::deserialize(engine.native(), code) }
 }
 
 #[allow(unsafe_code)]
 fn load_file(engine: &Engine, path: &Path, file: &File) -> wasmtime::Result<Component> {
-    // The very file that was checked, whatever stands in its place by now.
+    // Load the file that was verified, even if its path has been replaced since.
     let opened = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
     let path = if opened.exists() { &opened } else { path };
-    // SAFETY: the code was written by this program: its file and directory
-    // belong to the user, nobody else can write them, and its digest is right.
-    // Entries are replaced and never changed, so that the mapping stays as it
-    // is. wasmtime checks version, settings and processor.
+    // SAFETY: this program wrote the code: the user owns the file and its directory, no other user
+    // can write them, and the digest matches. Entries are replaced, never modified, so the mapping
+    // cannot change. wasmtime checks the version, settings and CPU.
     unsafe { Component::deserialize_file(engine.native(), path) }
 }
 
 impl Entry<'_> {
-    /// The file. A damaged one is an error.
+    /// Opens the entry, and verifies its owner, mode and digest.
     fn open(&self) -> io::Result<File> {
         check_owner("the directory", &fs::symlink_metadata(self.directory)?)?;
         let file = OpenOptions::new()
             .read(true)
-            // A FIFO without a writer must not keep us waiting.
+            // Opening a FIFO without a writer must not block.
             .custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed())
             .open(&self.path)?;
         let metadata = file.metadata()?;
@@ -194,13 +195,13 @@ impl Entry<'_> {
         if metadata.mode() & 0o777 != MODE {
             return Err(io::Error::other("the entry was not written by keyhost"));
         }
-        if !metadata.is_file() || !self.is_whole(&file, metadata.len())? {
+        if !metadata.is_file() || !self.is_intact(&file, metadata.len())? {
             return Err(io::Error::other("the entry is damaged"));
         }
         Ok(file)
     }
 
-    fn is_whole(&self, mut file: &File, length: u64) -> io::Result<bool> {
+    fn is_intact(&self, mut file: &File, length: u64) -> io::Result<bool> {
         let Some(code_length) = length.checked_sub(FOOTER_LENGTH as u64) else {
             return Ok(false);
         };
@@ -219,7 +220,7 @@ impl Entry<'_> {
         Ok(magic == MAGIC && *expected == digest.finalize()[..])
     }
 
-    /// Writes the entry whole or not at all; the last of several writers wins.
+    /// Writes the entry atomically. The last of several writers wins.
     pub(crate) fn write(&self, code: &[u8]) -> io::Result<()> {
         DirBuilder::new()
             .recursive(true)

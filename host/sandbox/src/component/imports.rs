@@ -1,5 +1,4 @@
-//! What a component imports and exports, read from the file before anything
-//! of it is compiled.
+//! A component's imports and exports, read from the file before it is compiled.
 
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::{CONTRACT, PluginKind};
@@ -8,8 +7,8 @@ use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
 
 use crate::wasi;
 
-/// The interfaces of the contract that each kind may import.
-const fn free_imports(kind: PluginKind) -> &'static [&'static str] {
+/// The interfaces that each kind may import without a grant.
+const fn default_imports(kind: PluginKind) -> &'static [&'static str] {
     match kind {
         PluginKind::KeyProvider => &[
             HANDLES,
@@ -25,27 +24,25 @@ const fn free_imports(kind: PluginKind) -> &'static [&'static str] {
 const HANDLES: &str = "keyhost:plugin/handles@0.2.";
 const LOG: &str = "keyhost:plugin/log@0.2.";
 
-/// What the grant `secrets` lets a component import.
+/// The import that the `secrets` grant allows.
 const SECRETS_IMPORT: &str = "keyhost:plugin/secrets@0.2.";
 
-/// What the grant `network` lets a component import.
+/// The imports that the `network` grant allows.
 const NETWORK_IMPORT: &str = "wasi:http/";
 
-/// What the grant `storage` lets a component import.
+/// The import that the `storage` grant allows.
 const STORAGE_IMPORT: &str = "wasi:keyvalue/store@0.2.0-draft";
 
-/// The version of WASI.
+/// The supported version of WASI.
 const WASI: &str = "0.2";
 
-/// The most imports that are read, and exports. Components of many interfaces
-/// have some forty.
+/// The maximum number of imports, and of exports. A component with many interfaces has about 40.
 const MAXIMUM_NAMES: usize = 1_000;
 
 /// The first bytes of modules and components.
 pub const MAGIC: &[u8] = b"\0asm";
 
-/// Why a file is no component of ours, or wants what was not granted: what follows the
-/// file's name.
+/// Why a file is not a usable plugin. The message is worded to follow the file's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InterfaceError {
@@ -58,7 +55,7 @@ pub enum InterfaceError {
          help: convert it with `keyhost componentize`"
     )]
     CoreModule,
-    /// A component of another world than the one that is wanted.
+    /// The component does not implement the required world.
     #[error("cannot be used as the {0}, because it does not export {export}", export = .0.export())]
     OtherWorld(PluginKind),
     /// A component for another version of the contract.
@@ -68,24 +65,24 @@ pub enum InterfaceError {
          keyhost's `wit`; docs/upgrading.md has the steps"
     )]
     OtherVersion(String),
-    /// A component of none of our worlds.
+    /// The component implements none of keyhost's worlds.
     #[error("is not a plugin: it exports none of keyhost's interfaces")]
     NoPlugin,
-    /// An import is of another WASI.
+    /// An import requires an unsupported version of WASI.
     #[error(
         "requires {0}, but this keyhost supports WASI {WASI}\n\
          help: rebuild the component, or update keyhost"
     )]
     OtherWasi(String),
-    /// It does not export all functions of its kind.
+    /// The component does not export all functions of its kind.
     #[error("does not export {names}\nhelp: rebuild it with this keyhost's `wit`", names = .0.join(", "))]
     Incomplete(Vec<String>),
-    /// It imports what the operator did not grant.
+    /// The component has an import that the operator did not grant.
     #[error("imports {import}, which is not granted\nhelp: {hint}")]
     NotGranted {
         /// The import.
         import: String,
-        /// What would grant it.
+        /// How to grant it.
         hint: String,
     },
 }
@@ -110,7 +107,7 @@ impl Interface {
             return Err(InterfaceError::Malformed(reason));
         }
         let mut interface = Self::default();
-        // Modules and components within have imports and exports of their own.
+        // Nested modules and components have their own imports and exports.
         let mut depth = 0;
         for payload in Parser::new(0).parse_all(bytes) {
             match payload? {
@@ -157,8 +154,8 @@ impl Interface {
         self.imports_any(NETWORK_IMPORT)
     }
 
-    fn imports_any(&self, start: &str) -> bool {
-        self.imports.iter().any(|import| import.starts_with(start))
+    fn imports_any(&self, prefix: &str) -> bool {
+        self.imports.iter().any(|import| import.starts_with(prefix))
     }
 
     /// Whether the component provides keys through the KMS world.
@@ -168,7 +165,7 @@ impl Interface {
         export.is_some() && !derives_keys
     }
 
-    /// Whether it does so through the second interface.
+    /// Whether the component implements the second KMS interface.
     #[doc(hidden)]
     pub fn is_kms_v2(&self) -> bool {
         self.is_kms() && self.export(kms::EXPORT_V2).is_some()
@@ -199,7 +196,7 @@ impl Interface {
         }
     }
 
-    /// An export, whatever its version: its whole name, and the version.
+    /// Finds an export of any version, and returns its full name and its version.
     pub(super) fn export(&self, name: &str) -> Option<(&str, &str)> {
         let mut exports = self.exports.iter();
         exports.find_map(|export| {
@@ -208,23 +205,23 @@ impl Interface {
         })
     }
 
-    /// What the component is, where it is what it is to be. Exports that are not ours
-    /// are tolerated.
+    /// Returns the component's kind, which must be `required` if that is given. Unknown exports are
+    /// ignored.
     ///
     /// # Errors
     /// [`InterfaceError::NoPlugin`], [`InterfaceError::OtherWorld`] and
     /// [`InterfaceError::OtherVersion`].
-    pub fn kind(&self, wanted: Option<PluginKind>) -> Result<PluginKind, InterfaceError> {
+    pub fn kind(&self, required: Option<PluginKind>) -> Result<PluginKind, InterfaceError> {
         let version = |kind: PluginKind| Some((kind, self.export(&self.contract(kind).0)?.1));
         let exported = || PluginKind::ALL.into_iter().filter_map(version);
         let first = exported().next().ok_or(InterfaceError::NoPlugin)?;
-        let (kind, version) = match wanted {
+        let (kind, version) = match required {
             None => first,
-            Some(wanted) => exported()
-                .find(|(kind, _)| *kind == wanted)
-                .ok_or(InterfaceError::OtherWorld(wanted))?,
+            Some(required) => exported()
+                .find(|(kind, _)| *kind == required)
+                .ok_or(InterfaceError::OtherWorld(required))?,
         };
-        // Patches change no function.
+        // Patch versions change no function.
         let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
         if minor(version) != minor(CONTRACT) {
             return Err(InterfaceError::OtherVersion(version.to_owned()));
@@ -232,16 +229,16 @@ impl Interface {
         Ok(kind)
     }
 
-    /// Refuses imports beyond the grants and the component's kind.
+    /// Refuses imports that neither the grants nor the component's kind allow.
     ///
     /// # Errors
     /// [`InterfaceError::NotGranted`] and [`InterfaceError::OtherWasi`].
     pub fn check_imports(&self, grants: &Grants, kind: PluginKind) -> Result<(), InterfaceError> {
-        let (of_wasi, others): (Vec<_>, Vec<_>) = self
+        let (wasi_imports, others): (Vec<_>, Vec<_>) = self
             .imports
             .iter()
             .partition(|import| wasi::provides(import));
-        for import in of_wasi {
+        for import in wasi_imports {
             let version = import.split_once('@').map_or(WASI, |(_, version)| version);
             if !version.starts_with(WASI) {
                 return Err(InterfaceError::OtherWasi(import.clone()));
@@ -287,7 +284,7 @@ fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {
     Ok(())
 }
 
-/// What would grant an import that a component may not have.
+/// Returns a hint for the operator if the import is not allowed.
 fn missing_grant(import: &str, grants: &Grants, kind: PluginKind) -> Option<String> {
     let (is_granted, hint) = if import == STORAGE_IMPORT && kind == PluginKind::EphemeralResource {
         let hint = "to let it store values, add `grants { storage = true }` to its component block";
@@ -300,12 +297,12 @@ fn missing_grant(import: &str, grants: &Grants, kind: PluginKind) -> Option<Stri
             "to let it send requests, add `grants { network = [\"HOST\"] }` to its component block";
         (!grants.network.is_empty(), hint.to_owned())
     } else {
-        let mut free = free_imports(kind).iter();
+        let mut allowed = default_imports(kind).iter();
         let hint = format!(
             "this import is never available to {} {kind}",
             kind.article()
         );
-        (free.any(|free| import.starts_with(free)), hint)
+        (allowed.any(|allowed| import.starts_with(allowed)), hint)
     };
     (!is_granted).then_some(hint)
 }
@@ -316,9 +313,9 @@ impl From<BinaryReaderError> for InterfaceError {
     }
 }
 
-/// What is wrong with a file, and where, on one line.
+/// Describes a parse error and its offset on one line.
 pub fn damage(error: &BinaryReaderError) -> String {
-    // The parser's details stand on further lines.
+    // The remaining lines hold the parser's details.
     let reason = error.message().lines().next().unwrap_or_default();
     format!("{reason} at byte {}", error.offset())
 }

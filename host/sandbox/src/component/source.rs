@@ -1,4 +1,4 @@
-//! Reading a component's file, bounded.
+//! Bounded reading of a component's file.
 
 use std::mem;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The engines' epochs advance while guests run, and only then.
+//! Advances the engines' epochs while guests run.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use wasmtime::Engine;
 
-/// How often the epoch advances. Deadlines are this precise.
+/// How often the epoch advances, which is the resolution of deadlines.
 pub(crate) const TICK: Duration = Duration::from_millis(5);
 
 /// After this many ticks without a guest, the clock stops.
 const IDLE_TICKS: u32 = 20;
 
-/// A thread that advances the epochs of engines. It starts with a guest.
+/// A thread that advances the engines' epochs. It is started on demand.
 pub(super) struct Clock {
     engines: [Engine; 2],
     state: Mutex<State>,
@@ -22,7 +22,7 @@ pub(super) struct Clock {
 #[derive(Default)]
 struct State {
     guests: usize,
-    ticks: bool,
+    is_running: bool,
 }
 
 impl Clock {
@@ -31,13 +31,13 @@ impl Clock {
         Self { engines, state }
     }
 
-    /// Lets the epochs advance until the result is dropped.
+    /// Advances the epochs until the returned guard is dropped.
     pub(super) fn run(self: &Arc<Self>) -> io::Result<RunningClock<'_>> {
         let mut state = self.lock();
-        if !state.ticks {
+        if !state.is_running {
             let clock = Arc::clone(self);
             thread::Builder::new().spawn(move || clock.tick())?;
-            state.ticks = true;
+            state.is_running = true;
         }
         state.guests += 1;
         Ok(RunningClock(self))
@@ -50,7 +50,7 @@ impl Clock {
             self.engines.iter().for_each(Engine::increment_epoch);
             let mut state = self.lock();
             idle = if state.guests > 0 { 0 } else { idle + 1 };
-            state.ticks = idle < IDLE_TICKS;
+            state.is_running = idle < IDLE_TICKS;
         }
     }
 
@@ -59,7 +59,7 @@ impl Clock {
     }
 }
 
-/// The epochs advance while this lives.
+/// A guard that keeps the clock running.
 pub(crate) struct RunningClock<'a>(&'a Clock);
 
 impl Drop for RunningClock<'_> {

@@ -27,7 +27,7 @@ impl derivation::Host for State {
     fn xor(&mut self, a: Resource<Key>, b: Resource<Key>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
         let (a, b) = (*self.table.get(&a)?, *self.table.get(&b)?);
-        self.make(Operation::Xor(a, b), 0)
+        self.add_key(Operation::Xor(a, b), 0)
     }
 }
 
@@ -76,9 +76,9 @@ impl State {
         let size = kdf.size();
         let operation = Operation::Derive {
             input: *self.table.get(input)?,
-            salt_is_random: self.random_answers.contains(&kdf.salt),
+            salt_is_random: self.random_outputs.contains(&kdf.salt),
             kdf,
         };
-        self.make(operation, size)
+        self.add_key(operation, size)
     }
 }

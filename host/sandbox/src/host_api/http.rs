@@ -12,7 +12,7 @@ use wasmtime_wasi_http::{Error, WasiHttpCtxView, WasiHttpView};
 use crate::call_state::State;
 use crate::network::MAXIMUM_BODY;
 
-/// The interface of requests, as wasmtime-wasi-http names it.
+/// The interface whose `body` methods are replaced, as wasmtime-wasi-http names it.
 const TYPES: &str = "wasi:http/types@0.2.12";
 
 impl WasiHttpView for State {
@@ -22,7 +22,7 @@ impl WasiHttpView for State {
     }
 }
 
-/// Provides requests to a component that imports them.
+/// Links `wasi:http` for a component that imports it.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     wasmtime_wasi_http::p2::add_only_http_to_linker_sync(linker)?;
     linker.allow_shadowing(true);
@@ -30,12 +30,12 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     types.func_wrap(
         "[method]outgoing-request.body",
         |mut store, (request,): (Resource<HostOutgoingRequest>,)| {
-            Ok((begin_body(store.data_mut(), &request)?,))
+            Ok((open_body(store.data_mut(), &request)?,))
         },
     )?;
     types.func_wrap(
         "[method]outgoing-response.body",
-        // Components answer nobody, and would wait for ever for somebody to read.
+        // Components serve no requests, so a write to a response body would block forever.
         |_, (_,): (Resource<HostOutgoingResponse>,)| {
             Ok((Err::<Resource<HostOutgoingBody>, ()>(()),))
         },
@@ -44,31 +44,30 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     Ok(())
 }
 
-/// Begins the body of a request, and reads it while the guest writes. A guest that
-/// writes and never sends would otherwise wait for room for ever, in the host, where
-/// no deadline reaches it.
-fn begin_body(
+/// Opens a request body, and buffers it while the guest writes. Otherwise, a guest that writes
+/// without sending would block forever in the host, where the deadline cannot interrupt it.
+fn open_body(
     state: &mut State,
     request: &Resource<HostOutgoingRequest>,
 ) -> wasmtime::Result<Result<Resource<HostOutgoingBody>, ()>> {
     state.meter.spend(Limit::Memory, MAXIMUM_BODY as u64)?;
-    let begun = state.http().body(Resource::new_borrow(request.rep()))?;
-    if begun.is_ok() {
+    let opened = state.http().body(Resource::new_borrow(request.rep()))?;
+    if opened.is_ok() {
         let request = state.table.get_mut(request)?;
-        request.body = request.body.take().map(read);
+        request.body = request.body.take().map(buffer_body);
     }
-    Ok(begun)
+    Ok(opened)
 }
 
-fn read(body: HyperOutgoingBody) -> HyperOutgoingBody {
-    let (mut sender, read) = Channel::new(1);
+fn buffer_body(body: HyperOutgoingBody) -> HyperOutgoingBody {
+    let (mut sender, buffered) = Channel::new(1);
     with_ambient_tokio_runtime(|| {
         tokio::spawn(async move {
             match Limited::new(body, MAXIMUM_BODY).collect().await {
-                Ok(whole) => _ = sender.send_data(whole.to_bytes()).await,
+                Ok(collected) => _ = sender.send_data(collected.to_bytes()).await,
                 Err(_) => sender.abort(Error::HttpRequestBodySize(None)),
             }
         })
     });
-    read.boxed_unsync()
+    buffered.boxed_unsync()
 }

@@ -1,4 +1,4 @@
-//! The interface `outputs`: it notes which secret texts are wanted, and makes none.
+//! The interface `outputs`. It records each request for a secret string and computes nothing.
 
 use keyhost_policy::limits::Limit;
 use keyhost_secrets::crypto::encoding;
@@ -9,7 +9,7 @@ use crate::bindings::imports::keyhost::plugin::outputs::{Encoding, HashFunction,
 use crate::call_state::State;
 use crate::derivation::{Key, Text, TextStep};
 
-/// The fewest bytes that nobody can guess.
+/// The minimum length of an unguessable secret, in bytes.
 const MINIMUM_LENGTH: u32 = 16;
 
 impl Host for State {
@@ -28,7 +28,7 @@ impl Host for State {
             hash: hash.into(),
             encoding: encoding.into(),
         };
-        self.make_text(step, length)
+        self.add_text(step, length)
     }
 
     fn hkdf(
@@ -40,21 +40,21 @@ impl Host for State {
     ) -> wasmtime::Result<Resource<Text>> {
         self.count_call()?;
         self.check_length("hkdf", length)?;
-        let public = info.len();
+        let public_size = info.len();
         let step = TextStep::Hkdf {
             key: *self.table.get(&key)?,
             info,
             length,
             encoding: encoding.into(),
         };
-        self.make_text(step, public)
+        self.add_text(step, public_size)
     }
 
     fn random(&mut self, length: u32, encoding: Encoding) -> wasmtime::Result<Resource<Text>> {
         self.count_call()?;
         self.check_length("random", length)?;
         let encoding = encoding.into();
-        self.make_text(TextStep::Random { length, encoding }, 0)
+        self.add_text(TextStep::Random { length, encoding }, 0)
     }
 }
 

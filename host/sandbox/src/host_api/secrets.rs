@@ -27,14 +27,14 @@ impl Host for State {
     fn conceal_key(&mut self, bytes: Vec<u8>) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
         self.meter.check(Limit::KeyLength, bytes.len() as u64)?;
-        let number = self.conceal(bytes)?;
-        self.make(Operation::Concealed(number), 0)
+        let index = self.conceal(bytes)?;
+        self.add_key(Operation::Concealed(index), 0)
     }
 
     fn conceal_text(&mut self, text: String) -> wasmtime::Result<Resource<Text>> {
         self.count_call()?;
-        let number = self.conceal(text.into_bytes())?;
-        self.make_text(TextStep::Concealed(number), 0)
+        let index = self.conceal(text.into_bytes())?;
+        self.add_text(TextStep::Concealed(index), 0)
     }
 }
 
@@ -47,7 +47,7 @@ impl State {
         }
     }
 
-    /// Takes over what a component concealed, and gives its number.
+    /// Stores bytes that the component concealed, and returns their index.
     fn conceal(&mut self, bytes: Vec<u8>) -> wasmtime::Result<usize> {
         self.meter.spend(Limit::SecretBytes, bytes.len() as u64)?;
         let secret = Secret::new(bytes);

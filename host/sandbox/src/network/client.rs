@@ -1,5 +1,5 @@
-//! Sends requests to granted hosts. A certificate proves who answers, so that no
-//! change in DNS leads elsewhere; redirects are left to the component.
+//! Sends requests to granted hosts. TLS authenticates the server, so a DNS change cannot divert a
+//! request. Following redirects is left to the component.
 
 use std::net::IpAddr;
 use std::time::Instant;
@@ -12,13 +12,13 @@ use keyhost_policy::host_name::HostName;
 use keyhost_secrets::shown_text;
 use wasmtime_wasi_http::{Error, WasiBody};
 
-/// The most bytes of a request's body, and of an answer's.
+/// The maximum size of a request or response body, in bytes.
 pub(crate) const MAXIMUM_BODY: usize = 1 << 20;
 
-/// The most requests of a call.
+/// The maximum number of requests in one call.
 pub(super) const MAXIMUM_REQUESTS: u32 = 32;
 
-/// Why there is no answer.
+/// Why a request got no response.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {
     #[error(
@@ -26,7 +26,7 @@ pub(super) enum RequestError {
     )]
     NotGranted(String),
     #[error("refused an unencrypted request to {0}; use https")]
-    NoProof(String),
+    Unencrypted(String),
     #[error("more than {MAXIMUM_REQUESTS} requests in one call")]
     TooMany,
     #[error("the request body for {host} timed out, or is larger than {MAXIMUM_BODY} bytes")]
@@ -38,7 +38,7 @@ pub(super) enum RequestError {
 impl From<RequestError> for Error {
     fn from(error: RequestError) -> Self {
         match error {
-            RequestError::NotGranted(_) | RequestError::NoProof(_) => Self::HttpRequestDenied,
+            RequestError::NotGranted(_) | RequestError::Unencrypted(_) => Self::HttpRequestDenied,
             RequestError::TooMany => Self::ConnectionLimitReached,
             RequestError::Incomplete { .. } => Self::HttpRequestBodySize(None),
             RequestError::Failed(error) => match error.kind() {
@@ -51,65 +51,68 @@ impl From<RequestError> for Error {
     }
 }
 
-/// Sends a request to a host that may be asked, and reads the whole answer.
+/// Sends a request to an authorized host, and reads the whole response.
 pub(super) async fn send(
     host: String,
     request: Request<WasiBody>,
-    end: Instant,
+    deadline: Instant,
 ) -> Result<Response<Vec<u8>>, RequestError> {
     let (head, body) = request.into_parts();
-    let body = match tokio::time::timeout_at(end.into(), body.collect()).await {
+    let body = match tokio::time::timeout_at(deadline.into(), body.collect()).await {
         Ok(Ok(body)) => body.to_bytes(),
         _ => return Err(RequestError::Incomplete { host }),
     };
     let request = Request::from_parts(head, body.to_vec());
-    match tokio::task::spawn_blocking(move || exchange(request, end)).await {
+    match tokio::task::spawn_blocking(move || exchange(request, deadline)).await {
         Ok(response) => response.map_err(RequestError::Failed),
         Err(_) => Err(RequestError::Incomplete { host }),
     }
 }
 
-/// The host of an address, where it is one of those that may be asked. They are in
-/// comparison form.
-pub(super) fn allow(hosts: &[String], address: &Uri) -> Result<String, RequestError> {
+/// Returns the URI's host if it is granted, and the request uses HTTPS or a loopback address.
+/// `hosts` are in normalized form.
+pub(super) fn authorize(hosts: &[String], address: &Uri) -> Result<String, RequestError> {
     let secure = address.scheme() == Some(&Scheme::HTTPS);
     let authority = address
         .authority()
         .map_or("", |authority| authority.as_str());
     let name = address.host().unwrap_or_default();
     let port = address.port_u16().unwrap_or(if secure { 443 } else { 80 });
-    let asked = format!("{name}:{port}");
-    let Ok(host) = asked.parse::<HostName>() else {
-        return Err(RequestError::NotGranted(shown_text::fit(&asked)));
+    let requested = format!("{name}:{port}");
+    let Ok(host) = requested.parse::<HostName>() else {
+        return Err(RequestError::NotGranted(shown_text::fit(&requested)));
     };
     let host = host.to_string();
-    // What stands before an @ would be in the header Host, too.
+    // User information before an `@` would also be sent in the `Host` header.
     if !hosts.contains(&host) || authority.contains('@') {
         return Err(RequestError::NotGranted(host));
     }
-    let here = name.parse::<IpAddr>().is_ok_and(|it| it.is_loopback());
-    match secure || here {
+    let is_loopback = name.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+    match secure || is_loopback {
         true => Ok(host),
-        false => Err(RequestError::NoProof(host)),
+        false => Err(RequestError::Unencrypted(host)),
     }
 }
 
 /// Uses no proxy, and a new client so that components never share a connection.
-fn exchange(request: Request<Vec<u8>>, end: Instant) -> keyhost_http::Result<Response<Vec<u8>>> {
+fn exchange(
+    request: Request<Vec<u8>>,
+    deadline: Instant,
+) -> keyhost_http::Result<Response<Vec<u8>>> {
     let client = Client::builder()
         .proxies(Proxies::default())
         .max_response_size(MAXIMUM_BODY)
-        .timeout(end.saturating_duration_since(Instant::now()))
+        .timeout(deadline.saturating_duration_since(Instant::now()))
         .build()?;
     Ok(client.send_once(&request.try_into()?)?.into())
 }
 
 #[cfg(test)]
 mod tests {
-    use super::allow;
+    use super::authorize;
 
     #[test]
-    fn only_granted_hosts_are_asked() {
+    fn only_granted_hosts_are_authorized() {
         let hosts = [
             "a.example",
             "a.example:8200",
@@ -127,11 +130,11 @@ mod tests {
             ("https://other.example:x@a.example/", false),
             ("https://a.example@other.example/", false),
             ("https://[::1]/", false),
-            // Nobody proves to be b.example.
+            // Without TLS, nothing authenticates b.example.
             ("http://b.example/", false),
             ("http://a.example/", false),
         ] {
-            let allowed = allow(&hosts, &address.parse().expect(address));
+            let allowed = authorize(&hosts, &address.parse().expect(address));
             assert_eq!(allowed.is_ok(), is_allowed, "{address}: {allowed:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! A loaded component, whatever its kind, and its calls.
+//! A loaded component of any kind, and the inputs and results of its calls.
 
 use std::mem::take;
 use std::sync::Arc;
@@ -31,29 +31,30 @@ pub struct Component {
     pub(super) sandbox: Sandbox,
 }
 
-/// A component's block, as it is asked with.
+/// A component's configuration block, as the input of a call.
 #[derive(Clone, Default)]
 pub struct Given {
     /// The attributes that the component sees.
     pub attributes: Map<String, Value>,
-    /// The others. It knows their keys by their places in this list.
+    /// The names of the secret attributes. The component gets a handle for each, which refers to
+    /// its index in this list.
     pub keys: Vec<String>,
-    /// Computes keys for a component that may see them.
+    /// Computes keys for a component with the `secrets` grant.
     pub reveal: Option<Reveal>,
 }
 
-/// The answer of a call.
+/// The result of a call.
 #[derive(Clone, Debug)]
 pub struct Answered<T> {
-    /// The answer.
+    /// The component's response.
     pub answer: T,
-    /// What the component had made.
+    /// The derivations that the component requested.
     pub made: Made,
-    /// What it took.
+    /// The resources that the call used.
     pub usage: Usage,
 }
 
-/// What a call has used of its limits.
+/// The resource usage of a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
     /// Instructions, as wasmtime counts them.
@@ -63,9 +64,9 @@ pub struct Usage {
 }
 
 impl Given {
-    /// The attributes as the component reads them: of the others it learns that they
-    /// are there.
-    pub(super) fn text(&self) -> String {
+    /// The attributes as JSON for the component. A secret attribute appears as `true`, which
+    /// reveals only that it is set.
+    pub(super) fn to_json(&self) -> String {
         let mut attributes = self.attributes.clone();
         for name in &self.keys {
             attributes.insert(name.clone(), Value::Bool(true));
@@ -73,8 +74,8 @@ impl Given {
         Value::Object(attributes).to_string()
     }
 
-    /// Makes the handles of the keys.
-    pub(super) fn keys(
+    /// Creates a handle for each secret attribute.
+    pub(super) fn key_handles(
         &self,
         store: &mut Store<State>,
     ) -> wasmtime::Result<Vec<(String, Resource<Key>)>> {
@@ -83,16 +84,18 @@ impl Given {
             Arc::new(move |recipe, key| reveal(&recipe.clone().into_made(Vec::new())?, key))
         });
         let keys = self.keys.iter().enumerate();
-        keys.map(|(position, name)| Ok((name.clone(), state.make(Operation::Given(position), 0)?)))
-            .collect()
+        keys.map(|(position, name)| {
+            Ok((name.clone(), state.add_key(Operation::Given(position), 0)?))
+        })
+        .collect()
     }
 }
 
 impl Component {
-    /// Loads a component; `name` is what the operator calls it.
+    /// Loads a component. `name` is the operator's name for it.
     ///
     /// # Errors
-    /// [`Refused`] before any of it runs.
+    /// [`Refused`], before any of the component's code runs.
     pub fn load(
         engine: &Engine,
         cache: &Cache,
@@ -121,41 +124,40 @@ impl Component {
         })
     }
 
-    /// What its file holds.
+    /// A summary of the component's file.
     pub fn contents(&self) -> &Contents {
         &self.contents
     }
 
-    /// What it is.
+    /// The plugin kind.
     pub fn kind(&self) -> PluginKind {
         self.contents.kind
     }
 
-    /// The limits that it runs under.
+    /// The component's limits.
     pub fn limits(&self) -> &Limits {
         &self.sandbox.limits
     }
 
-    /// What it may do.
+    /// The component's grants.
     pub fn grants(&self) -> &Grants {
         &self.sandbox.grants
     }
 
-    /// What the operator calls the component.
+    /// The operator's name for the component.
     pub fn name(&self) -> &str {
         &self.sandbox.component
     }
 
-    /// The same component with its texts shown as they are: to judge one with secrets
-    /// that are made up.
+    /// Disables redaction and sanitizing of the component's log and error messages, to test it with
+    /// made-up secrets.
     #[must_use]
     pub fn without_redaction(mut self) -> Self {
         self.sandbox.redacts = false;
         self
     }
 
-    /// The same component with random bytes that are always the same: to compare its
-    /// answers.
+    /// Makes the component's random bytes deterministic, so that its responses can be compared.
     #[must_use]
     pub fn with_seed(mut self, seed: u64) -> Self {
         self.sandbox.seed = Some(seed);
@@ -169,15 +171,15 @@ impl Component {
         self
     }
 
-    /// The same component with a bucket to keep bytes in.
+    /// Gives the component a storage bucket.
     #[must_use]
     pub fn with_bucket(mut self, bucket: Bucket) -> Self {
         self.sandbox.bucket = Some(bucket);
         self
     }
 
-    /// Runs a call in a fresh instance. What the component answers with as an error is a
-    /// [`CallError::Guest`] in its own words.
+    /// Runs a call in a fresh instance. An error that the component returns becomes a
+    /// [`CallError::Guest`] with its message.
     pub(super) fn call<T>(
         &self,
         sandbox: &Sandbox,

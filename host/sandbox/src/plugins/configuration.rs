@@ -1,4 +1,4 @@
-//! What every component is asked for: what it is, and whether a block is valid.
+//! The calls that every component supports: `describe` and `check`.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
 use keyhost_secrets::shown_text::fit;
@@ -11,16 +11,17 @@ use crate::bindings::configuration::exports::keyhost::plugin::configuration as g
 use keyhost_policy::kind::PluginKind;
 
 impl Component {
-    /// Asks the component what it is, and checks the answer.
+    /// Returns the component's descriptor, after validating it.
     pub fn describe(&self) -> Result<Descriptor, CallError> {
         let descriptor = self.describe_unchecked()?;
         descriptor.check()?;
         Ok(descriptor)
     }
 
-    /// Asks the component what it is. Only what cannot be represented is refused.
+    /// Returns the component's descriptor. It is refused only if a [`Descriptor`] cannot represent
+    /// it.
     pub fn describe_unchecked(&self) -> Result<Descriptor, CallError> {
-        let mut sandbox = self.sandbox.repeating();
+        let mut sandbox = self.sandbox.deterministic();
         // The descriptor that `inspect` shows must not depend on the date.
         sandbox.is_online = false;
         let described = self.call(&sandbox, |instance, store| {
@@ -49,12 +50,12 @@ impl Component {
         })
     }
 
-    /// Asks whether a configuration is valid.
+    /// Asks the component whether a configuration is valid.
     pub fn check(&self, given: &Given) -> Result<(), CallError> {
-        self.call(&self.sandbox.repeating(), |instance, store| {
+        self.call(&self.sandbox.deterministic(), |instance, store| {
             let plugin = AnyPlugin::new(&mut *store, instance)?;
             let plugin = plugin.keyhost_plugin_configuration();
-            let checked = plugin.call_check(store, &given.text())?;
+            let checked = plugin.call_check(store, &given.to_json())?;
             Ok(checked.map_err(|text| CallError::guest(ErrorKind::InvalidConfiguration, text))?)
         })
         .map(drop)

@@ -1,4 +1,4 @@
-//! What credentials helpers are asked for.
+//! Calls to credentials helpers.
 
 use keyhost_policy::host_name::HostName;
 
@@ -11,22 +11,22 @@ use crate::derivation::Text;
 /// Which token a client gets for a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// None.
+    /// No token.
     Unknown,
-    /// The one that a client stored.
+    /// The token that a client stored.
     Stored,
-    /// The one in the configuration.
+    /// The token in the configuration.
     Configured,
-    /// One that the component got.
+    /// A token that the component fetched.
     Fetched(Text),
 }
 
-/// What a client wants to change.
+/// A change that a client requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Store a token.
     Store,
-    /// Delete what is stored.
+    /// Delete the stored token.
     Forget,
 }
 
@@ -34,10 +34,10 @@ impl Component {
     /// Asks which token a client gets.
     pub fn get(&self, given: &Given, host: &HostName) -> Result<Answered<Answer>, CallError> {
         self.call(&self.sandbox, |instance, store| {
-            let keys = given.keys(store)?;
+            let keys = given.key_handles(store)?;
             let plugin = CredentialsHelper::new(&mut *store, instance)?;
             let helper = plugin.keyhost_plugin_credentials_helper();
-            let answer = helper.call_get(&mut *store, &given.text(), &keys, host.as_str())?;
+            let answer = helper.call_get(&mut *store, &given.to_json(), &keys, host.as_str())?;
             Ok(match answer.map_err(CallError::failure)? {
                 guest::Answer::Unknown => Answer::Unknown,
                 guest::Answer::Stored => Answer::Stored,
@@ -49,15 +49,15 @@ impl Component {
         })
     }
 
-    /// Asks whether a client may change what is stored for a host.
+    /// Asks whether a client may store or delete a host's token.
     ///
     /// # Errors
-    /// [`CallError`], also where it may not.
+    /// [`CallError`] if the call fails or the component denies the change.
     pub fn allows(&self, given: &Given, host: &HostName, change: Change) -> Result<(), CallError> {
         self.call(&self.sandbox, |instance, store| {
             let plugin = CredentialsHelper::new(&mut *store, instance)?;
             let helper = plugin.keyhost_plugin_credentials_helper();
-            let (attributes, host) = (&given.text(), host.as_str());
+            let (attributes, host) = (&given.to_json(), host.as_str());
             let answer = match change {
                 Change::Store => helper.call_may_store(store, attributes, host),
                 Change::Forget => helper.call_may_forget(store, attributes, host),

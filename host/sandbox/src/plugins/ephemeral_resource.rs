@@ -1,4 +1,4 @@
-//! What ephemeral resources are asked for.
+//! Calls to ephemeral resources.
 
 use keyhost_policy::descriptor::{AttributeType, Output};
 use keyhost_policy::limits::Limit;
@@ -16,27 +16,27 @@ use crate::derivation::Text;
 
 pub use guest::Lease;
 
-/// A piece of a secret text.
+/// A part of a secret string.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
     /// Public text.
     Public(String),
-    /// A text that the host makes.
+    /// A secret that the host computes.
     Secret(Text),
 }
 
-/// What `open` gave, not yet held against what the component declares.
+/// The result of `open`, not yet checked against the declared outputs.
 #[derive(Clone, Debug)]
 pub struct Opened {
     /// The values that are not secret.
     pub values: Map<String, Value>,
-    /// The secret texts, by name.
+    /// The secret strings, by name.
     pub secrets: Vec<(String, Vec<Part>)>,
     /// The lease.
     pub lease: Lease,
 }
 
-/// The values that a component declares.
+/// The outputs that a component declares.
 pub(super) fn outputs(
     instance: &Instance,
     store: &mut Store<State>,
@@ -61,13 +61,13 @@ pub(super) fn outputs(
 }
 
 impl Component {
-    /// Makes the values and begins a lease. Times are in seconds since 1970.
+    /// Creates the values and starts a lease. Times are Unix timestamps in seconds.
     pub fn open(&self, given: &Given, now: u64) -> Result<Answered<Opened>, CallError> {
         self.call(&self.sandbox, |instance, store| {
-            let keys = given.keys(store)?;
+            let keys = given.key_handles(store)?;
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
-            let opened = resource.call_open(&mut *store, &given.text(), &keys, now)?;
+            let opened = resource.call_open(&mut *store, &given.to_json(), &keys, now)?;
             let opened = opened.map_err(CallError::failure)?;
             let mut secrets = Vec::new();
             for (name, parts) in opened.secrets {
@@ -84,13 +84,13 @@ impl Component {
             let length = opened.values.len() as u64;
             store.data_mut().meter.check(Limit::Metadata, length)?;
             let Ok(Value::Object(values)) = serde_json::from_str(&opened.values) else {
-                let breach = "`values` is not a JSON object".to_owned();
-                return Err(CallError::contract(breach).into());
+                let violation = "`values` is not a JSON object".to_owned();
+                return Err(CallError::contract(violation).into());
             };
             Ok(Opened {
                 values,
                 secrets,
-                lease: checked(opened.lease, store)?,
+                lease: check_lease(opened.lease, store)?,
             })
         })
     }
@@ -101,7 +101,7 @@ impl Component {
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
             let renewed = resource.call_renew(&mut *store, private, now)?;
-            checked(renewed.map_err(CallError::failure)?, store)
+            check_lease(renewed.map_err(CallError::failure)?, store)
         })?;
         Ok(renewed.answer)
     }
@@ -118,8 +118,8 @@ impl Component {
     }
 }
 
-/// Refuses a lease whose notes are too long to be kept.
-fn checked(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Lease> {
+/// Refuses a lease whose private state exceeds the `metadata` limit.
+fn check_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Lease> {
     let meter = &mut store.data_mut().meter;
     meter.check(Limit::Metadata, lease.private.len() as u64)?;
     Ok(lease)

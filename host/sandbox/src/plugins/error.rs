@@ -1,4 +1,4 @@
-//! Why a call of a component gave nothing.
+//! Errors of calls to components.
 
 use std::fmt;
 
@@ -9,21 +9,21 @@ use wasmtime::Store;
 use crate::call_state::State;
 use crate::fault::Fault;
 
-/// A kind of error that a component answers with.
+/// The kind of error that a component returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// Of `check`.
+    /// The component rejected its configuration.
     InvalidConfiguration,
-    /// `invalid-metadata`, of key providers.
+    /// A key provider returned `invalid-metadata`.
     InvalidMetadata,
-    /// Anything else.
+    /// Any other error.
     Failure,
-    /// The answer breaks the contract.
+    /// The response violates the contract.
     Contract,
 }
 
-/// What stands before the component's text.
+/// Formats the prefix of the component's message.
 impl fmt::Display for ErrorKind {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
@@ -35,55 +35,57 @@ impl fmt::Display for ErrorKind {
     }
 }
 
-/// Why a call gave nothing.
+/// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
-    /// The component answered with an error. Its text is redacted.
+    /// The component returned an error. Its message is redacted.
     #[error("{kind}{message}")]
     Guest {
         /// The kind.
         kind: ErrorKind,
-        /// The text.
+        /// The message.
         message: String,
     },
     /// The component was stopped.
     #[error(transparent)]
     Fault(#[from] Fault),
-    /// Its descriptor breaks the contract.
+    /// The component's descriptor violates the contract.
     #[error(transparent)]
     Descriptor(#[from] InvalidDescriptor),
 }
 
 impl CallError {
-    /// An error that a component answered with.
+    /// An error that a component returned.
     pub fn guest(kind: ErrorKind, message: String) -> Self {
         Self::Guest { kind, message }
     }
 
-    /// Whether whoever wrote the configuration can mend it.
+    /// Whether the component rejected its configuration, which the user can fix.
     pub fn is_of_configuration(&self) -> bool {
         let kind = ErrorKind::InvalidConfiguration;
         matches!(self, Self::Guest { kind: found, .. } if *found == kind)
     }
 
-    /// The same, of no particular kind.
+    /// An error of no particular kind that a component returned.
     pub(super) fn failure(message: String) -> Self {
         Self::guest(ErrorKind::Failure, message)
     }
 
-    /// An answer that breaks the contract.
-    pub fn contract(breach: String) -> Self {
-        Self::guest(ErrorKind::Contract, breach)
+    /// A response that violates the contract.
+    pub fn contract(violation: String) -> Self {
+        Self::guest(ErrorKind::Contract, violation)
     }
 
-    /// Tells why a call gave nothing. A component that met a limit may tell it in its own
-    /// words; the host's count.
+    /// Classifies the error of a call. If the component exceeded a limit and then returned its own
+    /// error, the limit is reported instead.
     pub(super) fn of(error: &wasmtime::Error, store: &Store<State>) -> Self {
         let state = store.data();
         match (error.downcast_ref(), state.meter.exceeded()) {
             (Some(Self::Guest { .. }), Some(exceeded)) => exceeded.clone().into(),
-            (Some(Self::Guest { kind, message }), None) => Self::guest(*kind, state.fit(message)),
+            (Some(Self::Guest { kind, message }), None) => {
+                Self::guest(*kind, state.sanitize(message))
+            }
             _ => Fault::of(error, store).into(),
         }
     }

@@ -1,4 +1,4 @@
-//! What key providers are asked for.
+//! Calls to key providers.
 
 use super::component::{Answered, Component, Given, Usage};
 use super::error::{CallError, ErrorKind};
@@ -8,7 +8,7 @@ use crate::derivation::Key;
 use crate::fault::Fault;
 use crate::recipe::{Recipe, RevealKey};
 
-/// What a component decided.
+/// The key and metadata that a key provider returned.
 #[derive(Clone, Debug)]
 pub struct Decision {
     /// The key.
@@ -27,7 +27,7 @@ pub struct KeyResponse {
     pub key: Key,
     /// The metadata to store, byte for byte.
     pub metadata: Option<String>,
-    /// What the call used of its limits.
+    /// The resources that the call used.
     pub usage: Usage,
 }
 
@@ -51,9 +51,9 @@ impl Component {
         })
     }
 
-    /// Asks for a key: a new one, or that of some metadata. Any question that is not
-    /// for a new key is answered the same way every time. Metadata in both directions
-    /// is checked by the caller. `reveal` takes precedence over [`Given::reveal`].
+    /// Requests a new key, or the key for stored metadata. Unless `is_new` is set, the random seed
+    /// is fixed, so that the call is repeatable. The caller validates the metadata in both
+    /// directions. `reveal` takes precedence over [`Given::reveal`].
     pub fn provide_recipe(
         &self,
         given: &Given,
@@ -63,16 +63,16 @@ impl Component {
     ) -> Result<KeyResponse, CallError> {
         let sandbox = match is_new {
             true => self.sandbox.clone(),
-            false => self.sandbox.repeating(),
+            false => self.sandbox.deterministic(),
         };
-        let answered = self.call(&sandbox, |instance, store| {
-            let keys = given.keys(store)?;
+        let result = self.call(&sandbox, |instance, store| {
+            let keys = given.key_handles(store)?;
             if reveal.is_some() {
                 store.data_mut().reveal = reveal;
             }
             let plugin = KeyProvider::new(&mut *store, instance)?;
             let plugin = plugin.keyhost_plugin_key_provider();
-            let provided = plugin.call_provide(&mut *store, &given.text(), &keys, metadata)?;
+            let provided = plugin.call_provide(&mut *store, &given.to_json(), &keys, metadata)?;
             let provided = provided.map_err(|error| match error {
                 guest::Error::InvalidMetadata(text) => {
                     CallError::guest(ErrorKind::InvalidMetadata, text)
@@ -83,12 +83,12 @@ impl Component {
             let key = state.table.delete(provided.key)?;
             Ok((std::mem::take(&mut state.recipe), key, provided.metadata))
         })?;
-        let (recipe, key, metadata) = answered.answer;
+        let (recipe, key, metadata) = result.answer;
         Ok(KeyResponse {
             recipe,
             key,
             metadata,
-            usage: answered.usage,
+            usage: result.usage,
         })
     }
 }

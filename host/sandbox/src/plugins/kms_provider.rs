@@ -37,7 +37,7 @@ impl Component {
     /// Returns the service that a KMS component describes, without `authentication`.
     pub fn describe_service(&self, given: &Given) -> Result<Service, CallError> {
         let result = self.call_kms(ErrorKind::InvalidConfiguration, |guest, store| {
-            guest.call_describe_service(store, &given.text())
+            guest.call_describe_service(store, &given.to_json())
         })?;
         let (described, mut service) = (result.answer, Service::default());
         service.wrap_url = described.wrap_url;
@@ -58,7 +58,7 @@ impl Component {
         response: &str,
     ) -> Result<Answered<String>, CallError> {
         self.call_kms(ErrorKind::Failure, |guest, store| {
-            guest.call_metadata(store, &given.text(), response)
+            guest.call_metadata(store, &given.to_json(), response)
         })
     }
 
@@ -69,7 +69,7 @@ impl Component {
         metadata: &str,
     ) -> Result<Answered<UnwrapRequest>, CallError> {
         self.call_kms(ErrorKind::InvalidMetadata, |guest, store| {
-            let request = guest.call_unwrap(store, &given.text(), metadata)?;
+            let request = guest.call_unwrap(store, &given.to_json(), metadata)?;
             Ok(request.map(|request| UnwrapRequest {
                 fields: request.fields,
                 version: request.version,
@@ -82,7 +82,7 @@ impl Component {
         error: ErrorKind,
         call: impl FnOnce(&Guest, &mut Store<State>) -> wasmtime::Result<Result<T, String>>,
     ) -> Result<Answered<T>, CallError> {
-        self.call(&self.sandbox.repeating(), |instance, store| {
+        self.call(&self.sandbox.deterministic(), |instance, store| {
             let plugin = KmsProvider::new(&mut *store, instance)?;
             let result = call(plugin.keyhost_plugin_kms_provider(), store)?;
             Ok(result.map_err(|message| CallError::guest(error, message))?)

@@ -21,7 +21,7 @@ impl Component {
     /// Returns the description of the service.
     pub fn describe_service_v2(&self, given: &Given) -> Result<String, CallError> {
         let result = self.call_kms_v2(ErrorKind::InvalidConfiguration, |guest, store| {
-            guest.call_describe_service(store, &given.text())
+            guest.call_describe_service(store, &given.to_json())
         })?;
         Ok(result.answer)
     }
@@ -33,7 +33,7 @@ impl Component {
         response: &str,
     ) -> Result<Answered<String>, CallError> {
         self.call_kms_v2(ErrorKind::Failure, |guest, store| {
-            guest.call_metadata(store, &given.text(), response)
+            guest.call_metadata(store, &given.to_json(), response)
         })
     }
 
@@ -44,7 +44,7 @@ impl Component {
         metadata: &str,
     ) -> Result<Answered<String>, CallError> {
         self.call_kms_v2(ErrorKind::InvalidMetadata, |guest, store| {
-            guest.call_unwrap(store, &given.text(), metadata)
+            guest.call_unwrap(store, &given.to_json(), metadata)
         })
     }
 
@@ -53,7 +53,7 @@ impl Component {
         error: ErrorKind,
         call: impl FnOnce(&Guest, &mut Store<State>) -> wasmtime::Result<Result<T, String>>,
     ) -> Result<Answered<T>, CallError> {
-        self.call(&self.sandbox.repeating(), |instance, store| {
+        self.call(&self.sandbox.deterministic(), |instance, store| {
             let plugin = KmsProviderV2::new(&mut *store, instance)?;
             let result = call(plugin.keyhost_plugin_kms_provider_v2(), store)?;
             Ok(result.map_err(|message| CallError::guest(error, message))?)

@@ -14,14 +14,14 @@ use crate::meter::Meter;
 use crate::sandbox::Sandbox;
 use output::Output;
 
-/// What the host keeps for a guest that uses WASI.
-pub(crate) struct ClosedWasi {
+/// The WASI state of one call.
+pub(crate) struct RestrictedWasi {
     pub(crate) context: WasiCtx,
     pub(super) clock: MonotonicClock,
     output: Output,
 }
 
-impl ClosedWasi {
+impl RestrictedWasi {
     pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
         let clock = MonotonicClock::new(sandbox.is_online);

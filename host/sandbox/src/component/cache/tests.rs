@@ -27,7 +27,7 @@ impl Fixture {
         let warn = Box::new(move |text: &str| warnings.lock().expect("lock").push(text.to_owned()));
         Cache::new(self.directory.path().join("cache"), warn)
             .compile(&self.engine, Digest::of(EMPTY_COMPONENT), EMPTY_COMPONENT)
-            .expect("compiles whatever the cache is like");
+            .expect("compiles even if the cache is unusable");
     }
 
     fn entry(&self) -> std::path::PathBuf {
@@ -35,8 +35,8 @@ impl Fixture {
         entries.next().expect("entry").expect("entry").path()
     }
 
-    /// Puts bytes in the entry's place, as nobody but keyhost would.
-    fn put(&self, bytes: &[u8]) {
+    /// Replaces the entry with `bytes`, with the mode that keyhost uses.
+    fn replace_entry(&self, bytes: &[u8]) {
         let entry = self.entry();
         fs::remove_file(&entry).expect("remove");
         fs::write(&entry, bytes).expect("write");
@@ -49,19 +49,19 @@ impl Fixture {
 }
 
 #[test]
-fn a_damaged_entry_is_compiled_anew_and_replaced() {
+fn a_damaged_entry_is_recompiled_and_replaced() {
     let fixture = Fixture::new();
     fixture.compile();
     let good = fs::read(fixture.entry()).expect("entry");
     for damage in [0, good.len() / 2, good.len() - 1] {
         let mut bytes = good.clone();
         bytes[damage] ^= 1;
-        fixture.put(&bytes);
+        fixture.replace_entry(&bytes);
         fixture.compile();
         assert!(fixture.warnings()[0].contains("damaged"));
         assert!(fs::read(fixture.entry()).expect("entry") == good);
     }
-    fixture.put(&good[..good.len() / 2]);
+    fixture.replace_entry(&good[..good.len() / 2]);
     fixture.compile();
     assert!(fixture.warnings()[0].contains("damaged"));
     fixture.compile();
@@ -79,7 +79,7 @@ fn a_directory_that_others_can_write_is_not_used() {
 }
 
 #[test]
-fn a_link_in_an_entrys_place_is_not_followed() {
+fn a_symlinked_entry_is_not_followed() {
     let fixture = Fixture::new();
     fixture.compile();
     let (entry, elsewhere) = (fixture.entry(), fixture.directory.path().join("elsewhere"));
@@ -95,7 +95,7 @@ fn a_link_in_an_entrys_place_is_not_followed() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_made_is_a_warning() {
+fn a_directory_that_cannot_be_created_causes_a_warning() {
     let fixture = Fixture::new();
     fs::write(fixture.directory.path().join("cache"), "a file").expect("write");
     fixture.compile();
@@ -109,16 +109,16 @@ fn an_entry_of_another_component_is_not_used() {
     let entry = fixture.entry();
     let cache = Cache::new(fixture.directory.path().join("cache"), Box::new(|_| {}));
     let other = [EMPTY_COMPONENT, b"\0\x02\x01a"].concat();
-    let kept = cache.entry(Digest::of(&other)).expect("a directory");
+    let other_entry = cache.entry(Digest::of(&other)).expect("a directory");
     let code = compile(&other).expect("compiles");
-    kept.write(&code).expect("written");
-    fs::rename(kept.path, entry).expect("rename");
+    other_entry.write(&code).expect("written");
+    fs::rename(other_entry.path, entry).expect("rename");
     fixture.compile();
     assert!(fixture.warnings()[0].contains("damaged"));
 }
 
 #[test]
-fn what_git_writes_is_no_entry() {
+fn an_entry_with_the_mode_of_a_git_checkout_is_not_used() {
     for mask in [0o022, 0o077] {
         let fixture = Fixture::new();
         fixture.compile();
@@ -132,7 +132,7 @@ fn what_git_writes_is_no_entry() {
 }
 
 #[test]
-fn a_pipe_is_no_entry() {
+fn a_fifo_is_rejected_without_blocking() {
     let fixture = Fixture::new();
     fixture.compile();
     let entry = fixture.entry();

@@ -1,4 +1,4 @@
-//! What a guest prints: kept until its call ends, and capped.
+//! A bounded buffer for a guest's standard output and standard error, kept until its call ends.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -10,38 +10,38 @@ use wasmtime_wasi::async_trait;
 use wasmtime_wasi::cli::{IsTerminal, StdoutStream};
 use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
 
-/// The most that a guest hands over at once, in bytes.
-const CHUNK: usize = 4096;
+/// The maximum size of one write, in bytes.
+const MAXIMUM_WRITE: usize = 4096;
 
-/// What both streams of a call were given.
+/// The output of both streams in one call.
 #[derive(Clone)]
 pub(super) struct Output {
-    /// Every piece, and how much its stream matters.
-    pieces: Arc<Mutex<Pieces>>,
-    /// What to say when they are too much; its maximum counts.
-    full: LimitExceeded,
+    buffer: Arc<Mutex<Buffer>>,
+    /// The error for a full buffer. Its `maximum` is the buffer's capacity.
+    limit_error: LimitExceeded,
 }
 
-/// What each piece costs the host beside its bytes.
-const PIECE: u64 = 32;
+/// The host's memory for each segment, in bytes, excluding its contents.
+const SEGMENT_OVERHEAD: u64 = 32;
 
 #[derive(Default)]
-struct Pieces {
-    /// What is kept, in bytes.
+struct Buffer {
+    /// The total size in bytes, including overhead.
     size: u64,
-    /// In the order of printing; neighbours of one stream are one piece.
-    written: Vec<(Level, Vec<u8>)>,
+    /// The segments in order, each with its stream's log level. Consecutive writes to one stream
+    /// form one segment.
+    segments: Vec<(Level, Vec<u8>)>,
 }
 
 impl Output {
-    pub(super) fn new(full: LimitExceeded) -> Self {
+    pub(super) fn new(limit_error: LimitExceeded) -> Self {
         Self {
-            pieces: Arc::default(),
-            full,
+            buffer: Arc::default(),
+            limit_error,
         }
     }
 
-    /// A standard stream.
+    /// Returns a stream whose lines are logged at `level`.
     pub(super) fn stream(&self, level: Level) -> Stream {
         Stream {
             output: self.clone(),
@@ -50,27 +50,31 @@ impl Output {
     }
 
     fn add(&self, level: Level, bytes: &[u8]) -> Result<(), LimitExceeded> {
-        let mut pieces = self.pieces.lock().unwrap_or_else(PoisonError::into_inner);
-        let last = pieces.written.last().map(|(last, _)| *last);
-        let piece = if last == Some(level) { 0 } else { PIECE };
-        let size = pieces.size + piece + bytes.len() as u64;
-        if size > self.full.maximum {
-            return Err(self.full.clone());
+        let mut buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = buffer.segments.last().map(|(last, _)| *last);
+        let overhead = if last == Some(level) {
+            0
+        } else {
+            SEGMENT_OVERHEAD
+        };
+        let size = buffer.size + overhead + bytes.len() as u64;
+        if size > self.limit_error.maximum {
+            return Err(self.limit_error.clone());
         }
-        pieces.size = size;
-        match pieces.written.last_mut() {
-            Some((last, piece)) if *last == level => piece.extend_from_slice(bytes),
-            _ => pieces.written.push((level, bytes.to_vec())),
+        buffer.size = size;
+        match buffer.segments.last_mut() {
+            Some((last, segment)) if *last == level => segment.extend_from_slice(bytes),
+            _ => buffer.segments.push((level, bytes.to_vec())),
         }
         Ok(())
     }
 
-    /// The lines, without those that are empty.
+    /// The non-blank lines.
     pub(super) fn lines(&self) -> Vec<(Level, String)> {
-        let pieces = self.pieces.lock().unwrap_or_else(PoisonError::into_inner);
+        let buffer = self.buffer.lock().unwrap_or_else(PoisonError::into_inner);
         let mut lines = Vec::new();
-        for (level, piece) in &pieces.written {
-            let text = String::from_utf8_lossy(piece);
+        for (level, segment) in &buffer.segments {
+            let text = String::from_utf8_lossy(segment);
             let texts = text.lines().filter(|line| !line.trim().is_empty());
             lines.extend(texts.map(|line| (*level, line.to_owned())));
         }
@@ -92,7 +96,7 @@ impl IsTerminal for Stream {
 }
 
 impl StdoutStream for Stream {
-    // Only WASI 0.3 asks for it, which no guest is given.
+    // Only WASI 0.3 calls this, and no guest is linked to it.
     fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
         Box::new(empty())
     }
@@ -107,7 +111,7 @@ impl OutputStream for Stream {
     fn write(&mut self, bytes: Bytes) -> StreamResult<()> {
         self.output
             .add(self.level, &bytes)
-            .map_err(|full| StreamError::Trap(full.into()))
+            .map_err(|limit_error| StreamError::Trap(limit_error.into()))
     }
 
     fn flush(&mut self) -> StreamResult<()> {
@@ -115,7 +119,7 @@ impl OutputStream for Stream {
     }
 
     fn check_write(&mut self) -> StreamResult<usize> {
-        Ok(CHUNK)
+        Ok(MAXIMUM_WRITE)
     }
 }
 
@@ -126,7 +130,7 @@ impl Pollable for Stream {
 
 #[cfg(test)]
 mod tests {
-    use super::{Level, LimitExceeded, Output, PIECE};
+    use super::{Level, LimitExceeded, Output, SEGMENT_OVERHEAD};
     use keyhost_policy::limits::Limit;
 
     fn output(maximum: u64) -> Output {
@@ -138,14 +142,14 @@ mod tests {
     }
 
     #[test]
-    fn pieces_become_lines() {
+    fn writes_are_joined_and_split_into_lines() {
         let output = output(1000);
         for (level, bytes) in [
             (Level::Debug, b"one\ntw".as_slice()),
             (Level::Debug, b"o\n\n"),
             (Level::Info, b"thr\xffee"),
         ] {
-            output.add(level, bytes).expect("room");
+            output.add(level, bytes).expect("within the limit");
         }
         let expected = [
             (Level::Debug, "one"),
@@ -160,17 +164,21 @@ mod tests {
 
     #[test]
     fn both_streams_count_together() {
-        let output = output(2 * PIECE + 10);
-        output.add(Level::Debug, &[b'x'; 6]).expect("room");
+        let output = output(2 * SEGMENT_OVERHEAD + 10);
+        output
+            .add(Level::Debug, &[b'x'; 6])
+            .expect("within the limit");
         assert!(output.add(Level::Info, &[b'x'; 5]).is_err());
-        output.add(Level::Info, &[b'x'; 4]).expect("room");
+        output
+            .add(Level::Info, &[b'x'; 4])
+            .expect("within the limit");
     }
 
     #[test]
-    fn nothing_in_turn_is_not_for_ever() {
-        let output = output(100 * PIECE);
+    fn alternating_empty_writes_reach_the_limit() {
+        let output = output(100 * SEGMENT_OVERHEAD);
         let streams = [Level::Debug, Level::Info].into_iter().cycle();
-        let taken = streams.take_while(|level| output.add(*level, &[]).is_ok());
-        assert_eq!(taken.take(1000).count(), 100);
+        let accepted = streams.take_while(|level| output.add(*level, &[]).is_ok());
+        assert_eq!(accepted.take(1000).count(), 100);
     }
 }

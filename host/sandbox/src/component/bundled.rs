@@ -1,5 +1,5 @@
-//! What comes with keyhost is compiled for wasmtime's interpreter when it is made: it
-//! starts at once, and needs neither a compiler nor a cache.
+//! Bundled components are precompiled for wasmtime's interpreter, so they start immediately and
+//! need neither a compiler nor a cache.
 
 use keyhost_components::Official;
 use wasmtime::component::Component;
@@ -8,8 +8,8 @@ use crate::engine::Engine;
 
 #[allow(unsafe_code)]
 pub(super) fn load(engine: &Engine, official: &Official) -> wasmtime::Result<Component> {
-    // SAFETY: the bytecode is a part of this program. A test compares it with what
-    // `Engine::bytecode` makes.
+    // SAFETY: the bytecode is embedded in this program. A test compares it with the output of
+    // `Engine::bytecode`.
     unsafe { Component::deserialize(engine.interpreter(), official.bytecode) }
 }
 
@@ -20,7 +20,7 @@ mod tests {
 
     use super::Engine;
 
-    /// `UPDATE=1` writes them anew.
+    /// `UPDATE=1` regenerates the bytecode files.
     #[test]
     fn the_bytecode_is_that_of_the_component() {
         for official in keyhost_components::BUNDLED {

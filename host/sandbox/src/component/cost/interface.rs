@@ -1,4 +1,4 @@
-//! The sections of components: types, and what instances pass to each other.
+//! The cost of component sections: types, and the items that instances pass to each other.
 
 use std::collections::HashMap;
 
@@ -12,24 +12,24 @@ use wasmtime::{ensure, format_err};
 
 use super::parts::Parts;
 
-/// What each part of a type takes, wherever an item of that type is passed.
+/// The cost of each part of a type, wherever an item of that type is passed.
 const PART: u64 = 1 << 10;
 
-/// Each function between components, or between a component and the host, in parts.
+/// The cost, in parts, of each function that crosses a component boundary.
 const CROSSING: u64 = 16;
 
-/// What was read of modules and components.
+/// The costs of the modules and components read so far.
 #[derive(Default)]
 pub(super) struct Definitions {
-    /// What an instance takes.
+    /// The cost of one instance of each module.
     modules: HashMap<ComponentCoreModuleTypeId, u64>,
     components: HashMap<ComponentTypeId, u64>,
     parts: Parts,
 }
 
 impl Definitions {
-    /// Remembers what an instance takes of the module or component that ended.
-    /// `types` are those of the component around it.
+    /// Records the instance cost of the module or component that just ended. `types` are those of
+    /// the enclosing component.
     pub(super) fn add(&mut self, encoding: Encoding, instance: u64, types: TypesRef<'_>) {
         match encoding {
             Encoding::Module => {
@@ -43,15 +43,15 @@ impl Definitions {
         }
     }
 
-    /// What a section takes in each instance of its component.
-    pub(super) fn weigh(
+    /// Estimates a section's cost in each instance of its component.
+    pub(super) fn estimate(
         &mut self,
         payload: &Payload<'_>,
         types: TypesRef<'_>,
     ) -> wasmtime::Result<u64> {
         let parts = &mut self.parts;
-        // Of types, and of the instances that a section makes.
-        let (mut passed, mut made) = (0_u64, 0_u64);
+        // The number of type parts passed, and the cost of the instances that the section creates.
+        let (mut passed, mut instantiated) = (0_u64, 0_u64);
         let mut add = |count: u64| passed = passed.saturating_add(count);
         match payload {
             Payload::ComponentTypeSection(section) => {
@@ -89,7 +89,8 @@ impl Definitions {
                             if module_index < types.module_count() =>
                         {
                             let module = self.modules.get(&types.module_at(module_index));
-                            made = made.saturating_add(*module.ok_or_else(imported)?);
+                            instantiated = instantiated
+                                .saturating_add(*module.ok_or_else(unsupported_import)?);
                         }
                         Instance::Instantiate { .. } => {}
                         Instance::FromExports(exports) => add(1 + exports.len() as u64),
@@ -107,7 +108,8 @@ impl Definitions {
                             add(parts.of_items(types, args.iter().map(|arg| (arg.kind, arg.index))));
                             if index < types.component_count() {
                                 let component = self.components.get(&types.component_at(index));
-                                made = made.saturating_add(*component.ok_or_else(imported)?);
+                                instantiated = instantiated
+                                    .saturating_add(*component.ok_or_else(unsupported_import)?);
                             }
                         }
                         ComponentInstance::FromExports(exports) => {
@@ -139,16 +141,16 @@ impl Definitions {
             }
             _ => {}
         }
-        Ok(passed.saturating_mul(PART).saturating_add(made))
+        Ok(passed.saturating_mul(PART).saturating_add(instantiated))
     }
 }
 
-fn imported() -> wasmtime::Error {
+fn unsupported_import() -> wasmtime::Error {
     format_err!("instantiating an imported component or module is not supported")
 }
 
-/// The validator copies an instance wherever another one has it, so that a few
-/// types double it to gigabytes. No toolchain writes such types.
+/// The validator copies an instance type into every type that contains it, so a few nested types
+/// can expand to gigabytes. No toolchain emits such types.
 fn is_nested(ty: &ComponentType<'_>) -> bool {
     use ComponentTypeRef::{Component, Instance};
     match ty {

@@ -1,4 +1,4 @@
-//! How large types are once they are unfolded.
+//! The size of fully expanded types, in parts: one for each nested type, case and flag.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use wasmparser::component_types::{
 };
 use wasmparser::types::TypesRef;
 
-/// The number of parts of each type that was asked for.
+/// Counts the parts of types, and caches the results.
 #[derive(Default)]
 pub(super) struct Parts {
     known: HashMap<ComponentAnyTypeId, u64>,
@@ -34,13 +34,14 @@ impl Parts {
                 return of_module(types, types.module_at(index));
             }
             Kind::Value => return 1,
-            // It was defined a moment ago, in the same section.
+            // An item from the same section, which the validator has not seen yet. Assume the
+            // largest type so far.
             _ => return self.largest.max(1),
         };
         self.of(types, id)
     }
 
-    /// The parts of an instance that is made of items.
+    /// The parts of an instance that consists of `items`.
     pub(super) fn of_items(
         &mut self,
         types: TypesRef<'_>,
@@ -139,7 +140,7 @@ impl Parts {
     }
 }
 
-/// A long name counts as several parts: it is copied with its type, several times over.
+/// A long name counts as several parts, because each copy of its type also copies the name.
 fn of_name(name: &str) -> u64 {
     name.len() as u64 / 128
 }

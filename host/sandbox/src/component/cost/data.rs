@@ -1,35 +1,35 @@
-//! The first content of memories.
+//! The cost of data segments, which initialize memories.
 
 use std::collections::BTreeMap;
 
 use wasmparser::types::{EntityType, TypesRef};
 use wasmparser::{ConstExpr, DataKind, DataSectionReader, Operator};
 
-/// A segment that code copies when an instance starts.
+/// The cost of a segment that generated code copies at instantiation.
 const COPIED_SEGMENT: u64 = 36 << 10;
 
-/// How often an image is held: by the compiler, in its output, in the program.
+/// The copies of a memory image: in the compiler, in its output and in the loaded program.
 const COPIES: u64 = 3;
 
-/// The largest image that wasmtime makes where most of it is empty.
+/// The largest mostly empty image that wasmtime creates.
 const SPARSE_IMAGE: u64 = 16 << 20;
 
-/// Where the content of a memory lies, and how much there is.
+/// The address range of a memory's initial data, and the number of data bytes in it.
 struct Image {
     start: u64,
     end: u64,
     content: u64,
 }
 
-/// Wasmtime makes an image of each memory, or copies every segment by code
-/// where one of them has no place that is known.
-pub(super) fn weigh(
+/// Wasmtime builds an image of each memory. If the location of any segment is not known statically,
+/// it generates code to copy every segment instead.
+pub(super) fn estimate(
     section: &DataSectionReader<'_>,
     types: Option<TypesRef<'_>>,
 ) -> wasmparser::Result<u64> {
     let Some(types) = types else { return Ok(0) };
     let mut imports = types.core_imports().into_iter().flatten();
-    let mut known = !imports.any(|(_, _, ty)| matches!(ty, EntityType::Memory(_)));
+    let mut uses_images = !imports.any(|(_, _, ty)| matches!(ty, EntityType::Memory(_)));
     let mut images = BTreeMap::<u32, Image>::new();
     let mut segments = 0_u64;
     for segment in section.clone() {
@@ -41,7 +41,7 @@ pub(super) fn weigh(
         {
             segments += 1;
             let Some(start) = constant(&offset_expr) else {
-                known = false;
+                uses_images = false;
                 continue;
             };
             let length = segment.data.len() as u64;
@@ -55,13 +55,13 @@ pub(super) fn weigh(
             image.content += length;
         }
     }
-    known &= images.iter().all(|(memory, image)| {
+    uses_images &= images.iter().all(|(memory, image)| {
         let size = image.end - image.start;
         *memory < types.memory_count()
             && image.end <= types.memory_at(*memory).initial << 16
             && (size < SPARSE_IMAGE || size < 2 * image.content)
     });
-    if known {
+    if uses_images {
         let sizes = images.values().map(|image| image.end - image.start);
         Ok(sizes.sum::<u64>() * COPIES)
     } else {

@@ -1,4 +1,4 @@
-//! The sections of core modules, but for the functions' bodies.
+//! The cost of the sections of core modules, except for function bodies.
 
 use wasmparser::types::TypesRef;
 use wasmparser::{CompositeInnerType, ElementItems, ExternalKind, Payload};
@@ -13,16 +13,15 @@ pub(super) const WIDTH: u64 = 8 << 10;
 
 const IMPORT: u64 = 1 << 10;
 
-/// Cranelift panics where a function uses 65,536 globals: so many weigh more than
-/// any file may.
+/// Cranelift panics if a function uses 65,536 globals. At this cost, that many exceed any budget.
 const GLOBAL: u64 = 10 << 10;
 
-/// A function, and what calls it from outside.
+/// A function, and the trampoline that calls it from outside.
 const FUNCTION: u64 = 7 << 10;
 
 const TABLE_ELEMENT: u64 = 16;
 
-/// The largest table, in elements, that the compiler fills.
+/// The largest table that the compiler initializes, in elements.
 const LARGEST_TABLE: u64 = 1 << 20;
 
 const ELEMENT_SEGMENT: u64 = 12 << 10;
@@ -30,7 +29,7 @@ const ELEMENT_SEGMENT: u64 = 12 << 10;
 /// Each byte of the expressions for globals and elements.
 const EXPRESSION: u64 = 300;
 
-/// What an instance holds for each function, global, data segment and element.
+/// An instance's field for each function, global, data segment and element.
 const FIELD: u64 = 32;
 
 /// An import in an instance, and the component's record of where it comes from.
@@ -42,26 +41,26 @@ const INSTANCE_TABLE: u64 = 256;
 /// The bookkeeping of a memory in an instance. Its pages count against the `memory` limit.
 const INSTANCE_MEMORY: u64 = 4 << 10;
 
-/// What a section takes, in bytes.
+/// The cost of a section, in bytes.
 #[derive(Default)]
-pub(super) struct Weight {
-    /// From its compilation on.
-    pub(super) kept: u64,
-    /// While it is compiled.
+pub(super) struct Cost {
+    /// Remains allocated after compilation.
+    pub(super) retained: u64,
+    /// Is allocated only during compilation.
     pub(super) work: u64,
-    /// In each instance.
+    /// Is allocated for each instance.
     pub(super) instance: u64,
 }
 
-/// `types` are those of the module.
-pub(super) fn weigh(
+/// Estimates the cost of a section. `types` are those of its module.
+pub(super) fn estimate(
     payload: &Payload<'_>,
     types: Option<TypesRef<'_>>,
-) -> wasmparser::Result<Weight> {
-    let mut weight = Weight::default();
-    let mut add = |count: u64, kept: u64, instance: u64| {
-        weight.kept += count * kept;
-        weight.instance += count * instance;
+) -> wasmparser::Result<Cost> {
+    let mut cost = Cost::default();
+    let mut add = |count: u64, retained: u64, instance: u64| {
+        cost.retained += count * retained;
+        cost.instance += count * instance;
     };
     match payload {
         Payload::TypeSection(section) => {
@@ -70,7 +69,7 @@ pub(super) fn weigh(
                     add(1, SIGNATURE, 0);
                     if let CompositeInnerType::Func(function) = subtype.composite_type.inner {
                         let width = function.params().len() + function.results().len();
-                        weight.work += width as u64 * WIDTH;
+                        cost.work += width as u64 * WIDTH;
                     }
                 }
             }
@@ -97,7 +96,7 @@ pub(super) fn weigh(
             }
         }
         Payload::DataSection(section) => {
-            add(1, data::weigh(section, types)?, 0);
+            add(1, data::estimate(section, types)?, 0);
             add(section.count().into(), 0, FIELD);
         }
         Payload::ElementSection(section) => {
@@ -113,5 +112,5 @@ pub(super) fn weigh(
         }
         _ => {}
     }
-    Ok(weight)
+    Ok(cost)
 }

@@ -1,4 +1,4 @@
-//! The bodies of functions.
+//! The compile cost of function bodies, in bytes.
 
 use std::mem;
 
@@ -9,33 +9,33 @@ use wasmparser::{
 
 use super::module::WIDTH;
 
-/// What every function takes.
+/// The base cost of a function.
 const FUNCTION: u64 = 48 << 10;
 
-/// Each local, even where nothing uses it.
+/// Each local, even an unused one.
 const LOCAL: u64 = 32;
 
-/// An operator that only calculates.
+/// A simple operator, such as arithmetic.
 const PLAIN: u64 = 900;
 
-/// One that calculates with vectors, or makes a whole number of a fraction.
+/// A vector operator, or a conversion from float to integer.
 const HEAVY: u64 = 7 << 10;
 
-/// Each byte of an operator beyond three: its address is far away, which the
-/// guard pages do not check.
-const FAR: u64 = 1 << 10;
+/// Each byte of an operator beyond the third. A long encoding means a large memory offset, which
+/// the guard pages do not cover.
+const LARGE_OFFSET: u64 = 1 << 10;
 
-/// One that ends a block, or calls.
+/// An operator that ends a basic block, or a direct call.
 const BRANCH: u64 = 4 << 10;
 
-/// One that asks the runtime, or where fuel and deadline are looked at.
+/// An operator that calls into the runtime, or checks the fuel and the deadline.
 const SLOW: u64 = 24 << 10;
 
-/// Each value that such an operator takes and gives.
+/// Each operand and result of a `BRANCH` or `SLOW` operator.
 const PASSED: u64 = 2 << 10;
 
-/// Each value that there is while another is made. It takes time alone.
-const BESIDE: u64 = 17;
+/// Each value that is live while another is computed. It costs only time.
+const LIVE_VALUE: u64 = 17;
 
 /// Each value that is carried from one block to the next.
 const CARRIED: u64 = 80;
@@ -43,24 +43,24 @@ const CARRIED: u64 = 80;
 /// Each local that a loop uses.
 const LOOPED: u64 = 2 << 10;
 
-/// Each local that a branch takes to a place where it can have several values.
+/// Each local that a branch carries to a merge point, where it can have several values.
 const MERGED: u64 = 160;
 
-/// More than any function may take.
-const HOPELESS: u64 = 1 << 30;
+/// A cost above any memory budget, at which estimation stops.
+const CUTOFF: u64 = 1 << 30;
 
-/// What the compiler takes for a function, in bytes.
-pub(super) struct FunctionWeight {
+/// The cost of compiling a function, in bytes.
+pub(super) struct FunctionCost {
     pub(super) memory: u64,
     pub(super) work: u64,
 }
 
-/// Estimates what the compiler takes for a function.
-pub(super) fn weigh(
+/// Validates a function, and estimates the cost of compiling it.
+pub(super) fn estimate(
     function: FuncToValidate<ValidatorResources>,
     body: &FunctionBody<'_>,
     allocations: &mut FuncValidatorAllocations,
-) -> wasmparser::Result<FunctionWeight> {
+) -> wasmparser::Result<FunctionCost> {
     let mut memory = FUNCTION + WIDTH * width(&function);
     let mut validator = function.into_validator(mem::take(allocations));
     let mut reader = body.get_binary_reader();
@@ -71,20 +71,20 @@ pub(super) fn weigh(
         blocks: 0,
         loops: Vec::new(),
     };
-    let mut beside = 0;
+    let mut live_values = 0;
     let mut operators = OperatorsReader::new(reader);
     while !operators.eof() {
         let (operator, offset) = operators.read_with_offset()?;
-        let (taken, given) = operator.operator_arity(&validator).unwrap_or_default();
-        let values = u64::from(taken) + u64::from(given);
+        let (operands, results) = operator.operator_arity(&validator).unwrap_or_default();
+        let values = u64::from(operands) + u64::from(results);
         let height = u64::from(validator.operand_stack_height());
         let blocks = validator.control_stack_height();
         memory += match operator {
             Operator::LocalGet { local_index }
             | Operator::LocalSet { local_index }
             | Operator::LocalTee { local_index } => {
-                beside += u64::from(validator.len_locals());
-                PLAIN + locals.use_one(local_index)
+                live_values += u64::from(validator.len_locals());
+                PLAIN + locals.record_use(local_index)
             }
             Operator::Loop { .. } => {
                 locals.enter_loop(blocks + 1);
@@ -135,25 +135,25 @@ pub(super) fn weigh(
             | Operator::F64Const { .. }
             | Operator::V128Const { .. } => PLAIN,
             ref operator if is_heavy(operator) => {
-                beside += height;
+                live_values += height;
                 HEAVY
             }
             _ => {
-                beside += height;
+                live_values += height;
                 let length = operators.original_position() - offset;
-                PLAIN + FAR * length.saturating_sub(3) as u64
+                PLAIN + LARGE_OFFSET * length.saturating_sub(3) as u64
             }
         };
-        // The validator would compare each value with that of each target.
-        if memory > HOPELESS {
+        // Stop before the validator compares every operand with the types of every branch target.
+        if memory > CUTOFF {
             break;
         }
         validator.op(offset, &operator)?;
     }
     *allocations = validator.into_allocations();
-    Ok(FunctionWeight {
+    Ok(FunctionCost {
         memory,
-        work: memory + BESIDE * beside,
+        work: memory + LIVE_VALUE * live_values,
     })
 }
 
@@ -198,23 +198,23 @@ fn width(function: &FuncToValidate<ValidatorResources>) -> u64 {
     }
 }
 
-/// When each local was last used: from then on, every block carries it.
+/// Tracks the last use of each local: every block between two uses carries its value.
 struct Locals {
-    /// How many blocks there were before.
+    /// For each local, the number of blocks before its last use.
     last_uses: Vec<u64>,
     blocks: u64,
-    /// The loops around the operator.
+    /// The loops that enclose the current operator.
     loops: Vec<Loop>,
 }
 
 struct Loop {
-    /// In blocks.
+    /// Its depth in the control stack.
     depth: u32,
-    /// Its number among the blocks.
+    /// Its index among the function's blocks.
     block: u64,
-    /// The locals that are used in it.
+    /// The number of locals that it uses.
     locals: u64,
-    /// The branches back to its beginning.
+    /// The number of branches back to its start.
     branches: u64,
 }
 
@@ -231,27 +231,34 @@ impl Locals {
 
     fn leave(&mut self, depth: u32) -> u64 {
         self.blocks += 1;
-        let left = self.loops.pop_if(|left| left.depth == depth);
-        left.map_or(0, |left| MERGED * left.locals * left.branches)
+        let innermost = self.loops.pop_if(|innermost| innermost.depth == depth);
+        innermost.map_or(0, |innermost| {
+            MERGED * innermost.locals * innermost.branches
+        })
     }
 
-    /// A branch goes to the beginning of a loop, or to the end of another block. What is used
-    /// after that is merged there.
+    /// Records a branch to the start of a loop or to the end of another block. Locals that are used
+    /// after the target are merged there.
     fn branch(&mut self, depth: u32) {
-        match self.loops.binary_search_by_key(&depth, |one| one.depth) {
+        match self
+            .loops
+            .binary_search_by_key(&depth, |enclosing| enclosing.depth)
+        {
             Ok(target) => self.loops[target].branches += 1,
             Err(_) => self.blocks += MERGED / CARRIED,
         }
     }
 
-    fn use_one(&mut self, local: u32) -> u64 {
+    fn record_use(&mut self, local: u32) -> u64 {
         let Some(last_use) = self.last_uses.get_mut(local as usize) else {
             return 0;
         };
         let blocks = self.blocks - *last_use;
-        let seen = self.loops.partition_point(|one| one.block <= *last_use);
+        let seen = self
+            .loops
+            .partition_point(|enclosing| enclosing.block <= *last_use);
         let inner = &mut self.loops[seen..];
-        inner.iter_mut().for_each(|one| one.locals += 1);
+        inner.iter_mut().for_each(|enclosing| enclosing.locals += 1);
         let loops = inner.len() as u64;
         *last_use = self.blocks;
         CARRIED * blocks + LOOPED * loops

@@ -1,0 +1,181 @@
+//! Estimates the cost of compiling and instantiating a component, before either begins.
+//!
+//! A file of one kilobyte can expand to gigabytes through nested instances, types that double at
+//! every level, or calls that pass a thousand values. The cost constants are measurements of
+//! wasmtime 48, rounded up.
+
+mod data;
+mod function;
+mod interface;
+mod module;
+mod parts;
+
+use wasmparser::types::TypesRef;
+use wasmparser::{
+    Encoding, FuncValidatorAllocations, Parser, Payload, ValidPayload, Validator, WasmFeatures,
+};
+use wasmtime::{bail, format_err};
+
+use super::imports::damage;
+use function::FunctionCost;
+use interface::Definitions;
+
+/// A budget that grows with the file's size, because a larger file holds more code.
+struct Budget {
+    base: u64,
+    per_byte: u64,
+    maximum: u64,
+}
+
+/// Peak memory of the compiler and the instances, in bytes. The most expensive known component,
+/// written in Python, needs 400 MB of its budget of 640 MB.
+const MEMORY: Budget = Budget {
+    base: 128 << 20,
+    per_byte: 32,
+    maximum: 640 << 20,
+};
+
+/// Bytes that the compiler allocates and frees, as a proxy for its time: one gigabyte takes three
+/// to seven seconds on one core.
+const WORK: Budget = Budget {
+    base: 256 << 20,
+    per_byte: 1_600,
+    maximum: 12 << 30,
+};
+
+/// The base cost of a module or component definition.
+const DEFINITION: u64 = 48 << 10;
+
+/// The base cost of an instance.
+const INSTANCE: u64 = 4 << 10;
+
+impl Budget {
+    fn for_size(&self, length: usize) -> u64 {
+        let by_size = (length as u64).saturating_mul(self.per_byte);
+        self.base.saturating_add(by_size).min(self.maximum)
+    }
+}
+
+/// Refuses a component that exceeds the budget for its size. Returns how many of its functions may
+/// be compiled in parallel.
+pub(crate) fn check(wasm: &[u8]) -> wasmtime::Result<usize> {
+    estimate(wasm).map_err(|error| match error.downcast_ref() {
+        Some(error) => format_err!("the file is damaged: {}", damage(error)),
+        None => error,
+    })
+}
+
+fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {
+    let mut estimator = Estimator {
+        length: wasm.len(),
+        ..Estimator::default()
+    };
+    // Refuse features that the engine lacks before spending time on validating them.
+    let features = WasmFeatures::default() - WasmFeatures::EXCEPTIONS - WasmFeatures::GC;
+    let mut validator = Validator::new_with_features(features);
+    let mut allocations = FuncValidatorAllocations::default();
+    for payload in Parser::new(0).parse_all(wasm) {
+        let payload = payload?;
+        // Check the cost first, because the validator itself expands types and instances.
+        estimator.add_section(&payload, validator.types(0))?;
+        if let ValidPayload::Func(function, body) = validator.payload(&payload)? {
+            let cost = function::estimate(function, &body, &mut allocations)?;
+            estimator.add_function(&cost, body.range().start)?;
+        }
+        // The outermost component is never popped, so that its instance remains in the total.
+        if let (Payload::End(_), Some(types)) = (&payload, validator.types(0))
+            && let Some((encoding, instance)) = estimator.open.pop()
+        {
+            estimator.definitions.add(encoding, instance, types);
+        }
+    }
+    Ok(estimator.threads())
+}
+
+/// The running totals for the sections read so far.
+#[derive(Default)]
+struct Estimator {
+    /// The file's size in bytes.
+    length: usize,
+    /// Bytes that remain allocated after compilation.
+    retained: u64,
+    /// Bytes that are allocated only during compilation.
+    work: u64,
+    /// The memory needed to compile each function.
+    functions: Vec<u64>,
+    /// The cost of one instance of each definition that is still being read, outermost first.
+    open: Vec<(Encoding, u64)>,
+    definitions: Definitions,
+}
+
+impl Estimator {
+    /// Adds a section of a module or component, except for function bodies. `types` are the types
+    /// read so far in that module or component.
+    fn add_section(
+        &mut self,
+        payload: &Payload<'_>,
+        types: Option<TypesRef<'_>>,
+    ) -> wasmtime::Result<()> {
+        if let Payload::Version { encoding, .. } = payload {
+            self.retained += DEFINITION;
+            self.open.push((*encoding, INSTANCE));
+        }
+        match (self.open.last_mut(), types) {
+            (Some((Encoding::Module, instance)), _) => {
+                let cost = module::estimate(payload, types)?;
+                self.retained += cost.retained;
+                self.work += cost.work;
+                *instance += cost.instance;
+            }
+            (Some((Encoding::Component, instance)), Some(types)) => {
+                let cost = self.definitions.estimate(payload, types)?;
+                *instance = instance.saturating_add(cost);
+            }
+            _ => {}
+        }
+        let start = payload.as_section().map_or(0, |(_, range)| range.start);
+        self.check(0, start)
+    }
+
+    /// Adds the body of a function.
+    fn add_function(&mut self, function: &FunctionCost, offset: usize) -> wasmtime::Result<()> {
+        self.work += function.work;
+        self.functions.push(function.memory);
+        self.check(function.memory, offset)
+    }
+
+    /// How many functions can be compiled in parallel within the memory budget.
+    fn threads(mut self) -> usize {
+        self.functions.sort_unstable_by(|a, b| b.cmp(a));
+        let mut memory = self.memory();
+        let fitting = self.functions.iter().take_while(|function| {
+            memory = memory.saturating_add(**function);
+            memory <= MEMORY.for_size(self.length)
+        });
+        fitting.count().max(1)
+    }
+
+    /// The memory needed regardless of which functions are being compiled.
+    fn memory(&self) -> u64 {
+        let instance = self.open.last().map_or(0, |(_, instance)| *instance);
+        self.retained.saturating_add(instance)
+    }
+
+    fn check(&self, function: u64, offset: usize) -> wasmtime::Result<()> {
+        let resource = if self.memory().saturating_add(function) > MEMORY.for_size(self.length) {
+            "memory"
+        } else if self.work > WORK.for_size(self.length) {
+            "time"
+        } else {
+            return Ok(());
+        };
+        bail!(
+            "compiling up to byte {offset} would take more {resource} than is allowed for a file of {} bytes\n\
+             help: make the component smaller or simpler",
+            self.length
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests;
