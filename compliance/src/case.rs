@@ -1,5 +1,5 @@
-//! The case file of a component: what its author promises, as data. It mirrors
-//! the `TestConfiguration` of OpenTofu's compliance suite.
+//! A component's case file: the behavior that its author expects, as data. It mirrors the
+//! `TestConfiguration` of OpenTofu's compliance suite.
 
 use std::collections::BTreeMap;
 
@@ -135,7 +135,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// As the contract has it.
+    /// The name in the contract.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
@@ -161,7 +161,7 @@ pub struct EphemeralCase {
     pub values: BTreeMap<String, Value>,
 }
 
-/// A case file cannot be used: where and why.
+/// The location and cause of an error in a case file.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct CaseError(String);

@@ -1,50 +1,50 @@
-//! Checks and what came of them.
+//! Checks and their results.
 
 use serde::Serialize;
 
+use crate::context::Context;
 use crate::subject::{Failure, FailureKind, Kind};
-use crate::trial::Trial;
 
 /// One check. Its identifier is stable.
 #[derive(Clone, Copy, Debug)]
 pub struct Check {
     /// `suite/name`.
     pub id: &'static str,
-    /// What it demands, and why, in one sentence.
+    /// The requirement and its reason, in one sentence.
     pub demand: &'static str,
-    /// Whether a finding is a failure; else it is a warning.
+    /// Whether a finding is a failure rather than a warning.
     pub fails: bool,
-    /// The kind of plugin that it is for; `None` is each.
+    /// The kind of plugin that the check applies to, or `None` for all kinds.
     pub kind: Option<Kind>,
-    pub(crate) run: fn(&Trial<'_>) -> Judged,
+    pub(crate) run: fn(&Context<'_>) -> CheckResult,
 }
 
-/// What a check found, and what it looked at; or why it is skipped.
-pub(crate) type Judged = Result<(Vec<Finding>, String), String>;
+/// A check's findings and a summary of what it tested, or the reason why it was skipped.
+pub(crate) type CheckResult = Result<(Vec<Finding>, String), String>;
 
-/// How many findings of a check are reported: a report must stay small enough to open.
+/// How many findings of a check are reported, so that a report stays small enough to open.
 const MAXIMUM_FINDINGS: usize = 10;
 
-/// The longest text of a finding, in characters.
-const LONGEST_TEXT: usize = 1_000;
+/// The maximum length of each string in a finding, in characters.
+const MAXIMUM_TEXT_LENGTH: usize = 1_000;
 
 /// The prefix that distinguishes a check with nothing to test from one that could not run.
 const NOT_APPLICABLE: &str = "not applicable: ";
 
 /// The result of a check that has nothing to test. Unlike other skips, it never fails a component.
-pub(crate) fn not_applicable(reason: &str) -> Judged {
+pub(crate) fn not_applicable(reason: &str) -> CheckResult {
     Err(format!("{NOT_APPLICABLE}{reason}"))
 }
 
 /// The result of a check that ran `count` cases, which is not applicable if there were none.
-pub(crate) fn judged_cases(
+pub(crate) fn completed_cases(
     findings: impl IntoIterator<Item = Finding>,
     count: usize,
     plural: &str,
-) -> Judged {
+) -> CheckResult {
     match count {
         0 => not_applicable(&format!("there are no matching {plural}")),
-        _ => judged(findings, format!("{count} {plural}")),
+        _ => completed(findings, format!("{count} {plural}")),
     }
 }
 
@@ -55,30 +55,30 @@ pub(crate) fn is_refusal<T>(result: &Result<T, Failure>) -> bool {
         .is_err_and(|failure| !matches!(failure.kind, FailureKind::Trap | FailureKind::Limit))
 }
 
-/// What a check that was not skipped found: nothing, one thing or several.
-pub(crate) fn judged(
+/// The result of a check that ran. Findings beyond [`MAXIMUM_FINDINGS`] are only counted.
+pub(crate) fn completed(
     findings: impl IntoIterator<Item = Finding>,
-    looked_at: impl Into<String>,
-) -> Judged {
+    summary: impl Into<String>,
+) -> CheckResult {
     let mut findings = findings.into_iter();
-    let mut told: Vec<_> = findings.by_ref().take(MAXIMUM_FINDINGS).collect();
+    let mut reported: Vec<_> = findings.by_ref().take(MAXIMUM_FINDINGS).collect();
     let more = findings.count();
     if more > 0 {
-        told.push(Finding::new(
+        reported.push(Finding::new(
             format!("{more} more"),
             "the same failure",
             "similar failures",
         ));
     }
-    Ok((told, looked_at.into()))
+    Ok((reported, summary.into()))
 }
 
 impl Check {
-    /// A check of all kinds, whose findings fail a component.
+    /// Creates a check that applies to all kinds, and whose findings fail a component.
     pub(crate) const fn new(
         id: &'static str,
         demand: &'static str,
-        run: fn(&Trial<'_>) -> Judged,
+        run: fn(&Context<'_>) -> CheckResult,
     ) -> Self {
         Self {
             id,
@@ -89,32 +89,32 @@ impl Check {
         }
     }
 
-    /// The same for one kind of plugin alone.
+    /// Restricts the check to one kind of plugin.
     pub(crate) const fn only(mut self, kind: Kind) -> Self {
         self.kind = Some(kind);
         self
     }
 
-    /// The same with findings that are warnings.
+    /// Makes the check's findings warnings.
     pub(crate) const fn warns(mut self) -> Self {
         self.fails = false;
         self
     }
 
-    /// The group of checks that it belongs to, as `--suite` names it.
+    /// The suite that the check belongs to, as `--suite` names it.
     pub fn suite(&self) -> &'static str {
         self.id.split('/').next().unwrap_or(self.id)
     }
 }
 
-/// One thing that a check found.
+/// A problem that a check found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The case, or what was given.
+    /// The name of the case, or the input.
     pub case: String,
-    /// What was expected.
+    /// The expected result.
     pub expected: String,
-    /// What came.
+    /// The actual result.
     pub actual: String,
 }
 
@@ -124,28 +124,29 @@ impl Finding {
         expected: impl Into<String>,
         actual: impl Into<String>,
     ) -> Self {
-        let short = |text: String| match text.char_indices().nth(LONGEST_TEXT) {
+        let truncate = |text: String| match text.char_indices().nth(MAXIMUM_TEXT_LENGTH) {
             Some((end, _)) => format!("{}…", &text[..end]),
             None => text,
         };
         Self {
-            case: short(case.into()),
-            expected: short(expected.into()),
-            actual: short(actual.into()),
+            case: truncate(case.into()),
+            expected: truncate(expected.into()),
+            actual: truncate(actual.into()),
         }
     }
 }
 
-/// How a check ended.
+/// The outcome of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nothing was found; the text says what was looked at.
+    /// There are no findings. The string summarizes what was tested.
     Passed(String),
-    /// Something was found.
+    /// There are findings that fail the component.
     Failed(Vec<Finding>),
-    /// Something was found that does not fail a component.
+    /// There are findings that are only warnings.
     Warned(Vec<Finding>),
-    /// It could not run, or is [not applicable](Self::is_not_applicable). The text says why.
+    /// The check could not run, or is [not applicable](Self::is_not_applicable). The string says
+    /// why.
     Skipped(String),
 }
 
@@ -156,13 +157,13 @@ impl Outcome {
     }
 }
 
-/// A check and how it ended.
+/// A check and its outcome.
 #[derive(Clone, Debug)]
 pub struct Judgement {
     /// The check.
     pub check: Check,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// How long it took, in milliseconds.
+    /// The duration in milliseconds.
     pub milliseconds: u64,
 }

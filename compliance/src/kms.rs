@@ -6,13 +6,13 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
 
-/// Stands for the encoded data key in an exchange.
+/// The placeholder for the encoded data key in an exchange.
 const KEY: &str = "$KEY";
 
 /// The key of example metadata. It is valid in both base64 alphabets.
 const EXAMPLE_KEY: &str = "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu";
 
-/// Answers a URL and a request body with a status and a response body.
+/// Maps a URL and a request body to a status and a response body.
 pub type Server<'a> = &'a dyn Fn(&str, &[u8]) -> Result<(u16, Vec<u8>), String>;
 
 /// The parts of an unwrap request that come from stored metadata.
@@ -79,7 +79,7 @@ fn is_match(example: &Map<String, Value>, request: &Map<String, Value>) -> bool 
     example.len() == request.len() && example.iter().all(has)
 }
 
-/// The value of `request` that stands where `example` has `$KEY`.
+/// The value in `request` at the position where `example` has `$KEY`.
 fn find_key<'a>(example: &Map<String, Value>, request: &'a Map<String, Value>) -> Option<&'a str> {
     example
         .iter()
@@ -116,7 +116,7 @@ impl Replay {
         }
     }
 
-    /// Answers a request, as a [`Server`].
+    /// Responds to a request, as a [`Server`].
     pub fn respond(&self, url: &str, body: &[u8]) -> Result<(u16, Vec<u8>), String> {
         let request: Map<_, _> = serde_json::from_slice(body).map_err(|error| error.to_string())?;
         let Some(exchange) = self

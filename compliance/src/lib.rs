@@ -1,9 +1,9 @@
-//! Judges a finished key provider component from outside: OpenTofu's
-//! compliance suite, and what only a sandbox can see.
+//! Black-box tests for a built component: OpenTofu's compliance suite, and checks that need a
+//! sandbox.
 //!
-//! The suite knows no runtime. It speaks to a component through [`Subject`],
-//! which a host implements, and reads what a provider promises from a case
-//! file ([`case`]). [`runner::judge`] runs every [`check`]; [`report`] tells.
+//! The suite does not depend on a runtime. It calls a component through [`Subject`], which a host
+//! implements, and reads the expected behavior from a [`case`] file. [`runner::judge`] runs each
+//! [`check`], and [`report`] formats the results.
 
 pub mod case;
 pub mod check;
@@ -15,8 +15,8 @@ pub mod subject;
 #[doc(hidden)]
 pub mod upgrade;
 
+mod context;
 mod mutate;
 mod suites;
-mod trial;
 
 pub use subject::Subject;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::SocketAddrV4;
 use std::str::FromStr;
 
-/// Stands for the mock's URL in a case file.
+/// The placeholder for the mock's URL in a case file.
 const PLACEHOLDER: &str = "{{mock}}";
 
 /// Keeps the cases well-formed when there is no mock.

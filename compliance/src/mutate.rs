@@ -1,9 +1,9 @@
-//! Hostile metadata, made from a component's own by a seeded generator: the
-//! same seed, the same texts.
+//! Generates hostile metadata by mutating a component's own. The output depends only on that
+//! metadata and the seed.
 
 use serde_json::{Map, Value, json};
 
-/// Values at which something may break, as JSON.
+/// Boundary values, as JSON.
 const VALUES: &str = r#"
     0 -0 1 -1 2 127 128 255 256 65535 65536 2147483647 2147483648 4294967295 4294967296
     4000000000 9007199254740993 9223372036854775807 9223372036854775808
@@ -13,17 +13,17 @@ const VALUES: &str = r#"
     null true [] {} [1,2,3]
 "#;
 
-/// Names, and values as JSON.
+/// Field names, with their values as JSON.
 type Fields = Vec<(String, String)>;
 
-/// A generator of texts.
+/// A seeded generator of mutated JSON.
 pub(crate) struct Mutator {
     state: u64,
     fields: Fields,
 }
 
 impl Mutator {
-    /// Makes texts from metadata that the component itself returned.
+    /// Creates a generator from metadata that the component returned.
     pub(crate) fn new(seed: u64, metadata: &str) -> Self {
         let fields: Map<String, Value> = serde_json::from_str(metadata).unwrap_or_default();
         let fields = fields.into_iter();
@@ -35,7 +35,7 @@ impl Mutator {
         }
     }
 
-    /// The next number: SplitMix64.
+    /// The next output of SplitMix64.
     fn next(&mut self) -> u64 {
         self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.state;
@@ -53,56 +53,58 @@ impl Mutator {
         usize::try_from(self.next() % bound.max(1) as u64).unwrap_or(0)
     }
 
-    /// At least `count` texts, each made when it is asked for: first every field with every
-    /// boundary, then random changes.
-    pub(crate) fn texts(mut self, count: usize) -> impl Iterator<Item = String> {
-        let (whole, fields) = (whole_texts(&self.fields), self.fields.clone());
-        let known = whole.len() + fields.len() * (VALUES.split_whitespace().count() + 4);
-        let changed = (0..fields.len()).flat_map(move |position| changes(&fields, position));
+    /// Lazily generates at least `count` inputs: variants of the whole document, then every field
+    /// with every boundary value, then random mutations.
+    pub(crate) fn inputs(mut self, count: usize) -> impl Iterator<Item = String> {
+        let (documents, fields) = (document_variants(&self.fields), self.fields.clone());
+        let known = documents.len() + fields.len() * (VALUES.split_whitespace().count() + 4);
+        let changed = (0..fields.len()).flat_map(move |position| field_variants(&fields, position));
         let random = std::iter::repeat_with(move || self.random());
         let random = random.take(count.saturating_sub(known));
-        whole.into_iter().chain(changed).chain(random)
+        documents.into_iter().chain(changed).chain(random)
     }
 
     fn random(&mut self) -> String {
         let mut bytes = object(&self.fields).into_bytes();
-        let place = self.below(bytes.len());
+        let offset = self.below(bytes.len());
         let field = self.below(self.fields.len());
         match self.below(4) {
-            // A byte of it, replaced by another printable one.
-            0 => bytes[place] = b' ' + self.byte() % 95,
-            // The end of it, gone.
-            1 => bytes.truncate(place),
-            // A field of another's value.
+            // Replace one byte with a printable one.
+            0 => bytes[offset] = b' ' + self.byte() % 95,
+            // Truncate the document.
+            1 => bytes.truncate(offset),
+            // Give one field the value of another.
             2 if !self.fields.is_empty() => {
                 let other = self.below(self.fields.len());
-                return with(&self.fields, field, &self.fields[other].1);
+                return with_value(&self.fields, field, &self.fields[other].1);
             }
-            // A boundary somewhere.
+            // Set one field to a boundary value in an array.
             _ => {
                 let values: Vec<_> = VALUES.split_whitespace().collect();
                 let value = values[self.below(values.len())];
-                return with(&self.fields, field, &format!("[{value}]"));
+                return with_value(&self.fields, field, &format!("[{value}]"));
             }
         }
         String::from_utf8_lossy(&bytes).into_owned()
     }
 }
 
-/// One field with every boundary, gone, and there twice.
-fn changes(fields: &Fields, position: usize) -> Vec<String> {
+/// Variants with one field set to each boundary value, removed, and duplicated.
+fn field_variants(fields: &Fields, position: usize) -> Vec<String> {
     let long = json!("x".repeat(60_000)).to_string();
     let nested = nested(20);
     let values = VALUES.split_whitespace().chain([long.as_str(), &nested]);
-    let mut texts: Vec<_> = values.map(|value| with(fields, position, value)).collect();
+    let mut inputs: Vec<_> = values
+        .map(|value| with_value(fields, position, value))
+        .collect();
     let mut others = fields.clone();
     let (name, _) = others.remove(position);
-    texts.extend([object(&others), with_another(fields, &name, "1")]);
-    texts
+    inputs.extend([object(&others), with_extra_field(fields, &name, "1")]);
+    inputs
 }
 
-/// The metadata as a text, one field's value replaced.
-fn with(fields: &Fields, position: usize, value: &str) -> String {
+/// The metadata as JSON, with one field's value replaced.
+fn with_value(fields: &Fields, position: usize, value: &str) -> String {
     let mut fields = fields.clone();
     match fields.get_mut(position) {
         Some((_, own)) => value.clone_into(own),
@@ -111,12 +113,12 @@ fn with(fields: &Fields, position: usize, value: &str) -> String {
     object(&fields)
 }
 
-/// Texts that are wrong as a whole.
-fn whole_texts(fields: &Fields) -> Vec<String> {
+/// Variants of the whole document, and unrelated documents.
+fn document_variants(fields: &Fields) -> Vec<String> {
     let own = object(fields);
     let upper = fields.iter();
     let upper = upper.map(|(name, value)| (name.to_uppercase(), value.clone()));
-    let mut texts = vec![
+    let mut inputs = vec![
         object(&upper.collect()),
         format!(" \t\n{own}\r\n"),
         format!("{own}x"),
@@ -124,19 +126,19 @@ fn whole_texts(fields: &Fields) -> Vec<String> {
         format!("[{own}]"),
         nested(10_000),
         json!({ "x": "x".repeat(65_536) }).to_string(),
-        with_another(fields, "unknown", &nested(8)),
+        with_extra_field(fields, "unknown", &nested(8)),
     ];
-    texts.extend([
+    inputs.extend([
         "", " ", "null", "true", "0", "[]", "\"\"", "{", "}", "{}", "{}{}", "[{}]", "\u{feff}{}", "{\"\":0}",
         "{\"magic\":\"Hello world!\"}",
         "{\"salt\":\"AAECAwQFBgcICQoLDA0ODw==\",\"iterations\":1,\"hash_function\":\"sha512\",\"key_length\":32}",
         "{\"external_data\":{}}",
         "\u{0}", "\u{fffd}\u{fffd}",
     ].map(str::to_owned));
-    texts
+    inputs
 }
 
-fn with_another(fields: &Fields, name: &str, value: &str) -> String {
+fn with_extra_field(fields: &Fields, name: &str, value: &str) -> String {
     let mut fields = fields.clone();
     fields.push((name.to_owned(), value.to_owned()));
     object(&fields)
@@ -158,18 +160,22 @@ fn object(fields: &Fields) -> String {
 mod tests {
     use super::Mutator;
 
-    const OWN: &str = r#"{"salt":"AA==","iterations":1000}"#;
+    const METADATA: &str = r#"{"salt":"AA==","iterations":1000}"#;
 
     #[test]
-    fn the_same_seed_gives_the_same_texts() {
-        let texts = |seed| Mutator::new(seed, OWN).texts(1_000).collect::<Vec<_>>();
-        assert!(texts(1) == texts(1));
-        assert!(texts(1) != texts(2));
-        assert_eq!(texts(1).len(), 1_000);
+    fn the_same_seed_gives_the_same_inputs() {
+        let inputs = |seed| {
+            Mutator::new(seed, METADATA)
+                .inputs(1_000)
+                .collect::<Vec<_>>()
+        };
+        assert!(inputs(1) == inputs(1));
+        assert!(inputs(1) != inputs(2));
+        assert_eq!(inputs(1).len(), 1_000);
     }
 
     #[test]
     fn works_on_metadata_without_fields() {
-        assert!(Mutator::new(1, "{}").texts(100).count() == 100);
+        assert!(Mutator::new(1, "{}").inputs(100).count() == 100);
     }
 }

@@ -1,4 +1,4 @@
-//! Telling people and machines what was found.
+//! Report formats.
 
 pub mod in_toto;
 pub mod json;

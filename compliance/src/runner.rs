@@ -1,15 +1,15 @@
-//! Running checks over a component.
+//! Selects checks and runs them on a component.
 
 use std::time::Instant;
 
 use crate::case::Cases;
 use crate::check::{Check, Finding, Judgement, Outcome};
+use crate::context::Context;
 use crate::subject::Subject;
 use crate::suites;
-use crate::trial::Trial;
 
+pub use crate::context::Options;
 pub use crate::suites::checks;
-pub use crate::trial::Options;
 
 /// A name is neither a suite nor a check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -19,7 +19,7 @@ pub struct UnknownName {
     suites: String,
 }
 
-/// The checks of suites by name, and checks by identifier; without a name, all.
+/// Selects checks by suite name or check ID. If `names` is empty, selects all checks.
 ///
 /// # Errors
 /// [`UnknownName`].
@@ -37,48 +37,48 @@ pub fn select(names: &[String]) -> Result<Vec<Check>, UnknownName> {
     Ok(checks)
 }
 
-/// Judges a component. A descriptor that breaks the contract ends it: the other
-/// checks cannot be run, and are skipped.
+/// Runs the checks that apply to a component. If its descriptor is invalid, only the `descriptor`
+/// suite runs and the other checks are skipped.
 pub fn judge(
     subject: &dyn Subject,
     cases: Option<&Cases>,
     checks: &[Check],
     options: Options,
 ) -> Vec<Judgement> {
-    let trial = Trial::new(subject, cases, options);
-    let concern = |check: &&Check| check.kind.is_none_or(|kind| kind == subject.kind());
-    let checks = checks.iter().filter(concern);
+    let context = Context::new(subject, cases, options);
+    let applies = |check: &&Check| check.kind.is_none_or(|kind| kind == subject.kind());
+    let checks = checks.iter().filter(applies);
     let checks = checks.filter(|check| check.suite() != "kms" || subject.kms().is_some());
-    let judge = |check: &Check| {
+    let run = |check: &Check| {
         let started = Instant::now();
         Judgement {
             check: *check,
-            outcome: outcome(check, &trial),
+            outcome: outcome(check, &context),
             milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }
     };
-    checks.map(judge).collect()
+    checks.map(run).collect()
 }
 
-fn outcome(check: &Check, trial: &Trial<'_>) -> Outcome {
-    if trial.is_late() {
+fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
+    if context.has_timed_out() {
         return Outcome::Skipped("the suite timed out".to_owned());
     }
-    // What is decoded by a broken descriptor says nothing of the component.
-    let described = trial.descriptor.as_ref().ok();
+    // Cases that are decoded with an invalid descriptor prove nothing about the component.
+    let described = context.descriptor.as_ref().ok();
     let is_usable = described.is_some_and(|descriptor| descriptor.breach.is_none());
     if !is_usable && check.suite() != "descriptor" {
         return Outcome::Skipped("the component's descriptor is invalid".to_owned());
     }
-    let judged = (check.run)(trial);
-    if trial.is_late() {
-        let expected = format!("all checks within {:?}", trial.options.time);
-        let late = Finding::new("the component", expected, "a timeout");
-        return Outcome::Failed(vec![late]);
+    let result = (check.run)(context);
+    if context.has_timed_out() {
+        let expected = format!("all checks within {:?}", context.options.time);
+        let timeout = Finding::new("the component", expected, "a timeout");
+        return Outcome::Failed(vec![timeout]);
     }
-    match judged {
+    match result {
         Err(reason) => Outcome::Skipped(reason),
-        Ok((findings, looked_at)) if findings.is_empty() => Outcome::Passed(looked_at),
+        Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(summary),
         Ok((findings, _)) if check.fails => Outcome::Failed(findings),
         Ok((findings, _)) => Outcome::Warned(findings),
     }

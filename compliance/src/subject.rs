@@ -1,4 +1,4 @@
-//! What the suite needs of a host to judge a component.
+//! The interface that a host implements so that the suite can test a component.
 
 use std::collections::BTreeMap;
 
@@ -19,16 +19,16 @@ pub enum Kind {
     EphemeralResource,
 }
 
-/// A component under judgement. Secrets in it are made up. Each call is a fresh
-/// instance, and its error is what the component answers, or why it gives no answer.
+/// A component under test, with made-up secrets. Each call uses a fresh instance. A [`Failure`] is
+/// either the component's own error or the reason why it did not respond.
 pub trait Subject: Sync {
-    /// What the component is.
+    /// The plugin kind.
     fn kind(&self) -> Kind;
 
     /// The names that the component imports.
     fn imports(&self) -> &[String];
 
-    /// What the last call from this thread logged. Nothing is redacted.
+    /// The log messages of this thread's last call, unredacted.
     fn log(&self) -> Vec<String>;
 
     /// The secrets that the component revealed or concealed in this thread's last call.
@@ -41,7 +41,7 @@ pub trait Subject: Sync {
         0
     }
 
-    /// What the component says of itself.
+    /// Returns the component's descriptor.
     fn describe(&self) -> Result<Descriptor, Failure>;
 
     /// Decodes the block that configures the component. References resolve to `keys`, by address.
@@ -52,14 +52,13 @@ pub trait Subject: Sync {
         keys: &BTreeMap<String, Keys>,
     ) -> Result<Settings, Failure>;
 
-    /// Builds what the component makes of a configuration, and drops it.
+    /// Builds a provider from a configuration, and discards it.
     fn build(&self, settings: &Settings) -> Result<(), Failure>;
 
-    /// Of a key provider: asks how a key is made, in a fresh instance. Random bytes
-    /// are the same at every call.
+    /// Asks a key provider how a key is derived. Every call gets the same random bytes.
     fn decide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Decision, Failure>;
 
-    /// Of a key provider: asks for a new key or, with metadata, for an earlier one.
+    /// Asks a key provider for a new key or, with metadata, for an earlier one.
     fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure>;
 
     /// The operations of a KMS component, if this is one.
@@ -67,15 +66,14 @@ pub trait Subject: Sync {
         None
     }
 
-    /// Of a credentials helper: which token a client gets for a host.
+    /// Asks a credentials helper which token a client gets for a host.
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure>;
 
-    /// Of a credentials helper: whether a client may store a token and forget it.
+    /// Asks a credentials helper whether a client may store or forget a token.
     fn allows(&self, settings: &Settings, host: &str, change: Change) -> Result<(), Failure>;
 
-    /// Of an ephemeral resource: a configured one, with a storage of its own that is
-    /// empty, and a clock that stands. Its public random bytes are the same at every
-    /// call where it is seeded.
+    /// Configures an ephemeral resource, with its own empty store and a stopped clock. If
+    /// `is_seeded`, every call gets the same public random bytes.
     fn ephemeral<'a>(
         &'a self,
         settings: &Settings,
@@ -83,7 +81,7 @@ pub trait Subject: Sync {
     ) -> Result<Box<dyn Ephemeral + 'a>, Failure>;
 }
 
-/// What the suite needs from a host to test a KMS component.
+/// The interface that a host implements to test a KMS component.
 pub trait Kms {
     /// The exchanges of the case file.
     fn replay(&self) -> &Replay;
@@ -114,7 +112,7 @@ pub trait Kms {
         true
     }
 
-    /// What the component takes from `metadata` for the unwrap request.
+    /// The parts of the unwrap request that the component takes from `metadata`.
     #[doc(hidden)]
     fn stored_parts(
         &self,
@@ -157,18 +155,18 @@ impl KmsFailure {
     }
 }
 
-/// What a client does with a token.
+/// A change that a client requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// It stores one.
+    /// Store a token.
     Store,
-    /// It deletes what is stored.
+    /// Delete the stored token.
     Forget,
 }
 
-/// A configured ephemeral resource, with a storage and a clock of its own.
+/// A configured ephemeral resource, with its own store and clock.
 pub trait Ephemeral {
-    /// Makes the values and begins a lease.
+    /// Creates the values and starts a lease.
     fn open(&self) -> Result<Opened, Failure>;
 
     /// Extends a lease.
@@ -177,37 +175,37 @@ pub trait Ephemeral {
     /// Ends a lease.
     fn close(&self, private: &str) -> Result<(), Failure>;
 
-    /// What it keeps in its storage.
+    /// The records in the resource's store.
     fn records(&self) -> Vec<(String, Vec<u8>)>;
 
-    /// The time that it is told, in seconds since 1970.
+    /// The time that the resource sees, as a Unix timestamp in seconds.
     fn now(&self) -> u64;
 
-    /// Tells it another time.
+    /// Sets the time that the resource sees.
     fn set_now(&self, seconds: u64);
 }
 
-/// What is kept of an open resource.
+/// The lease of an open resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lease {
-    /// The component's notes.
+    /// The component's private state.
     pub private: String,
-    /// When to renew, in seconds since 1970.
+    /// When to renew, as a Unix timestamp in seconds.
     pub renew_at: Option<u64>,
 }
 
-/// What opening gave.
+/// The result of opening a resource.
 #[derive(Clone, Debug)]
 pub struct Opened {
-    /// The values that the component sees.
+    /// The values that are not secret.
     pub values: Map<String, Value>,
-    /// The secret texts.
+    /// The secret strings, by name.
     pub secrets: Vec<(String, Vec<u8>)>,
     /// The lease.
     pub lease: Lease,
 }
 
-/// A syntax of configuration.
+/// A configuration syntax.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Syntax {
     /// HCL.
@@ -216,13 +214,13 @@ pub enum Syntax {
     Json,
 }
 
-/// Why there is no answer.
+/// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{kind}: {message}")]
 pub struct Failure {
     /// The kind.
     pub kind: FailureKind,
-    /// The text, as the component or host gave it.
+    /// The message from the component or the host.
     pub message: String,
 }
 
@@ -231,16 +229,16 @@ pub struct Failure {
 pub enum FailureKind {
     /// A configuration does not decode.
     Parsing,
-    /// The component answered `invalid-configuration`.
+    /// The component returned `invalid-configuration`.
     InvalidConfiguration,
-    /// The component answered `invalid-metadata`, or the host refused the
-    /// metadata before the component saw it.
+    /// The component returned `invalid-metadata`, or the host refused the metadata before the
+    /// component saw it.
     InvalidMetadata,
-    /// The component answered with any other error.
+    /// The component returned any other error.
     Failure,
-    /// A limit was met.
+    /// A limit was exceeded.
     Limit,
-    /// The component trapped, or broke the contract.
+    /// The component trapped, or violated the contract.
     Trap,
 }
 
@@ -257,18 +255,18 @@ impl std::fmt::Display for FailureKind {
     }
 }
 
-/// What a component says of itself.
+/// A summary of a component's descriptor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Descriptor {
-    /// The type that users write.
+    /// The type name that users write in a block.
     pub id: String,
     /// The version.
     pub version: String,
-    /// How many attributes there are.
+    /// The number of attributes.
     pub attributes: usize,
-    /// Whether any attribute takes something else than keys.
+    /// Whether any attribute is not a reference to a key provider.
     pub takes_values: bool,
-    /// What the host finds wrong in it.
+    /// How the descriptor violates the contract, if it does.
     pub breach: Option<String>,
 }
 
@@ -286,7 +284,7 @@ pub struct Keys {
     pub decryption_key: Option<Vec<u8>>,
 }
 
-/// Reads a key of a case file.
+/// Deserializes a hexadecimal key in a case file.
 pub(crate) fn hexadecimal<'de, D: Deserializer<'de>, T: From<Vec<u8>>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
@@ -306,14 +304,14 @@ pub struct Settings {
     pub keys: Vec<(String, Keys)>,
 }
 
-/// What a key provider decided.
+/// A key provider's response, without the key itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     /// The metadata to store.
     pub metadata: Option<String>,
-    /// How the key is made.
+    /// A description of how the key is derived.
     pub made: String,
-    /// Why that key may not encrypt new data, if it may not.
+    /// The reason, if any, why the key may not encrypt new data.
     pub weakness: Option<String>,
     /// Instructions, as the host counts them.
     pub fuel: u64,
@@ -321,11 +319,11 @@ pub struct Decision {
     pub memory: u64,
 }
 
-/// What a key provider gave.
+/// A key from a key provider.
 #[derive(Clone, Debug)]
 pub struct Provided {
     /// The key.
     pub key: Vec<u8>,
-    /// What it was made by.
+    /// The response that the key was derived from.
     pub decision: Decision,
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::case::Cases;
-use crate::check::{Finding, Outcome, judged};
+use crate::check::{Finding, Outcome, completed};
+use crate::context::{Context, Options, with_decryption};
 use crate::kms::StoredParts;
 use crate::subject::{FailureKind, Kms, Settings, Subject};
-use crate::trial::{Options, Trial, with_decryption};
 
 /// A component and its cases.
 pub type Release<'a> = (&'a dyn Subject, Option<&'a Cases>);
@@ -20,33 +20,33 @@ struct Sample<'a> {
     metadata: Option<String>,
 }
 
-/// Takes new metadata from the old release, and the valid metadata of its cases. The outcome is
-/// [`Outcome::Skipped`] if none of it could be compared.
+/// Checks the new release against fresh metadata from the old one, and against the valid metadata
+/// of the old one's cases. The outcome is [`Outcome::Skipped`] if none of it could be compared.
 pub fn check(old: Release<'_>, new: Release<'_>, options: Options) -> Outcome {
     let (old, new) = (
-        Trial::new(old.0, old.1, options),
-        Trial::new(new.0, new.1, options),
+        Context::new(old.0, old.1, options),
+        Context::new(new.0, new.1, options),
     );
     let samples = match samples(&old) {
         Ok(samples) => samples,
         Err(reason) => return Outcome::Skipped(format!("for the installed release, {reason}")),
     };
     let results = new
-        .in_time(&samples)
+        .until_timeout(&samples)
         .filter_map(|sample| compare(&old, &new, sample));
     let results: Vec<_> = results.collect();
     let count = results.len();
-    match judged(results.into_iter().filter_map(Result::err), "") {
+    match completed(results.into_iter().filter_map(Result::err), "") {
         Ok((findings, _)) if !findings.is_empty() => Outcome::Failed(findings),
-        _ if new.is_late() => Outcome::Skipped("the check timed out".to_owned()),
+        _ if new.has_timed_out() => Outcome::Skipped("the check timed out".to_owned()),
         _ if count == 0 => Outcome::Skipped("no case works with both releases".to_owned()),
         _ => Outcome::Passed(format!("{count} samples")),
     }
 }
 
 /// New metadata is required, because only that shows what the release writes.
-fn samples<'a>(old: &Trial<'a>) -> Result<Vec<Sample<'a>>, String> {
-    let ((case, _), (_, first)) = (old.provide_case()?, old.first_answer()?);
+fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {
+    let ((case, _), (_, first)) = (old.provide_case()?, old.first_response()?);
     let mut samples = vec![Sample {
         name: "new metadata",
         attributes: &case.attributes,
@@ -66,7 +66,11 @@ fn samples<'a>(old: &Trial<'a>) -> Result<Vec<Sample<'a>>, String> {
 }
 
 /// Returns `None` if the sample proves nothing.
-fn compare(old: &Trial<'_>, new: &Trial<'_>, sample: &Sample<'_>) -> Option<Result<(), Finding>> {
+fn compare(
+    old: &Context<'_>,
+    new: &Context<'_>,
+    sample: &Sample<'_>,
+) -> Option<Result<(), Finding>> {
     let before = with_decryption(&old.settings(sample.attributes).ok()?);
     // If attributes were renamed, the new release's own block is the closest equivalent.
     let same_block = new.settings(sample.attributes).ok();

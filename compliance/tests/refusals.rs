@@ -1,4 +1,4 @@
-//! Where a check expects an error, only the component's own error counts.
+//! If a check expects an error, only the component's own error counts.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! For machines, version 1.
+//! The JSON report, version 1.
 
 use serde_json::{Value, json};
 

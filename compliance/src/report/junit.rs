@@ -1,4 +1,4 @@
-//! JUnit's XML, which CI systems read.
+//! The JUnit XML report, for CI systems.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::check::{Finding, Judgement, Outcome};
 /// The report as XML: a test suite for each component.
 ///
 /// # Errors
-/// [`SerializeError`] where the XML cannot be written.
+/// [`SerializeError`] if the XML cannot be written.
 pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeError> {
     render_with(verdicts, strict, &Details::default())
 }
@@ -60,7 +60,7 @@ fn test_case(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[St
     case.set_classname(judgement.check.suite());
     case.set_time(Duration::from_millis(judgement.milliseconds));
     if let Outcome::Warned(findings) = &judgement.outcome {
-        case.set_system_out(described(findings));
+        case.set_system_out(describe(findings));
     }
     case
 }
@@ -73,13 +73,13 @@ fn failure(
 ) -> TestCaseStatus {
     let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
     status.set_message(judgement.check.demand);
-    let (found, alone) = (described(findings), verdict.reproduce(judgement, flags));
-    status.set_description(format!("{found}rerun: {alone}"));
+    let (found, command) = (describe(findings), verdict.reproduce(judgement, flags));
+    status.set_description(format!("{found}rerun: {command}"));
     status
 }
 
-fn described(findings: &[Finding]) -> String {
-    let described = |finding: &Finding| {
+fn describe(findings: &[Finding]) -> String {
+    let describe = |finding: &Finding| {
         let Finding {
             case,
             expected,
@@ -87,5 +87,5 @@ fn described(findings: &[Finding]) -> String {
         } = finding;
         format!("{case}: expected {expected}; got {actual}\n")
     };
-    findings.iter().map(described).collect()
+    findings.iter().map(describe).collect()
 }

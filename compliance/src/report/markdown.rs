@@ -1,14 +1,15 @@
-//! For the summary page of a CI job.
+//! The Markdown report, for the summary page of a CI job.
 
 use super::details::Details;
 use super::text;
 use super::verdict::{Verdict, suites};
 
-/// How much is told of what failed, in characters. GitHub drops a summary of more than 1 MiB.
-const LONGEST_FINDINGS: usize = 200_000;
+/// The maximum length of the findings section, in characters. GitHub drops a summary of more than 1
+/// MiB.
+const MAXIMUM_FINDINGS_LENGTH: usize = 200_000;
 
-/// The report as Markdown: a table of components by suites, then what failed. Texts of
-/// components and cases stand in code alone, where Markdown has neither HTML nor links.
+/// The report as Markdown: a table of components by suites, then the findings. Strings from
+/// components and case files appear only as code, where Markdown renders neither HTML nor links.
 pub fn render(verdicts: &[Verdict], strict: bool) -> String {
     render_with(verdicts, strict, &Details::default())
 }
@@ -50,7 +51,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
     }
     let findings = text::findings(verdicts, &details.flags, |_, label| label.to_owned());
     if !findings.is_empty() {
-        let (text, more) = match findings.char_indices().nth(LONGEST_FINDINGS) {
+        let (text, more) = match findings.char_indices().nth(MAXIMUM_FINDINGS_LENGTH) {
             Some((end, _)) => (
                 &findings[..end],
                 "\nThis report is truncated. The other formats list every result.\n",
@@ -63,25 +64,28 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
     markdown
 }
 
-/// More backticks in a row than a text has.
-fn fence(text: &str, least: usize) -> String {
+/// A run of at least `minimum` backticks that is longer than any run in `text`.
+fn fence(text: &str, minimum: usize) -> String {
     let runs = text.split(|character| character != '`').map(str::len);
-    "`".repeat(runs.max().map_or(least, |longest| least.max(longest + 1)))
+    "`".repeat(
+        runs.max()
+            .map_or(minimum, |longest| minimum.max(longest + 1)),
+    )
 }
 
-/// A text of one line as code in a table. A bar would end the cell, also in code: it
-/// stands between two pieces.
+/// Formats one line as code in a table cell. A `|` would end the cell even inside code, so it is
+/// written as an entity between two code spans.
 fn code(text: &str) -> String {
-    let pieces = text.split('|').map(|piece| match piece {
+    let spans = text.split('|').map(|span| match span {
         "" => String::new(),
         _ => {
-            let fence = fence(piece, 1);
+            let fence = fence(span, 1);
             // Backticks at the ends would become part of the fence.
             let blank = if fence.len() > 1 { " " } else { "" };
-            format!("{fence}{blank}{piece}{blank}{fence}")
+            format!("{fence}{blank}{span}{blank}{fence}")
         }
     });
-    pieces.collect::<Vec<_>>().join("&#124;")
+    spans.collect::<Vec<_>>().join("&#124;")
 }
 
 #[cfg(test)]
@@ -90,7 +94,7 @@ mod tests {
     use crate::check::{Finding, Judgement, Outcome};
     use crate::runner::checks;
 
-    /// What came of one component whose version is wrong.
+    /// The verdict for a component whose version is invalid.
     fn verdict(component: &str, actual: &str) -> Verdict {
         let outcomes = [
             Outcome::Passed("a".to_owned()),
@@ -111,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_table_comes_before_what_failed() {
+    fn the_table_precedes_the_findings() {
         let refused = Verdict {
             component: "b.wasm".to_owned(),
             cases: None,
@@ -155,9 +159,9 @@ REFUSED b.wasm is no component
         );
     }
 
-    /// Neither a cell nor a block of code ends where a component wants it to.
+    /// A component cannot end a table cell or a code block early.
     #[test]
-    fn texts_of_components_stay_code() {
+    fn untrusted_strings_cannot_escape_code_formatting() {
         let hostile = "`|<img src=x>|``` [a](https://example.com)";
         let markdown = render(&[verdict(hostile, "````")], false);
         let row =

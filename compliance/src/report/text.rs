@@ -1,4 +1,4 @@
-//! For people.
+//! The plain-text report.
 
 use super::details::Details;
 use super::verdict::{Verdict, suites};
@@ -8,7 +8,7 @@ const RED: &str = "1;31";
 const GREEN: &str = "1;32";
 const YELLOW: &str = "1;33";
 
-/// The report as a text; coloured for a terminal.
+/// The report as text, optionally coloured for a terminal.
 pub fn render(verdicts: &[Verdict], strict: bool, coloured: bool) -> String {
     render_with(verdicts, strict, coloured, &Details::default())
 }
@@ -43,7 +43,7 @@ pub fn render_with(
     )
 }
 
-/// What failed or was warned of, and how to run its check alone.
+/// The failures and warnings, each with the command that reruns its check.
 pub(super) fn findings(
     verdicts: &[Verdict],
     flags: &[String],
@@ -91,7 +91,7 @@ pub(super) fn findings(
     text
 }
 
-/// Components by suites: how many checks hold.
+/// A table of components by suites, with the number of checks that passed.
 fn table(verdicts: &[Verdict]) -> String {
     let names = verdicts.iter().map(|verdict| &verdict.component);
     let width = names.map(|name| name.chars().count()).max().unwrap_or(0);
@@ -135,7 +135,7 @@ fn not_applicable(verdicts: &[Verdict]) -> String {
 
 /// How many components passed, in one line.
 pub(super) fn summary(verdicts: &[Verdict], strict: bool) -> String {
-    let held = verdicts.iter().filter(|verdict| verdict.passed(strict));
+    let passing = verdicts.iter().filter(|verdict| verdict.passed(strict));
     let judgements = verdicts
         .iter()
         .flat_map(|verdict| &verdict.result)
@@ -149,5 +149,5 @@ pub(super) fn summary(verdicts: &[Verdict], strict: bool) -> String {
         count => format!("; {count} checks were skipped"),
     };
     let all = verdicts.len();
-    format!("{} of {all} components passed{skipped}", held.count())
+    format!("{} of {all} components passed{skipped}", passing.count())
 }

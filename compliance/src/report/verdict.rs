@@ -1,44 +1,46 @@
-//! What came of a component, as every report tells it.
+//! The results for one component, which every report format uses.
 
 use std::borrow::Cow;
 
 use crate::check::{Judgement, Outcome};
 use crate::suites;
 
-/// One component and what came of it.
+/// A component and its results.
 #[derive(Clone, Debug)]
 pub struct Verdict {
     /// The component's file.
     pub component: String,
-    /// The case file that was named for it, where it is not the one beside it.
+    /// The path of the case file, if it is not the default one beside the component.
     pub cases: Option<String>,
-    /// What its checks found, or why it could not be loaded.
+    /// The results of the checks, or why the component could not be loaded.
     pub result: Result<Vec<Judgement>, String>,
 }
 
 impl Verdict {
-    /// Whether every check holds; with `strict`, without warnings.
+    /// Whether the component passes. With `strict`, warnings count as failures.
     pub fn passed(&self, strict: bool) -> bool {
         self.result.as_ref().is_ok_and(|judgements| {
-            let holds = judgements.iter().all(|judgement| match judgement.outcome {
+            let none_failed = judgements.iter().all(|judgement| match judgement.outcome {
                 Outcome::Failed(_) => false,
                 Outcome::Warned(_) => !strict,
                 _ => true,
             });
-            // A suite that nobody looked at is not judged.
-            let is_judged = |suite| {
+            // A component does not pass if a suite has skipped checks and none that ran.
+            let is_tested = |suite| {
                 let [passed, failed, skipped, _] = self.counts(suite);
                 passed + failed > 0 || skipped == 0
             };
-            holds && !judgements.is_empty() && suites::names().into_iter().all(is_judged)
+            none_failed && !judgements.is_empty() && suites::names().into_iter().all(is_tested)
         })
     }
 
     /// The command that runs only this check.
     pub(super) fn reproduce(&self, judgement: &Judgement, flags: &[String]) -> String {
         let cases = self.cases.as_deref();
-        let cases = cases.map_or_else(String::new, |cases| format!(" --cases {}", word(cases)));
-        let (component, id) = (word(&self.component), judgement.check.id);
+        let cases = cases.map_or_else(String::new, |cases| {
+            format!(" --cases {}", quote_path(cases))
+        });
+        let (component, id) = (quote_path(&self.component), judgement.check.id);
         let flags = flags.iter().map(|flag| format!(" {}", quote(flag.into())));
         let flags: String = flags.collect();
         format!("keyhost compliance {component}{cases}{flags} --suite {id}")
@@ -77,8 +79,8 @@ impl Verdict {
     }
 }
 
-/// A path as one word of a shell, and no option.
-fn word(path: &str) -> Cow<'_, str> {
+/// Quotes a path as one shell word that cannot be mistaken for an option.
+fn quote_path(path: &str) -> Cow<'_, str> {
     quote(match path.starts_with('-') {
         true => Cow::Owned(format!("./{path}")),
         false => Cow::Borrowed(path),
@@ -109,12 +111,12 @@ pub(super) fn suites(verdicts: &[Verdict]) -> Vec<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use super::word;
+    use super::quote_path;
 
     #[test]
-    fn a_path_is_one_word() {
-        assert_eq!(word("guests/a-1.wasm"), "guests/a-1.wasm");
-        assert_eq!(word("x;touch it's;.wasm"), r"'x;touch it'\''s;.wasm'");
-        assert_eq!(word("--format=x"), "./--format=x");
+    fn a_path_is_quoted_as_one_shell_word() {
+        assert_eq!(quote_path("guests/a-1.wasm"), "guests/a-1.wasm");
+        assert_eq!(quote_path("x;touch it's;.wasm"), r"'x;touch it'\''s;.wasm'");
+        assert_eq!(quote_path("--format=x"), "./--format=x");
     }
 }

@@ -1,9 +1,9 @@
-//! Whether the author wrote the cases that matter: OpenTofu's rules.
+//! Checks that the case file has the cases that OpenTofu's suite requires.
 
 use crate::case::Cases;
-use crate::check::{Check, Finding, Judged, judged, not_applicable};
+use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
+use crate::context::Context;
 use crate::subject::Kind;
-use crate::trial::Trial;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -14,8 +14,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "completeness/invalid-hcl",
         "At least one HCL case fails to decode, to show that invalid blocks are rejected.",
-        |trial| {
-            needs(trial, "an HCL case with valid = false", |cases| {
+        |context| {
+            needs(context, "an HCL case with valid = false", |cases| {
                 cases.hcl.iter().any(|case| !case.valid)
             })
         },
@@ -28,9 +28,9 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "completeness/valid-hcl",
         "At least one HCL case decodes and builds.",
-        |trial| {
+        |context| {
             let expected = "an HCL case with valid = true and valid_build = true";
-            needs(trial, expected, |cases| {
+            needs(context, expected, |cases| {
                 cases.hcl.iter().any(|case| case.valid && case.valid_build)
             })
         },
@@ -38,8 +38,8 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "completeness/absent-metadata",
         "At least one metadata case has no metadata, as when a state is first encrypted.",
-        |trial| {
-            needs(trial, "a metadata case without metadata", |cases| {
+        |context| {
+            needs(context, "a metadata case without metadata", |cases| {
                 cases.metadata.iter().any(|case| case.metadata.is_none())
             })
         },
@@ -48,77 +48,77 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "completeness/provide",
         "The case file has a provide case that decodes.",
-        |trial| decodes(trial, "a provide case", trial.provide_case()),
+        |context| decodes(context, "a provide case", context.provide_case()),
     )
     .only(Kind::KeyProvider),
     Check::new(
         "completeness/invalid-metadata",
         "A provider that stores metadata has a case with invalid metadata.",
-        |trial| metadata(trial, false),
+        |context| metadata(context, false),
     )
     .only(Kind::KeyProvider)
     .warns(),
     Check::new(
         "completeness/valid-metadata",
         "A provider that stores metadata has a case with valid metadata.",
-        |trial| metadata(trial, true),
+        |context| metadata(context, true),
     )
     .only(Kind::KeyProvider)
     .warns(),
     Check::new(
         "completeness/helper",
         "The case file has a helper case that decodes.",
-        |trial| decodes(trial, "a helper case", trial.helper_case()),
+        |context| decodes(context, "a helper case", context.helper_case()),
     )
     .only(Kind::CredentialsHelper),
     Check::new(
         "completeness/ephemeral",
         "The case file has an ephemeral case that decodes.",
-        |trial| decodes(trial, "an ephemeral case", trial.ephemeral_case()),
+        |context| decodes(context, "an ephemeral case", context.ephemeral_case()),
     )
     .only(Kind::EphemeralResource),
 ];
 
-fn case_file(trial: &Trial<'_>) -> Judged {
+fn case_file(context: &Context<'_>) -> CheckResult {
     let expected = "NAME.compliance.toml beside NAME.wasm, or --cases FILE";
-    let missing = trial.cases().err();
+    let missing = context.cases().err();
     let missing = missing.map(|_| Finding::new("the component", expected, "none"));
-    judged(missing, "1 case file")
+    completed(missing, "1 case file")
 }
 
-fn needs(trial: &Trial<'_>, expected: &str, has: impl Fn(&Cases) -> bool) -> Judged {
-    let missing = !has(trial.cases()?);
+fn needs(context: &Context<'_>, expected: &str, has: impl Fn(&Cases) -> bool) -> CheckResult {
+    let missing = !has(context.cases()?);
     let missing = missing.then(|| Finding::new("the case file", expected, "none"));
-    judged(missing, expected)
+    completed(missing, expected)
 }
 
-fn invalid_build(trial: &Trial<'_>) -> Judged {
-    if !trial.descriptor()?.takes_values {
+fn invalid_build(context: &Context<'_>) -> CheckResult {
+    if !context.descriptor()?.takes_values {
         return not_applicable("the component has no plain attributes to validate");
     }
     let expected = "an HCL case with valid = true and valid_build = false";
-    needs(trial, expected, |cases| {
+    needs(context, expected, |cases| {
         cases.hcl.iter().any(|case| case.valid && !case.valid_build)
     })
 }
 
 /// Without such a case, most checks are skipped.
-fn decodes<T>(trial: &Trial<'_>, expected: &str, case: Result<T, String>) -> Judged {
-    trial.cases()?;
+fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, String>) -> CheckResult {
+    context.cases()?;
     let missing = case.err();
     let missing = missing.map(|reason| Finding::new("the case file", expected, reason));
-    judged(missing, expected)
+    completed(missing, expected)
 }
 
-/// Only providers that keep metadata need a case of it.
-fn metadata(trial: &Trial<'_>, valid: bool) -> Judged {
+/// Only providers that store metadata need such a case.
+fn metadata(context: &Context<'_>, valid: bool) -> CheckResult {
     let has_case = |cases: &Cases| {
         let mut cases = cases.metadata.iter();
         cases.any(|case| case.metadata.is_some() && case.valid == valid)
     };
-    if !has_case(trial.cases()?) && trial.first_answer()?.1.decision.metadata.is_none() {
+    if !has_case(context.cases()?) && context.first_response()?.1.decision.metadata.is_none() {
         return not_applicable("the provider stores no metadata");
     }
     let expected = format!("a metadata case with valid = {valid}");
-    needs(trial, &expected, has_case)
+    needs(context, &expected, has_case)
 }

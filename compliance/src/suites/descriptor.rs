@@ -1,7 +1,7 @@
-//! What the component says of itself.
+//! Checks the component's descriptor.
 
-use crate::check::{Check, Finding, Judged, judged};
-use crate::trial::Trial;
+use crate::check::{Check, CheckResult, Finding, completed};
+use crate::context::Context;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -21,29 +21,29 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-fn answers(trial: &Trial<'_>) -> Judged {
-    match &trial.descriptor {
-        Ok(descriptor) => judged([], format!("{} {}", descriptor.id, descriptor.version)),
+fn answers(context: &Context<'_>) -> CheckResult {
+    match &context.descriptor {
+        Ok(descriptor) => completed([], format!("{} {}", descriptor.id, descriptor.version)),
         Err(failure) => {
             let finding = Finding::new("describe", "a descriptor", failure.to_string());
-            judged([finding], "")
+            completed([finding], "")
         }
     }
 }
 
-fn contract(trial: &Trial<'_>) -> Judged {
-    let descriptor = trial.descriptor()?;
+fn contract(context: &Context<'_>) -> CheckResult {
+    let descriptor = context.descriptor()?;
     let expected = "a valid descriptor";
     let breach = descriptor.breach.as_ref();
     let breach = breach.map(|breach| Finding::new("describe", expected, breach));
-    judged(breach, format!("{} attributes", descriptor.attributes))
+    completed(breach, format!("{} attributes", descriptor.attributes))
 }
 
-fn version(trial: &Trial<'_>) -> Judged {
-    let version = &trial.descriptor()?.version;
-    let is_one = version.starts_with(|first: char| first.is_ascii_alphanumeric())
+fn version(context: &Context<'_>) -> CheckResult {
+    let version = &context.descriptor()?.version;
+    let is_valid = version.starts_with(|first: char| first.is_ascii_alphanumeric())
         && !version.contains(char::is_whitespace);
     let expected = "a version such as 1.2.3";
-    let wrong = (!is_one).then(|| Finding::new("describe", expected, format!("\"{version}\"")));
-    judged(wrong, version)
+    let wrong = (!is_valid).then(|| Finding::new("describe", expected, format!("\"{version}\"")));
+    completed(wrong, version)
 }

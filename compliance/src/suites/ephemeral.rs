@@ -1,76 +1,79 @@
-//! Open, renew and close.
+//! Checks opening, renewing and closing an ephemeral resource.
 
 use crate::case::EphemeralCase;
-use crate::check::{Check, Finding, Judged, is_refusal, judged, not_applicable};
+use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
+use crate::context::{Context, describe_result};
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened};
-use crate::trial::{Trial, told};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/opens",
         "Opening the resource returns exactly the declared outputs.",
-        |trial| with(trial, |_, ephemeral| opens(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| opens(ephemeral)),
     ),
     Check::new(
         "ephemeral/expected-values",
         "Deterministic outputs have the expected values.",
-        |trial| with(trial, expected_values),
+        |context| with_resource(context, expected_values),
     ),
     Check::new(
         "ephemeral/renew-at",
         "The renewal time is in the future, so that clients do not renew in a loop.",
-        |trial| with(trial, |_, ephemeral| renew_at(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| renew_at(ephemeral)),
     ),
     Check::new(
         "ephemeral/renews",
         "A new instance can renew a lease from its private state.",
-        |trial| with(trial, |_, ephemeral| renews(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| renews(ephemeral)),
     ),
     Check::new(
         "ephemeral/maximum-lifetime",
         "Renewals do not extend a lease beyond its maximum lifetime.",
-        |trial| with(trial, maximum_lifetime),
+        |context| with_resource(context, maximum_lifetime),
     ),
     Check::new(
         "ephemeral/closes",
         "A lease can be closed with the private state from open, even after renewals.",
-        |trial| with(trial, |_, ephemeral| closes(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| closes(ephemeral)),
     ),
     Check::new(
         "ephemeral/closes-again",
         "Closing is idempotent, so that a client can retry it.",
-        |trial| with(trial, |_, ephemeral| closes_again(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| closes_again(ephemeral)),
     ),
     Check::new(
         "ephemeral/closed-is-closed",
         "A closed lease cannot be renewed, and leaves nothing in the store.",
-        |trial| with(trial, |_, ephemeral| closed_is_closed(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| closed_is_closed(ephemeral)),
     ),
     Check::new(
         "ephemeral/foreign-private",
         "Invalid private state causes an error, never a trap.",
-        |trial| with(trial, |_, ephemeral| foreign_private(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| foreign_private(ephemeral)),
     ),
     Check::new(
         "ephemeral/fresh",
         "Revocable leases have distinct secrets, so that each can be revoked separately.",
-        |trial| with(trial, |_, ephemeral| fresh(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| fresh(ephemeral)),
     ),
 ];
 
-fn with(trial: &Trial<'_>, check: impl FnOnce(&EphemeralCase, &dyn Ephemeral) -> Judged) -> Judged {
-    let (case, settings) = trial.ephemeral_case()?;
-    let ephemeral = trial.subject.ephemeral(&settings, false);
+fn with_resource(
+    context: &Context<'_>,
+    check: impl FnOnce(&EphemeralCase, &dyn Ephemeral) -> CheckResult,
+) -> CheckResult {
+    let (case, settings) = context.ephemeral_case()?;
+    let ephemeral = context.subject.ephemeral(&settings, false);
     let ephemeral = ephemeral.map_err(|failure| failure.to_string())?;
     check(case, &*ephemeral)
 }
 
-/// An open resource, which another check judges.
+/// Opens the resource. A failure skips the check, because `ephemeral/opens` reports it.
 fn opened(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
     ephemeral.open().map_err(|_| "open failed".to_owned())
 }
 
-/// What opening gave, of a resource that was closed since.
+/// Opens and closes the resource, and returns the result of opening it.
 fn closed(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
     let opened = opened(ephemeral)?;
     let closed = ephemeral.close(&opened.lease.private);
@@ -78,22 +81,22 @@ fn closed(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
     Ok(opened)
 }
 
-/// A finding where a call fails that is to succeed.
-fn failed<T>(case: &str, answer: &Result<T, Failure>) -> Option<Finding> {
-    let failure = answer.as_ref().err()?;
+/// A finding if the call failed.
+fn failed<T>(case: &str, result: &Result<T, Failure>) -> Option<Finding> {
+    let failure = result.as_ref().err()?;
     Some(Finding::new(case, "no error", failure.to_string()))
 }
 
 /// A finding unless the component returned an error.
 fn not_refused<T>(case: &str, result: &Result<T, Failure>) -> Option<Finding> {
-    (!is_refusal(result)).then(|| Finding::new(case, "a failure", told(result)))
+    (!is_refusal(result)).then(|| Finding::new(case, "a failure", describe_result(result)))
 }
 
-fn opens(ephemeral: &dyn Ephemeral) -> Judged {
-    judged(failed("opening", &ephemeral.open()), "1 opening")
+fn opens(ephemeral: &dyn Ephemeral) -> CheckResult {
+    completed(failed("opening", &ephemeral.open()), "1 opening")
 }
 
-fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
+fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {
     if case.values.is_empty() {
         return not_applicable("the case has no expected values");
     }
@@ -106,10 +109,10 @@ fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
         }
     });
     let wrong = wrong.map(|(name, _)| Finding::new(name, "the expected value", "another"));
-    judged(wrong, format!("{} values", case.values.len()))
+    completed(wrong, format!("{} values", case.values.len()))
 }
 
-fn renew_at(ephemeral: &dyn Ephemeral) -> Judged {
+fn renew_at(ephemeral: &dyn Ephemeral) -> CheckResult {
     let mut lease = opened(ephemeral)?.lease;
     if lease.renew_at.is_none() {
         return not_applicable("the lease is never renewed");
@@ -119,19 +122,19 @@ fn renew_at(ephemeral: &dyn Ephemeral) -> Judged {
         let now = ephemeral.now();
         if at <= now {
             let actual = format!("{} seconds ago", now - at);
-            return judged([Finding::new(call, "a time in the future", actual)], "");
+            return completed([Finding::new(call, "a time in the future", actual)], "");
         }
         ephemeral.set_now(at.saturating_sub(1).max(now));
         match ephemeral.renew(&lease.private) {
             Ok(renewed) => lease = renewed,
-            // Whether renewing works is judged elsewhere.
+            // `ephemeral/renews` reports failed renewals.
             Err(_) => break,
         }
     }
-    judged([], "3 leases")
+    completed([], "3 leases")
 }
 
-fn renews(ephemeral: &dyn Ephemeral) -> Judged {
+fn renews(ephemeral: &dyn Ephemeral) -> CheckResult {
     let lease = opened(ephemeral)?.lease;
     if lease.renew_at.is_none() {
         return not_applicable("the lease is never renewed");
@@ -141,14 +144,14 @@ fn renews(ephemeral: &dyn Ephemeral) -> Judged {
         Ok(lease) => failed("a second renewal", &ephemeral.renew(&lease.private)),
         Err(_) => failed("a renewal", &first),
     };
-    judged(finding, "2 renewals")
+    completed(finding, "2 renewals")
 }
 
-/// Enough for a lifetime in steps; a component that never ends is found by the
-/// renewal after the end.
+/// Enough renewals to step through a lifetime. A lease that never expires is still caught by the
+/// final renewal, after the maximum lifetime.
 const MAXIMUM_RENEWALS: u32 = 1_000;
 
-fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
+fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {
     let Some(maximum) = case.maximum_lifetime else {
         return not_applicable("the case has no maximum lifetime");
     };
@@ -179,26 +182,26 @@ fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> Judged {
     ephemeral.set_now(end.saturating_add(1));
     let renewed = ephemeral.renew(&lease.private);
     findings.extend(not_refused("renewing an expired lease", &renewed));
-    judged(findings, format!("{renewals} renewals"))
+    completed(findings, format!("{renewals} renewals"))
 }
 
-fn closes(ephemeral: &dyn Ephemeral) -> Judged {
+fn closes(ephemeral: &dyn Ephemeral) -> CheckResult {
     let lease = opened(ephemeral)?.lease;
     if lease.renew_at.is_some() {
         let _ = ephemeral.renew(&lease.private);
     }
-    judged(
+    completed(
         failed("closing", &ephemeral.close(&lease.private)),
         "1 closing",
     )
 }
 
-fn closes_again(ephemeral: &dyn Ephemeral) -> Judged {
+fn closes_again(ephemeral: &dyn Ephemeral) -> CheckResult {
     let again = ephemeral.close(&closed(ephemeral)?.lease.private);
-    judged(failed("closing again", &again), "2 closings")
+    completed(failed("closing again", &again), "2 closings")
 }
 
-fn closed_is_closed(ephemeral: &dyn Ephemeral) -> Judged {
+fn closed_is_closed(ephemeral: &dyn Ephemeral) -> CheckResult {
     let before = ephemeral.records().len();
     let lease = closed(ephemeral)?.lease;
     let mut findings = Vec::new();
@@ -211,10 +214,10 @@ fn closed_is_closed(ephemeral: &dyn Ephemeral) -> Judged {
         let renewed = ephemeral.renew(&lease.private);
         findings.extend(not_refused("renewing a closed lease", &renewed));
     }
-    judged(findings, "1 lease")
+    completed(findings, "1 lease")
 }
 
-fn foreign_private(ephemeral: &dyn Ephemeral) -> Judged {
+fn foreign_private(ephemeral: &dyn Ephemeral) -> CheckResult {
     let own = opened(ephemeral)?.lease.private;
     let mut inputs = vec![
         String::new(),
@@ -228,18 +231,18 @@ fn foreign_private(ephemeral: &dyn Ephemeral) -> Judged {
     let mut findings = Vec::new();
     for input in &inputs {
         let case = format!("{} bytes of invalid private state", input.len());
-        for answer in [ephemeral.renew(input).map(drop), ephemeral.close(input)] {
-            if let Err(failure) = answer
+        for result in [ephemeral.renew(input).map(drop), ephemeral.close(input)] {
+            if let Err(failure) = result
                 && failure.kind == FailureKind::Trap
             {
                 findings.push(Finding::new(&case, "a failure", failure.message));
             }
         }
     }
-    judged(findings, format!("{} inputs", inputs.len()))
+    completed(findings, format!("{} inputs", inputs.len()))
 }
 
-fn fresh(ephemeral: &dyn Ephemeral) -> Judged {
+fn fresh(ephemeral: &dyn Ephemeral) -> CheckResult {
     let (first, second) = (opened(ephemeral)?, opened(ephemeral)?);
     if first.lease.renew_at.is_none() {
         return not_applicable("the lease is never renewed");
@@ -249,5 +252,5 @@ fn fresh(ephemeral: &dyn Ephemeral) -> Judged {
     let findings = same.map(|(name, _)| {
         Finding::new(name, "a different secret", "the same secret in both leases")
     });
-    judged(findings, "2 openings")
+    completed(findings, "2 openings")
 }

@@ -6,11 +6,11 @@ use std::cell::RefCell;
 
 use serde_json::{Value, json};
 
-use crate::check::{Check, Finding, Judged, judged, not_applicable};
+use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
+use crate::context::Context;
 use crate::kms::Server;
 use crate::mutate::Mutator;
 use crate::subject::{FailureKind, Kms, KmsFailure, Settings};
-use crate::trial::Trial;
 
 /// How many malformed variants of each object in the wrap response are tried, at least.
 const MALFORMED: usize = 100;
@@ -23,7 +23,7 @@ const OVERSIZED: usize = 2 << 20;
 
 macro_rules! rule {
     ($id:literal, $demand:literal) => {
-        Check::new($id, $demand, |trial| rule(trial, $id))
+        Check::new($id, $demand, |context| rule(context, $id))
     };
 }
 
@@ -121,8 +121,8 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-fn kms<'a>(trial: &Trial<'a>) -> Result<&'a dyn Kms, String> {
-    trial
+fn kms<'a>(context: &Context<'a>) -> Result<&'a dyn Kms, String> {
+    context
         .subject
         .kms()
         .ok_or_else(|| "not a KMS component".to_owned())
@@ -138,20 +138,20 @@ fn incomplete(error: &KmsFailure) -> String {
     format!("the round trip stopped earlier: {}", error.failure.message)
 }
 
-fn rule(trial: &Trial<'_>, id: &str) -> Judged {
-    let kms = kms(trial)?;
+fn rule(context: &Context<'_>, id: &str) -> CheckResult {
+    let kms = kms(context)?;
     let result = match kms.validate() {
-        Ok(()) => round_trip(kms, &trial.provide_case()?.1, &|url, body| {
+        Ok(()) => round_trip(kms, &context.provide_case()?.1, &|url, body| {
             kms.replay().respond(url, body)
         }),
         invalid => invalid,
     };
     match result {
-        Ok(()) => match unused_feature(kms, &trial.provide_case()?.1, id) {
+        Ok(()) => match unused_feature(kms, &context.provide_case()?.1, id) {
             Some(reason) => not_applicable(reason),
-            None => judged([], "1 round trip"),
+            None => completed([], "1 round trip"),
         },
-        Err(error) if error.check == Some(id) => judged(
+        Err(error) if error.check == Some(id) => completed(
             [Finding::new(
                 "the provide case",
                 "no violation",
@@ -180,8 +180,8 @@ fn unused_feature(kms: &dyn Kms, settings: &Settings, id: &str) -> Option<&'stat
     }
 }
 
-fn requests(trial: &Trial<'_>) -> Judged {
-    let (kms, (_, settings)) = (kms(trial)?, trial.provide_case()?);
+fn requests(context: &Context<'_>) -> CheckResult {
+    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
     let mismatch = RefCell::new(None);
     let result = round_trip(kms, &settings, &|url, body| {
         kms.replay()
@@ -189,7 +189,7 @@ fn requests(trial: &Trial<'_>) -> Judged {
             .inspect_err(|error| *mismatch.borrow_mut() = Some(error.clone()))
     });
     match (mismatch.into_inner(), result) {
-        (Some(mismatch), _) => judged(
+        (Some(mismatch), _) => completed(
             [Finding::new(
                 "the provide case",
                 "an example request",
@@ -198,12 +198,12 @@ fn requests(trial: &Trial<'_>) -> Judged {
             "",
         ),
         (None, Err(error)) => Err(incomplete(&error)),
-        (None, Ok(())) => judged([], "2 requests"),
+        (None, Ok(())) => completed([], "2 requests"),
     }
 }
 
-fn malformed_responses(trial: &Trial<'_>) -> Judged {
-    let (kms, (_, settings)) = (kms(trial)?, trial.provide_case()?);
+fn malformed_responses(context: &Context<'_>) -> CheckResult {
+    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
     let example = RefCell::new(Value::Null);
     let record: Server<'_> = &|url, body| {
         let response = kms.replay().respond(url, body)?;
@@ -214,7 +214,7 @@ fn malformed_responses(trial: &Trial<'_>) -> Judged {
         .map_err(|error| incomplete(&error))?;
     let example = example.into_inner();
     let variants =
-        |object: &Value| Mutator::new(trial.options.seed, &object.to_string()).texts(MALFORMED);
+        |object: &Value| Mutator::new(context.options.seed, &object.to_string()).inputs(MALFORMED);
     let objects = example.as_object().into_iter().flatten();
     let nested = objects
         .filter(|(_, value)| value.is_object())
@@ -224,7 +224,7 @@ fn malformed_responses(trial: &Trial<'_>) -> Judged {
     });
     let bodies = variants(&example).chain(nested);
     let (mut findings, mut count) = (Vec::new(), 0);
-    for body in trial.in_time(bodies) {
+    for body in context.until_timeout(bodies) {
         count += 1;
         let actual = match kms.wrap(&settings, &|_, _| Ok((200, body.clone().into()))) {
             Err(error) if error.failure.kind == FailureKind::Trap => error.failure.to_string(),
@@ -237,11 +237,11 @@ fn malformed_responses(trial: &Trial<'_>) -> Judged {
             actual,
         ));
     }
-    judged(findings, format!("{count} responses"))
+    completed(findings, format!("{count} responses"))
 }
 
-fn failing_responses(trial: &Trial<'_>) -> Judged {
-    let (kms, (settings, first)) = (kms(trial)?, trial.first_answer()?);
+fn failing_responses(context: &Context<'_>) -> CheckResult {
+    let (kms, (settings, first)) = (kms(context)?, context.first_response()?);
     let (replay, metadata) = (kms.replay(), first.decision.metadata.unwrap_or_default());
     round_trip(kms, &settings, &|url, body| replay.respond(url, body))
         .map_err(|error| incomplete(&error))?;
@@ -266,7 +266,8 @@ fn failing_responses(trial: &Trial<'_>) -> Judged {
             Ok((status, body.to_string().into()))
         };
         let mut check = |operation, error: Option<KmsFailure>| {
-            let visible = error.map(|error| error.failure.message + &trial.subject.log().concat());
+            let visible =
+                error.map(|error| error.failure.message + &context.subject.log().concat());
             let actual = match visible {
                 None => "a key",
                 Some(text) if text.contains(&replay.key()) => "the key in a message",
@@ -281,5 +282,5 @@ fn failing_responses(trial: &Trial<'_>) -> Judged {
         check("wrap", kms.wrap(&settings, server).err());
         check("unwrap", kms.unwrap(&settings, &metadata, server).err());
     }
-    judged(findings, format!("{} responses", 2 * faults.len()))
+    completed(findings, format!("{} responses", 2 * faults.len()))
 }

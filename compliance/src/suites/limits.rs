@@ -1,8 +1,8 @@
-//! Imports, memory and instructions.
+//! Checks the component's imports, memory and instruction count.
 
-use crate::check::{Check, Finding, Judged, judged};
+use crate::check::{Check, CheckResult, Finding, completed};
+use crate::context::{Context, with_decryption};
 use crate::subject::{Decision, Kind};
-use crate::trial::{Trial, with_decryption};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -14,48 +14,53 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "limits/memory",
         "The component stays within the memory budget, so that many instances can run in parallel.",
-        |trial| check(trial, "bytes", trial.options.memory, |used| used.memory),
+        |context| check(context, "bytes", context.options.memory, |used| used.memory),
     )
     .only(Kind::KeyProvider),
     Check::new(
         "limits/fuel",
         "The component stays within the instruction budget.",
-        |trial| check(trial, "instructions", trial.options.fuel, |used| used.fuel),
+        |context| check(context, "instructions", context.options.fuel, |used| used.fuel),
     )
     .only(Kind::KeyProvider),
 ];
 
-/// Requests are made of streams, and signed with the time and a nonce.
+/// HTTP requests need streams, and signing them needs the time and a nonce.
 const FOR_REQUESTS: [&str; 4] = ["wasi:http/", "wasi:io/", "wasi:clocks/", "wasi:random/"];
 
-fn imports(trial: &Trial<'_>) -> Judged {
-    let imports = trial.subject.imports();
+fn imports(context: &Context<'_>) -> CheckResult {
+    let imports = context.subject.imports();
     let has = |import: &String, interfaces: &[&str]| {
         let mut interfaces = interfaces.iter();
         interfaces.any(|interface| import.starts_with(interface))
     };
-    let requests = trial.uses_network();
+    let requests = context.uses_network();
     let others = imports.iter().filter(|import| {
         let for_requests = requests && has(import, &FOR_REQUESTS);
         !for_requests && !has(import, &["keyhost:plugin/", "wasi:keyvalue/"])
     });
     let findings = others.map(|import| Finding::new(import, "only keyhost:plugin", "an import"));
-    judged(findings, imports.join(", "))
+    completed(findings, imports.join(", "))
 }
 
-fn check(trial: &Trial<'_>, what: &str, maximum: u64, used: fn(&Decision) -> u64) -> Judged {
-    let (settings, first) = trial.first_answer()?;
+fn check(
+    context: &Context<'_>,
+    unit: &str,
+    maximum: u64,
+    used: fn(&Decision) -> u64,
+) -> CheckResult {
+    let (settings, first) = context.first_response()?;
     let first = first.decision;
-    let second = trial
+    let second = context
         .subject
         .decide(&with_decryption(&settings), first.metadata.as_deref());
-    let most = used(&first).max(second.as_ref().map_or(0, used));
-    let finding = (most > maximum).then(|| {
+    let peak = used(&first).max(second.as_ref().map_or(0, used));
+    let finding = (peak > maximum).then(|| {
         let (expected, actual) = (
-            format!("at most {maximum} {what}"),
-            format!("{most} {what}"),
+            format!("at most {maximum} {unit}"),
+            format!("{peak} {unit}"),
         );
         Finding::new("the provide case", expected, actual)
     });
-    judged(finding, format!("{most} {what} of {maximum}"))
+    completed(finding, format!("{peak} {unit} of {maximum}"))
 }

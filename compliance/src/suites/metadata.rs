@@ -1,24 +1,24 @@
-//! Stored metadata: absent, valid, invalid.
+//! Checks absent, valid and invalid stored metadata.
 
 use std::cell::Cell;
 
 use crate::case::MetadataCase;
-use crate::check::{Check, Finding, Judged, judged_cases};
+use crate::check::{Check, CheckResult, Finding, completed_cases};
+use crate::context::{Context, describe_result};
 use crate::subject::{Failure, FailureKind, Provided};
-use crate::trial::{Trial, told};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "metadata/absent",
         "Without metadata, the provider returns a new key.",
-        |trial| gives(trial, "a key", |case| case.metadata.is_none()),
+        |context| expect_key(context, "a key", |case| case.metadata.is_none()),
     ),
     Check::new(
         "metadata/valid",
         "With valid metadata, the provider returns a decryption key.",
-        |trial| {
+        |context| {
             let is_valid = |case: &MetadataCase| case.metadata.is_some() && case.valid;
-            gives(trial, "a decryption key", is_valid)
+            expect_key(context, "a decryption key", is_valid)
         },
     ),
     Check::new(
@@ -33,41 +33,44 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-/// Runs the chosen cases; the judge answers what was expected and what came where it is
-/// not satisfied.
+/// Runs the chosen cases. `mismatch` returns the expected and the actual result if a case fails.
 fn check(
-    trial: &Trial<'_>,
+    context: &Context<'_>,
     chosen: impl Fn(&MetadataCase) -> bool,
-    judge: impl Fn(&MetadataCase, Result<Provided, Failure>) -> Option<(String, String)>,
-) -> Judged {
-    let cases = trial.cases()?.metadata.iter();
+    mismatch: impl Fn(&MetadataCase, Result<Provided, Failure>) -> Option<(String, String)>,
+) -> CheckResult {
+    let cases = context.cases()?.metadata.iter();
     let cases: Vec<_> = cases.filter(|case| chosen(case)).collect();
-    let wrong = trial.in_time(&cases).filter_map(|case| {
-        let (expected, actual) = match trial.settings(&case.attributes) {
+    let wrong = context.until_timeout(&cases).filter_map(|case| {
+        let (expected, actual) = match context.settings(&case.attributes) {
             Ok(settings) => {
-                let provided = trial.subject.provide(&settings, case.metadata.as_deref());
-                judge(case, provided)?
+                let provided = context.subject.provide(&settings, case.metadata.as_deref());
+                mismatch(case, provided)?
             }
             Err(failure) => ("attributes that decode".to_owned(), failure.message),
         };
         Some(Finding::new(&case.name, expected, actual))
     });
-    judged_cases(wrong, cases.len(), "cases")
+    completed_cases(wrong, cases.len(), "cases")
 }
 
-fn gives(trial: &Trial<'_>, expected: &str, chosen: impl Fn(&MetadataCase) -> bool) -> Judged {
-    check(trial, chosen, |_, provided| {
+fn expect_key(
+    context: &Context<'_>,
+    expected: &str,
+    chosen: impl Fn(&MetadataCase) -> bool,
+) -> CheckResult {
+    check(context, chosen, |_, provided| {
         let failure = provided.err()?;
         Some((expected.to_owned(), failure.to_string()))
     })
 }
 
-fn known_keys(trial: &Trial<'_>) -> Judged {
+fn known_keys(context: &Context<'_>) -> CheckResult {
     let is_known = |case: &MetadataCase| case.valid && case.decryption_key.is_some();
     let is_exercised = Cell::new(false);
-    let (findings, detail) = check(trial, is_known, |case, provided| {
+    let (findings, detail) = check(context, is_known, |case, provided| {
         let expected = case.decryption_key.as_ref()?;
-        // What gives no key at all is told by the check above.
+        // `metadata/valid` reports cases that return no key.
         let actual = provided.ok()?.key;
         is_exercised.set(true);
         (actual != *expected).then(|| (hex::encode(expected), hex::encode(actual)))
@@ -78,14 +81,14 @@ fn known_keys(trial: &Trial<'_>) -> Judged {
     Ok((findings, detail))
 }
 
-fn invalid(trial: &Trial<'_>) -> Judged {
-    if trial.uses_network() {
+fn invalid(context: &Context<'_>) -> CheckResult {
+    if context.uses_network() {
         // A provider that cannot reach its service rejects any metadata.
-        trial.first_answer()?;
+        context.first_response()?;
     }
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;
-    check(trial, is_invalid, |_, provided| match provided {
+    check(context, is_invalid, |_, provided| match provided {
         Err(failure) if failure.kind == FailureKind::InvalidMetadata => None,
-        other => Some(("invalid-metadata".to_owned(), told(&other))),
+        other => Some(("invalid-metadata".to_owned(), describe_result(&other))),
     })
 }

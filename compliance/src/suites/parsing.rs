@@ -1,20 +1,20 @@
-//! Configurations that decode, and that do not.
+//! Checks that valid blocks decode and invalid ones do not.
 
 use crate::case::ParseCase;
-use crate::check::{Check, Finding, Judged, judged_cases};
+use crate::check::{Check, CheckResult, Finding, completed_cases};
+use crate::context::Context;
 use crate::subject::Syntax;
-use crate::trial::Trial;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "parsing/hcl",
         "Each HCL case decodes if and only if it is marked valid.",
-        |trial| check(trial, Syntax::Hcl, &trial.cases()?.hcl),
+        |context| check(context, Syntax::Hcl, &context.cases()?.hcl),
     ),
     Check::new(
         "parsing/json",
         "Each JSON case decodes if and only if it is marked valid.",
-        |trial| check(trial, Syntax::Json, &trial.cases()?.json),
+        |context| check(context, Syntax::Json, &context.cases()?.json),
     ),
     Check::new(
         "parsing/references",
@@ -23,24 +23,24 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-fn check(trial: &Trial<'_>, syntax: Syntax, cases: &[ParseCase]) -> Judged {
-    let wrong = trial.in_time(cases).filter_map(|case| {
-        let (expected, actual) = match (case.valid, trial.decode(syntax, &case.text)) {
+fn check(context: &Context<'_>, syntax: Syntax, cases: &[ParseCase]) -> CheckResult {
+    let wrong = context.until_timeout(cases).filter_map(|case| {
+        let (expected, actual) = match (case.valid, context.decode(syntax, &case.text)) {
             (true, Err(failure)) => ("a valid block", failure.message),
             (false, Ok(_)) => ("an error", "a valid block".to_owned()),
             _ => return None,
         };
         Some(Finding::new(&case.name, expected, actual))
     });
-    judged_cases(wrong, cases.len(), "cases")
+    completed_cases(wrong, cases.len(), "cases")
 }
 
-fn references(trial: &Trial<'_>) -> Judged {
-    let cases = trial.cases()?;
+fn references(context: &Context<'_>) -> CheckResult {
+    let cases = context.cases()?;
     let mut findings = Vec::new();
-    let mut looked_at = 0;
+    let mut count = 0;
     for case in cases.json.iter().filter(|case| case.valid) {
-        for address in trial.in_time(cases.keys.keys()) {
+        for address in context.until_timeout(cases.keys.keys()) {
             let (plain, template) = (format!("\"{address}\""), format!("\"${{{address}}}\""));
             let other = if case.text.contains(&template) {
                 case.text.replace(&template, &plain)
@@ -49,12 +49,12 @@ fn references(trial: &Trial<'_>) -> Judged {
             } else {
                 continue;
             };
-            looked_at += 1;
-            if let Err(failure) = trial.decode(Syntax::Json, &other) {
+            count += 1;
+            if let Err(failure) = context.decode(Syntax::Json, &other) {
                 let expected = format!("{address} to decode in both forms");
                 findings.push(Finding::new(&case.name, expected, failure.message));
             }
         }
     }
-    judged_cases(findings, looked_at, "references")
+    completed_cases(findings, count, "references")
 }

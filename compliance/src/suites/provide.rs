@@ -1,9 +1,9 @@
-//! Keys: first calls, round trips, and the same key again.
+//! Checks a key provider's first call, its round trip and the resulting key.
 
 use serde_json::Value;
 
-use crate::check::{Check, Finding, Judged, judged, not_applicable};
-use crate::trial::{Trial, is_object, with_decryption};
+use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
+use crate::context::{Context, is_object, with_decryption};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -33,37 +33,37 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-/// A finding of the provide case.
+/// A finding for the provide case.
 fn finding(expected: impl Into<String>, actual: impl Into<String>) -> Finding {
     Finding::new("the provide case", expected, actual)
 }
 
-fn first_call(trial: &Trial<'_>) -> Judged {
-    let (_, settings) = trial.provide_case()?;
-    let metadata = match trial.subject.provide(&settings, None) {
+fn first_call(context: &Context<'_>) -> CheckResult {
+    let (_, settings) = context.provide_case()?;
+    let metadata = match context.subject.provide(&settings, None) {
         Ok(provided) => provided.decision.metadata,
-        Err(failure) => return judged([finding("a key", failure.to_string())], ""),
+        Err(failure) => return completed([finding("a key", failure.to_string())], ""),
     };
     let broken = metadata.filter(|text| !is_object(text));
     let broken = broken.map(|text| finding("metadata that is a JSON object", text));
-    judged(broken, "1 call")
+    completed(broken, "1 call")
 }
 
-fn may_encrypt(trial: &Trial<'_>) -> Judged {
-    let (_, first) = trial.first_answer()?;
+fn may_encrypt(context: &Context<'_>) -> CheckResult {
+    let (_, first) = context.first_response()?;
     let weakness = first.decision.weakness;
     let weakness = weakness.map(|weakness| finding("a key that may encrypt new data", weakness));
-    judged(weakness, first.decision.made)
+    completed(weakness, first.decision.made)
 }
 
-fn round_trip(trial: &Trial<'_>) -> Judged {
-    let (settings, first) = trial.first_answer()?;
-    // The same JSON in another spelling of white space.
+fn round_trip(context: &Context<'_>) -> CheckResult {
+    let (settings, first) = context.first_response()?;
+    // Reformat the JSON, because the key must not depend on its whitespace.
     let metadata = first.decision.metadata.map(|text| {
         let value: Result<Value, _> = serde_json::from_str(&text);
         value.map_or(text, |value| format!("{value:#}"))
     });
-    let second = trial
+    let second = context
         .subject
         .provide(&with_decryption(&settings), metadata.as_deref());
     let actual = match second {
@@ -71,28 +71,28 @@ fn round_trip(trial: &Trial<'_>) -> Judged {
         Ok(_) => Some("a different key".to_owned()),
         Err(failure) => Some(failure.to_string()),
     };
-    judged(
+    completed(
         actual.map(|actual| finding("the same key", actual)),
         "2 instances",
     )
 }
 
-fn key_length(trial: &Trial<'_>) -> Judged {
-    let (case, _) = trial.provide_case()?;
-    let (_, first) = trial.first_answer()?;
+fn key_length(context: &Context<'_>) -> CheckResult {
+    let (case, _) = context.provide_case()?;
+    let (_, first) = context.first_response()?;
     let [expected, actual] =
         [case.key_length, first.key.len()].map(|length| format!("{length} bytes"));
     let wrong = (expected != actual).then(|| finding(expected, &actual));
-    judged(wrong, actual)
+    completed(wrong, actual)
 }
 
-fn expected_key(trial: &Trial<'_>) -> Judged {
-    let (case, _) = trial.provide_case()?;
-    let (_, first) = trial.first_answer()?;
+fn expected_key(context: &Context<'_>) -> CheckResult {
+    let (case, _) = context.provide_case()?;
+    let (_, first) = context.first_response()?;
     let Some(expected) = &case.encryption_key else {
         return not_applicable("the case has no expected key");
     };
     let wrong = *expected != first.key;
     let wrong = wrong.then(|| finding(hex::encode(expected), hex::encode(&first.key)));
-    judged(wrong, "1 key")
+    completed(wrong, "1 key")
 }

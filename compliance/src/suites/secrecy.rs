@@ -11,22 +11,22 @@ use std::hash::{BuildHasher, RandomState};
 
 use serde_json::Value;
 
-use crate::check::{Check, Finding, Judged, judged};
+use crate::check::{Check, CheckResult, Finding, completed};
+use crate::context::Context;
 use crate::mutate::Mutator;
 use crate::subject::{Kind, Settings};
-use crate::trial::Trial;
 use calls::{Call, Channel};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "secrecy/answers",
         "The component's results and errors reveal nothing about a secret.",
-        |trial| check(trial, Channel::Results),
+        |context| check(context, Channel::Results),
     ),
     Check::new(
         "secrecy/log",
         "The component's log reveals nothing about a secret.",
-        |trial| check(trial, Channel::Log),
+        |context| check(context, Channel::Log),
     ),
 ];
 
@@ -37,44 +37,44 @@ const RUNS: u8 = 12;
 /// timestamps, nonces or the service.
 const CONFIRMATIONS: usize = 12;
 
-fn check(trial: &Trial<'_>, channel: Channel) -> Judged {
-    let subject = trial.subject;
+fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
+    let subject = context.subject;
     let settings = match subject.kind() {
-        Kind::KeyProvider => trial.provide_case()?.1,
-        Kind::CredentialsHelper => trial.helper_case()?.1,
-        Kind::EphemeralResource => trial.ephemeral_case()?.1,
+        Kind::KeyProvider => context.provide_case()?.1,
+        Kind::CredentialsHelper => context.helper_case()?.1,
+        Kind::EphemeralResource => context.ephemeral_case()?.1,
     };
     let requests_before = subject.successful_requests();
-    let calls = calls::list(trial, &settings)?;
+    let calls = calls::list(context, &settings)?;
     let (mut findings, mut any_succeeded) = (Vec::new(), false);
-    for (name, call) in trial.in_time(&calls) {
-        let (leak, succeeded) = find_leak(trial, call, &settings, channel);
+    for (name, call) in context.until_timeout(&calls) {
+        let (leak, succeeded) = find_leak(context, call, &settings, channel);
         let expected = "output that is independent of the secrets";
         findings.extend(leak.map(|leak| Finding::new(name, expected, leak)));
         any_succeeded |= succeeded;
     }
     if findings.is_empty() {
-        if trial.uses_network() && subject.successful_requests() == requests_before {
+        if context.uses_network() && subject.successful_requests() == requests_before {
             return Err("none of the component's HTTP requests succeeded".to_owned());
         }
         if !any_succeeded {
             return Err("every call to the component failed".to_owned());
         }
     }
-    judged(findings, format!("{} calls in {RUNS} runs", calls.len()))
+    completed(findings, format!("{} calls in {RUNS} runs", calls.len()))
 }
 
 /// Returns a description of the leak, if there is one, and whether the call ever succeeded.
 fn find_leak(
-    trial: &Trial<'_>,
+    context: &Context<'_>,
     call: &Call,
     settings: &Settings,
     channel: Channel,
 ) -> (Option<&'static str>, bool) {
-    let observe = |settings: &Settings| call.observe(trial.subject, settings, channel);
+    let observe = |settings: &Settings| call.observe(context.subject, settings, channel);
     let original = observe(settings);
-    let variants = trial
-        .in_time(0..RUNS)
+    let variants = context
+        .until_timeout(0..RUNS)
         .map(|run| with_random_secrets(run, settings));
     let runs: Vec<_> = variants
         .map(|variant| (observe(&variant), variant))
@@ -82,11 +82,11 @@ fn find_leak(
     let all = || runs.iter().map(|(run, _)| run).chain([&original]);
     let succeeded = all().any(|run| run.succeeded);
 
-    if trial.uses_network() {
+    if context.uses_network() {
         let public = Value::Object(settings.attributes.clone()).to_string();
         let is_leaked = all().any(|run| {
             let text = run.output.concat();
-            let mut secrets = trial.in_time(&run.secrets);
+            let mut secrets = context.until_timeout(&run.secrets);
             secrets.any(|secret| search::contains(&text, secret, &public))
         });
         if is_leaked {
@@ -99,7 +99,7 @@ fn find_leak(
                 .all(|(run, variant)| observe(variant).matches(run))
         };
         !pair[0].0.matches(&pair[1].0)
-            && (!trial.uses_network() || trial.in_time(0..CONFIRMATIONS).all(recurs))
+            && (!context.uses_network() || context.until_timeout(0..CONFIRMATIONS).all(recurs))
     });
     (
         depends.then_some("output that changes with the secrets"),

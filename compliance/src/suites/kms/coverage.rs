@@ -6,28 +6,28 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{incomplete, kms, round_trip};
-use crate::check::{Finding, Judged, judged, judged_cases, not_applicable};
+use crate::check::{CheckResult, Finding, completed, completed_cases, not_applicable};
+use crate::context::Context;
 use crate::kms::Server;
 use crate::subject::{Kms, Settings, Syntax};
-use crate::trial::Trial;
 
 /// The blocks of the cases that should work, each with its valid metadata if it has some.
-fn valid_cases(trial: &Trial<'_>) -> Result<Vec<(Settings, Option<String>)>, String> {
-    let (cases, (settings, first)) = (trial.cases()?, trial.first_answer()?);
+fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>, String> {
+    let (cases, (settings, first)) = (context.cases()?, context.first_response()?);
     let mut valid = vec![(Ok(settings), first.decision.metadata)];
     for case in cases
         .metadata
         .iter()
         .filter(|case| case.valid || case.metadata.is_none())
     {
-        valid.push((trial.settings(&case.attributes), case.metadata.clone()));
+        valid.push((context.settings(&case.attributes), case.metadata.clone()));
     }
     for case in cases.config.iter().filter(|case| case.valid_build) {
-        valid.push((trial.settings(&case.attributes), None));
+        valid.push((context.settings(&case.attributes), None));
     }
     for (syntax, cases) in [(Syntax::Hcl, &cases.hcl), (Syntax::Json, &cases.json)] {
         for case in cases.iter().filter(|case| case.valid && case.valid_build) {
-            valid.push((trial.decode(syntax, &case.text), None));
+            valid.push((context.decode(syntax, &case.text), None));
         }
     }
     let decoded = valid.into_iter();
@@ -41,8 +41,8 @@ fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
     description.ok_or_else(|| "the provide case has no valid description".to_owned())
 }
 
-pub(super) fn exchanges(trial: &Trial<'_>) -> Judged {
-    let (kms, (_, settings)) = (kms(trial)?, trial.provide_case()?);
+pub(super) fn exchanges(context: &Context<'_>) -> CheckResult {
+    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
     let replay = kms.replay();
     let unused = RefCell::new(replay.exchanges.iter().enumerate().collect::<Vec<_>>());
     let server: Server<'_> = &|url, body| {
@@ -54,7 +54,7 @@ pub(super) fn exchanges(trial: &Trial<'_>) -> Judged {
     };
     round_trip(kms, &settings, server).map_err(|error| incomplete(&error))?;
     // Only the provide case needs examples for its requests.
-    for (settings, metadata) in trial.in_time(valid_cases(trial)?) {
+    for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
         round_trip(kms, &settings, server).ok();
         metadata.map(|metadata| kms.unwrap(&settings, &metadata, server));
     }
@@ -65,11 +65,11 @@ pub(super) fn exchanges(trial: &Trial<'_>) -> Judged {
             "none",
         )
     });
-    judged(findings, format!("{} exchanges", replay.exchanges.len()))
+    completed(findings, format!("{} exchanges", replay.exchanges.len()))
 }
 
-pub(super) fn encoding(trial: &Trial<'_>) -> Judged {
-    let (kms, (_, settings)) = (kms(trial)?, trial.provide_case()?);
+pub(super) fn encoding(context: &Context<'_>) -> CheckResult {
+    let (kms, (_, settings)) = (kms(context)?, context.provide_case()?);
     let description = description(kms, &settings)?;
     let actual = description["encoding"].as_str().unwrap_or_default();
     let exchanges = kms.replay().exchanges.iter();
@@ -78,20 +78,20 @@ pub(super) fn encoding(trial: &Trial<'_>) -> Judged {
         .collect();
     if stated.is_empty() && !kms.is_first_interface() {
         let expected = r#"an exchange with encoding = "base64" or "base64url", from the service's API reference"#;
-        return judged([Finding::new("the case file", expected, "none")], "");
+        return completed([Finding::new("the case file", expected, "none")], "");
     }
     if stated.is_empty() {
         return not_applicable("no exchange states an encoding");
     }
     let wrong = stated.into_iter().filter(|stated| *stated != actual);
-    judged(
+    completed(
         wrong.map(|stated| Finding::new("the provide case", stated, actual)),
         actual,
     )
 }
 
-pub(super) fn stored_version(trial: &Trial<'_>) -> Judged {
-    let (kms, (settings, first)) = (kms(trial)?, trial.first_answer()?);
+pub(super) fn stored_version(context: &Context<'_>) -> CheckResult {
+    let (kms, (settings, first)) = (kms(context)?, context.first_response()?);
     let description = description(kms, &settings)?;
     let [wrap, unwrap] =
         ["wrap_url", "unwrap_url"].map(|name| description[name].as_str().unwrap_or_default());
@@ -115,7 +115,7 @@ pub(super) fn stored_version(trial: &Trial<'_>) -> Judged {
         .map(|parts| parts.version)
     {
         Ok(Some(version)) if current.is_none_or(|current| current == version) => {
-            return judged([], format!("version {version}"));
+            return completed([], format!("version {version}"));
         }
         Ok(Some(version)) => format!("version {version}"),
         Ok(None) => "no version, so the newest one would be used".to_owned(),
@@ -125,7 +125,7 @@ pub(super) fn stored_version(trial: &Trial<'_>) -> Judged {
         Some(_) => "the provide case, after a rotation",
         None => "the provide case",
     };
-    judged(
+    completed(
         [Finding::new(
             case,
             "the version that wrapped the key",
@@ -156,8 +156,8 @@ fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings>
 }
 
 /// An attribute may matter only in some blocks, so one case in which it does is enough.
-pub(super) fn attribute_use(trial: &Trial<'_>) -> Judged {
-    let (kms, cases) = (kms(trial)?, valid_cases(trial)?);
+pub(super) fn attribute_use(context: &Context<'_>) -> CheckResult {
+    let (kms, cases) = (kms(context)?, valid_cases(context)?);
     let names = cases
         .iter()
         .flat_map(|(settings, _)| settings.attributes.keys());
@@ -172,9 +172,11 @@ pub(super) fn attribute_use(trial: &Trial<'_>) -> Judged {
                 values.push(value.clone());
             }
         }
-        let verdicts = trial.in_time(&cases).filter_map(|(settings, metadata)| {
-            kms.reaches_request(settings, name, &values, metadata.as_deref())
-        });
+        let verdicts = context
+            .until_timeout(&cases)
+            .filter_map(|(settings, metadata)| {
+                kms.reaches_request(settings, name, &values, metadata.as_deref())
+            });
         let mut verdicts = verdicts.peekable();
         if verdicts.peek().is_none() {
             continue;
@@ -189,5 +191,5 @@ pub(super) fn attribute_use(trial: &Trial<'_>) -> Judged {
             ));
         }
     }
-    judged_cases(findings, count, "attributes")
+    completed_cases(findings, count, "attributes")
 }

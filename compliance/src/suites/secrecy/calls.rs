@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::context::{Context, with_decryption};
 use crate::subject::{Failure, Kind, Settings, Subject};
-use crate::trial::{Trial, with_decryption};
 
 /// Metadata that provokes errors.
 const BROKEN: [&str; 4] = [
@@ -32,17 +32,20 @@ pub(super) enum Call {
 }
 
 /// The calls for the component's kind, with their names for reports.
-pub(super) fn list(trial: &Trial<'_>, settings: &Settings) -> Result<Vec<(String, Call)>, String> {
-    Ok(match trial.subject.kind() {
+pub(super) fn list(
+    context: &Context<'_>,
+    settings: &Settings,
+) -> Result<Vec<(String, Call)>, String> {
+    Ok(match context.subject.kind() {
         Kind::CredentialsHelper => {
             let mut hosts = BTreeSet::from(["example.com".to_owned()]);
-            hosts.extend(trial.helper_case()?.0.answers.keys().cloned());
+            hosts.extend(context.helper_case()?.0.answers.keys().cloned());
             let call = |host| (format!("the token for {host}"), Call::Token { host });
             hosts.into_iter().map(call).collect()
         }
         Kind::EphemeralResource => vec![("a lease".to_owned(), Call::Lease)],
         Kind::KeyProvider => {
-            let first = trial.subject.decide(settings, None);
+            let first = context.subject.decide(settings, None);
             let stored = first.ok().and_then(|decision| decision.metadata);
             let valid = [
                 ("a new key".to_owned(), None),
@@ -61,7 +64,7 @@ pub(super) fn list(trial: &Trial<'_>, settings: &Settings) -> Result<Vec<(String
 #[derive(Default)]
 pub(super) struct Observation {
     pub(super) output: Vec<String>,
-    /// The secrets that the component saw in the clear.
+    /// The secrets that the component saw in plaintext.
     pub(super) secrets: Vec<Vec<u8>>,
     pub(super) succeeded: bool,
     /// The component's storage. The host encrypts it, so it may hold a fetched secret.

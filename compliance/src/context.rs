@@ -1,5 +1,5 @@
-//! What every check looks at. Where something is missing, the error says why the
-//! check is skipped.
+//! The state that all checks of a component share. If a check's prerequisite is missing, the error
+//! is the reason for skipping it.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -10,36 +10,36 @@ use serde_json::{Value, json};
 use crate::case::{Cases, EphemeralCase, HelperCase, ProvideCase};
 use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
 
-/// The longest block of a case file, in bytes. Nobody has vetted it, and the time to decode
-/// it can grow with its square.
+/// The maximum size of a block in a case file, in bytes. Case files are untrusted, and decoding can
+/// take quadratic time.
 const LONGEST_BLOCK: usize = 16 << 10;
 
-pub(crate) struct Trial<'a> {
+pub(crate) struct Context<'a> {
     pub(crate) subject: &'a dyn Subject,
     pub(crate) descriptor: Result<Descriptor, Failure>,
     pub(crate) options: Options,
-    /// What came of hostile metadata: asked for once, judged by several checks.
-    pub(crate) hostile: OnceLock<Result<Vec<HostileAnswer>, String>>,
-    /// Absent where the component has no case file.
+    /// The results for hostile metadata, computed once and shared by several checks.
+    pub(crate) hostile: OnceLock<Result<Vec<HostileResult>, String>>,
+    /// `None` if the component has no case file.
     cases: Option<&'a Cases>,
     started: Instant,
 }
 
-/// The beginning of some hostile metadata, fit to be shown, and whether there was a key.
-pub(crate) type HostileAnswer = (String, Result<(), Failure>);
+/// The escaped start of a hostile input, and the result of the call.
+pub(crate) type HostileResult = (String, Result<(), Failure>);
 
-/// What can be set for a run.
+/// The options of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// The seed of hostile metadata.
+    /// The seed for generating hostile metadata.
     pub seed: u64,
-    /// How much hostile metadata, at least.
+    /// The minimum number of hostile inputs.
     pub hostile_inputs: usize,
-    /// The most memory that a component is to need, in bytes.
+    /// The component's memory budget, in bytes.
     pub memory: u64,
-    /// The most instructions that a component is to need.
+    /// The component's instruction budget.
     pub fuel: u64,
-    /// The most time that all checks of a component take together.
+    /// The timeout for all checks of a component together.
     pub time: Duration,
 }
 
@@ -55,7 +55,7 @@ impl Default for Options {
     }
 }
 
-impl<'a> Trial<'a> {
+impl<'a> Context<'a> {
     pub(crate) fn new(
         subject: &'a dyn Subject,
         cases: Option<&'a Cases>,
@@ -71,14 +71,14 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Whether the component has used up its time. Long checks ask between two calls.
-    pub(crate) fn is_late(&self) -> bool {
+    /// Whether the timeout has passed. Long checks test this between calls.
+    pub(crate) fn has_timed_out(&self) -> bool {
         self.started.elapsed() > self.options.time
     }
 
-    /// As many as there is time for.
-    pub(crate) fn in_time<I: IntoIterator>(&self, items: I) -> impl Iterator<Item = I::Item> {
-        items.into_iter().take_while(|_| !self.is_late())
+    /// Yields `items` until the timeout passes.
+    pub(crate) fn until_timeout<I: IntoIterator>(&self, items: I) -> impl Iterator<Item = I::Item> {
+        items.into_iter().take_while(|_| !self.has_timed_out())
     }
 
     /// Whether the component makes its own HTTP requests.
@@ -108,7 +108,7 @@ impl<'a> Trial<'a> {
         self.subject.decode(syntax, text, keys)
     }
 
-    /// The settings of attributes in a case.
+    /// Decodes the attributes of a case.
     pub(crate) fn settings(
         &self,
         attributes: &BTreeMap<String, Value>,
@@ -152,8 +152,8 @@ impl<'a> Trial<'a> {
         Ok((case, settings))
     }
 
-    /// A first answer to the provide case.
-    pub(crate) fn first_answer(&self) -> Result<(Settings, Provided), String> {
+    /// Runs the provide case without metadata.
+    pub(crate) fn first_response(&self) -> Result<(Settings, Provided), String> {
         let (_, settings) = self.provide_case()?;
         let provided = self.subject.provide(&settings, None);
         let provided = provided.map_err(|_| "the provide case returned no keys")?;
@@ -169,8 +169,8 @@ pub(crate) fn is_object(text: &str) -> bool {
     serde_json::from_str::<Value>(text).is_ok_and(|value| value.is_object())
 }
 
-/// Settings as a later call has them after a first: the keys that encrypted then
-/// decrypt now.
+/// The settings for a later call, in which each referenced encryption key is also the decryption
+/// key.
 pub(crate) fn with_decryption(settings: &Settings) -> Settings {
     let mut settings = settings.clone();
     for (_, keys) in &mut settings.keys {
@@ -179,9 +179,9 @@ pub(crate) fn with_decryption(settings: &Settings) -> Settings {
     settings
 }
 
-/// An answer in a few words.
-pub(crate) fn told<T>(answer: &Result<T, Failure>) -> String {
-    match answer {
+/// Describes a result for a finding.
+pub(crate) fn describe_result<T>(result: &Result<T, Failure>) -> String {
+    match result {
         Ok(_) => "no error".to_owned(),
         Err(failure) => failure.to_string(),
     }
