@@ -1,4 +1,4 @@
-//! From a configuration's files to one body, all in the same form.
+//! Merges a configuration's files into one normalized body.
 
 use std::path::Path;
 
@@ -15,14 +15,14 @@ use super::source::{ConfigError, Source};
 use super::sources::Sources;
 use super::syntax::Syntax;
 
-/// Reads a file of keyhost's.
+/// Reads a keyhost configuration file.
 pub(super) fn file(sources: &mut Sources, path: &Path) -> Result<Body, ConfigError> {
     refuse_own_pipe(path)?;
     let source = sources.context.read(path)?;
     text(sources, source, Syntax::of(path))
 }
 
-/// Reads a text of keyhost's.
+/// Parses the contents of a keyhost configuration file.
 pub(super) fn text(
     sources: &mut Sources,
     source: Source,
@@ -33,7 +33,7 @@ pub(super) fn text(
     Ok(body)
 }
 
-/// Reads a module, with keyhost's own file over it.
+/// Reads a module, and merges keyhost's own file over it.
 pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body, ConfigError> {
     let mut base = Body::default();
     for path in &files.primary {
@@ -45,7 +45,7 @@ pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
         let mut over = parse(sources, path, &MODULE_FILE)?;
         normalise(&mut over);
         check(sources, &over)?;
-        check_bases(sources, &base, &over)?;
+        check_override_targets(sources, &base, &over)?;
         overrides::drop_aliases(sources, &base, &mut over);
         override_with(&mut base, over);
     }
@@ -57,7 +57,8 @@ pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
     Ok(base)
 }
 
-/// Merges `TF_ENCRYPTION` over the files. Returns whether it replaced a setting in keyhost's own.
+/// Merges `TF_ENCRYPTION` over the files. Returns whether it replaced a setting in keyhost's own
+/// file.
 pub(super) fn environment(
     sources: &mut Sources,
     base: &mut Body,
@@ -67,7 +68,7 @@ pub(super) fn environment(
         return Ok(false);
     };
     let mut over = environment::parse(sources.add(source))?;
-    if environment::asks_keyhost(&over) {
+    if environment::delegates_to_keyhost(&over) {
         return Ok(false);
     }
     check(sources, base)?;
@@ -89,16 +90,14 @@ fn parse(sources: &mut Sources, path: &Path, layout: &Layout) -> Result<Body, Co
     Syntax::of(path).parse(sources.read(path)?, layout)
 }
 
-/// What is merged has to be right in itself: two blocks of the same name would
-/// become one.
+/// Validates a body before merging, which would otherwise hide duplicate blocks.
 fn check(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
     encryption(sources, body)?;
     component_blocks(sources, body).map(drop)
 }
 
-/// Refuses to override local values and variables that no primary file has, as
-/// OpenTofu does.
-fn check_bases(sources: &Sources, base: &Body, over: &Body) -> Result<(), ConfigError> {
+/// Rejects overrides of local values and variables that no primary file declares, as OpenTofu does.
+fn check_override_targets(sources: &Sources, base: &Body, over: &Body) -> Result<(), ConfigError> {
     let missing = |span, what: &str, name: &str| {
         let message = format!("there is no {what} \"{name}\" in another file to override");
         Err(sources.error(span, message))

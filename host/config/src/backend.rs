@@ -14,7 +14,7 @@ use super::inputs::Inputs;
 use super::layout::{BACKEND, BACKEND_FILE};
 use super::locals::locals;
 use super::module::ModuleFiles;
-use super::names::Known;
+use super::names::Symbols;
 use super::source::{ConfigError, Source};
 use super::sources::Sources;
 use super::syntax::Syntax;
@@ -95,9 +95,9 @@ impl BackendBlock {
     ) -> Result<Evaluated, ConfigError> {
         self.sources.context = context.fork();
         self.sources.context.working_directory = Some(directory.to_owned());
-        let known = self.referenced(directory, inputs)?;
-        let variables = known.variables.keys().cloned().collect();
-        let scope = Scope::new(directory, known);
+        let symbols = self.referenced(directory, inputs)?;
+        let variables = symbols.variables.keys().cloned().collect();
+        let scope = Scope::new(directory, symbols);
         let mut settings = object(Evaluator::new(&self.sources, &scope), &self.block.body)?;
         for argument in overrides {
             match argument.split_once('=') {
@@ -117,32 +117,32 @@ impl BackendBlock {
         })
     }
 
-    /// The module's variables that the block depends on, as far as its files are valid.
+    /// The module's variables that the block depends on. Empty if the module's files are invalid.
     pub fn variables(mut self, directory: &Path) -> BTreeSet<String> {
-        let known = self.referenced(directory, &Inputs::default());
-        known.unwrap_or_default().variables.into_keys().collect()
+        let symbols = self.referenced(directory, &Inputs::default());
+        symbols.unwrap_or_default().variables.into_keys().collect()
     }
 
     /// Loads only the variables that the block uses, so that no other one can cause an error.
-    fn referenced(&mut self, directory: &Path, inputs: &Inputs) -> Result<Known, ConfigError> {
-        let mut known = Known::default();
+    fn referenced(&mut self, directory: &Path, inputs: &Inputs) -> Result<Symbols, ConfigError> {
+        let mut symbols = Symbols::default();
         let expressions = self.block.body.expressions();
         let has_reference = |expression: &&Expression| {
             let uses = Uses::of(expression);
             uses.any_variable || !uses.variables.is_empty() || !uses.locals.is_empty()
         };
         if !expressions.iter().any(has_reference) {
-            return Ok(known);
+            return Ok(symbols);
         }
         let files = ModuleFiles {
             own: None,
             ..ModuleFiles::list(directory)?
         };
         let mut body = assemble::module(&mut self.sources, &files)?;
-        known.locals = locals(&self.sources, &body)?;
+        symbols.locals = locals(&self.sources, &body)?;
         let is_used = |name: &str| {
             let mut expressions = expressions.iter();
-            expressions.any(|expression| known.has_variable(expression, name))
+            expressions.any(|expression| symbols.has_variable(expression, name))
         };
         (body.blocks).retain(|block| block.name == "variable" && is_used(&block.labels.concat()));
         let values = inputs.values.iter().filter(|(name, _)| is_used(name));
@@ -152,8 +152,8 @@ impl BackendBlock {
             values: values.cloned().collect(),
             ..Inputs::default()
         };
-        known.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
-        Ok(known)
+        symbols.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
+        Ok(symbols)
     }
 }
 

@@ -11,19 +11,19 @@ use super::reference::Address;
 use super::source::ConfigError;
 use super::sources::Sources;
 
-/// Each by its address.
+/// The blocks by address.
 pub(super) type ComponentBlocks = BTreeMap<Address, ComponentBlock>;
 
-/// A block whose attributes a component declares, not yet decoded.
+/// A block that has not been decoded yet. The component's descriptor declares its attributes.
 pub(super) struct ComponentBlock {
     pub(super) block: Block,
-    /// The key under which a key provider's metadata is stored: alias, or address.
+    /// The key under which a key provider's metadata is stored: its alias, or else its address.
     pub(super) metadata_key: String,
     /// The `tokens` of a credentials helper.
     pub(super) tokens: Option<Attribute>,
 }
 
-/// Reads every block.
+/// Collects the blocks, and rejects duplicate addresses.
 pub(super) fn component_blocks(
     sources: &Sources,
     body: &Body,
@@ -38,9 +38,9 @@ pub(super) fn component_blocks(
         };
         let label = |position| block.labels.get(position).map_or("", String::as_str);
         let address = Address::new(plugin, label(0), label(1));
-        let twice = format!("{address} is configured twice");
+        let duplicate_message = format!("{address} is configured twice");
         let mut block = block.clone();
-        // The host keeps these attributes for itself.
+        // The host handles these attributes, so the component does not receive them.
         let mut take = |name| {
             let mut attributes = block.body.attributes.iter();
             let position = attributes.position(|attribute| attribute.name == name)?;
@@ -51,7 +51,9 @@ pub(super) fn component_blocks(
             PluginKind::CredentialsHelper => (None, take(TOKENS_ATTRIBUTE)),
             PluginKind::EphemeralResource => (None, None),
         };
-        let alias = alias.map(|alias| text(sources, &alias)).transpose()?;
+        let alias = alias
+            .map(|alias| alias_string(sources, &alias))
+            .transpose()?;
         let alias = alias.filter(|alias| !alias.is_empty());
         let span = block.span.clone();
         let block = ComponentBlock {
@@ -60,24 +62,25 @@ pub(super) fn component_blocks(
             tokens,
         };
         if found.insert(address, block).is_some() {
-            return Err(sources.error(&span, twice));
+            return Err(sources.error(&span, duplicate_message));
         }
     }
     Ok(found)
 }
 
-/// The alias is part of the stored data's names: a constant.
-fn text(sources: &Sources, alias: &Attribute) -> Result<String, ConfigError> {
+/// The alias names stored metadata, so it must be a constant.
+fn alias_string(sources: &Sources, alias: &Attribute) -> Result<String, ConfigError> {
     let expression = &alias.value.expression;
-    let text = expression.as_str().map(str::to_owned);
-    text.or_else(|| expression.as_number().map(ToString::to_string))
+    let string = expression.as_str().map(str::to_owned);
+    string
+        .or_else(|| expression.as_number().map(ToString::to_string))
         .ok_or_else(|| {
             let message = format!("{METADATA_ALIAS_ATTRIBUTE} must be a string without variables");
             sources.error(&alias.span, message)
         })
 }
 
-/// Refuses every other block.
+/// Rejects all blocks other than plugin blocks and the `encryption` block around them.
 pub(super) fn only_plugins(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
     let is_encryption = |block: &&Block| block.name == "encryption";
     let inside = body.blocks.iter().filter(is_encryption);
@@ -87,6 +90,6 @@ pub(super) fn only_plugins(sources: &Sources, body: &Body) -> Result<(), ConfigE
         let mut kinds = PluginKind::ALL.iter();
         kinds.all(|kind| kind.block() != block.name)
     });
-    let wrong = |block: &Block| sources.error(&block.span, "only plugin blocks are allowed here");
-    others.next().map_or(Ok(()), |block| Err(wrong(block)))
+    let error = |block: &Block| sources.error(&block.span, "only plugin blocks are allowed here");
+    others.next().map_or(Ok(()), |block| Err(error(block)))
 }

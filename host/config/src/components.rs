@@ -1,5 +1,4 @@
-//! The components: those that come with keyhost, and those of `component` blocks. Which
-//! files run, and under which rules.
+//! Bundled components and `component` blocks: their files, pins, grants and limits.
 
 mod edit;
 mod kms;
@@ -29,22 +28,22 @@ pub use source::{ComponentSource, Signer, store_directory, stored_path};
 pub struct ComponentConfig {
     /// Its type: the first label of the blocks that use it.
     pub name: String,
-    /// The file, relative to the configuration file's directory or absolute. What comes
-    /// with keyhost has its name here.
+    /// The file, either absolute or relative to the configuration file's directory. For a bundled
+    /// component, this is its name.
     pub path: PathBuf,
-    /// What comes with keyhost.
+    /// The bundled component, if this is one.
     pub official: Option<&'static Official>,
-    /// The pin. Without one a file does not run.
+    /// The pinned digest. A component file does not run without one.
     pub sha256: Option<Digest>,
     /// The registry that the component comes from. If set, `path` is in the component store.
     pub source: Option<ComponentSource>,
-    /// What it may do.
+    /// The capabilities granted to the component.
     pub grants: Grants,
     /// The services to which a KMS component may send data keys.
     pub kms_grants: Vec<Service>,
-    /// Its limits.
+    /// The component's resource limits.
     pub limits: Limits,
-    /// `None` without a block.
+    /// The location of the `component` block, if there is one.
     pub(super) span: Option<Span>,
 }
 
@@ -72,7 +71,8 @@ impl ComponentConfig {
     }
 }
 
-/// Reads every `component` block. One without a path changes what comes with keyhost.
+/// Reads every `component` block. A block without `path` or `source` configures the bundled
+/// component of that name.
 pub(super) fn components(
     evaluator: Evaluator<'_>,
     body: &Body,
@@ -108,7 +108,7 @@ impl Reader<'_> {
         let source = ComponentSource::read(self.0, block)?;
         let mut component = match (block.body.attribute("path"), official) {
             _ if source.is_some() => ComponentConfig::new(name, store_directory()?),
-            (Some(path), _) => ComponentConfig::new(name, directory.join(self.text(path)?)),
+            (Some(path), _) => ComponentConfig::new(name, directory.join(self.string(path)?)),
             (None, Some(official)) => ComponentConfig::official(official),
             (None, None) => {
                 let message = format!("the component \"{name}\" has no path");
@@ -122,26 +122,26 @@ impl Reader<'_> {
             component.path = stored_path(&component.path, digest);
         }
         component.source = source;
-        for attribute in inner(block, "grants") {
+        for attribute in nested_attributes(block, "grants") {
             self.grant(attribute, &mut component)?;
         }
-        for attribute in inner(block, "limits") {
+        for attribute in nested_attributes(block, "limits") {
             self.limit(attribute, &mut component.limits)?;
         }
         component.span = Some(block.span.clone());
         Ok(component)
     }
 
-    fn text(&self, attribute: &Attribute) -> Result<String, ConfigError> {
+    fn string(&self, attribute: &Attribute) -> Result<String, ConfigError> {
         match self.0.evaluate(&attribute.value)? {
             Value::String(text) => Ok(text),
             _ => Err(self.error(attribute, format!("{} must be a string", attribute.name))),
         }
     }
 
-    /// An empty text stands for a pin that is still to be written.
+    /// An empty string means that the component has not been pinned yet.
     fn digest(&self, attribute: &Attribute) -> Result<Option<Digest>, ConfigError> {
-        let text = self.text(attribute)?;
+        let text = self.string(attribute)?;
         if text.is_empty() {
             return Ok(None);
         }
@@ -170,19 +170,19 @@ impl Reader<'_> {
             grants.network = self.hosts(attribute, &value)?;
             return Ok(());
         }
-        let Some(place) = grants.by_name(name) else {
+        let Some(flag) = grants.by_name(name) else {
             let known = Grants::NAMES.join(", ");
             let message = format!("unknown grant \"{name}\"\nhelp: the grants are {known}, kms");
             return Err(self.error(attribute, message));
         };
         let granted = value.as_bool();
-        *place = granted.ok_or_else(|| {
+        *flag = granted.ok_or_else(|| {
             self.error(attribute, format!("the grant {name} must be true or false"))
         })?;
         Ok(())
     }
 
-    /// Hosts in comparison form.
+    /// Parses the `network` grant into normalized host names.
     fn hosts(&self, attribute: &Attribute, value: &Value) -> Result<Vec<String>, ConfigError> {
         let hosts = value.as_array().ok_or_else(|| {
             let message = "the grant network must be a list of hosts, such as [\"example.com\"]";
@@ -231,7 +231,10 @@ impl Reader<'_> {
     }
 }
 
-fn inner<'a>(component: &'a Block, name: &'a str) -> impl Iterator<Item = &'a Attribute> {
+fn nested_attributes<'a>(
+    component: &'a Block,
+    name: &'a str,
+) -> impl Iterator<Item = &'a Attribute> {
     let blocks = component.body.blocks(name);
     blocks.flat_map(|block| &block.body.attributes)
 }

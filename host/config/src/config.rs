@@ -1,4 +1,4 @@
-//! A configuration as a whole.
+//! Loads and queries a configuration.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use super::evaluate::{Evaluator, Scope};
 use super::inputs::Inputs;
 use super::locals::locals;
 use super::module::ModuleFiles;
-use super::names::Known;
+use super::names::Symbols;
 use super::source::{ConfigError, Source};
 use super::sources::Sources;
 use super::states::States;
@@ -43,11 +43,11 @@ pub struct Config {
 }
 
 impl Config {
-    /// Reads a file, or a directory: an OpenTofu module, of which only what
-    /// concerns encryption counts, and keyhost's own file in it.
+    /// Loads a file or a directory. For a directory, this reads keyhost's own file and the parts of
+    /// the OpenTofu module that concern encryption.
     ///
     /// # Errors
-    /// [`ConfigError`], with the place in the file.
+    /// [`ConfigError`] with the location of the problem.
     pub fn load(path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
         Self::load_in(&Context::default(), path, inputs)
     }
@@ -55,7 +55,7 @@ impl Config {
     /// Like [`Config::load`], with options.
     ///
     /// # Errors
-    /// [`ConfigError`], with the place in the file.
+    /// [`ConfigError`] with the location of the problem.
     pub fn load_in(context: &Context, path: &Path, inputs: &Inputs) -> Result<Self, ConfigError> {
         let mut config = Self::read(context, path, inputs)?;
         if config.is_overridden && config.has_target(&TargetName::Storage) {
@@ -81,10 +81,10 @@ impl Config {
         Self::assemble(sources, body, directory, &[], inputs)
     }
 
-    /// Reads a text. `directory` is what paths in it are relative to.
+    /// Parses a configuration. Paths in it are relative to `directory`.
     ///
     /// # Errors
-    /// [`ConfigError`], with the place in the text.
+    /// [`ConfigError`] with the location of the problem.
     pub fn parse(
         source: Source,
         syntax: Syntax,
@@ -107,13 +107,13 @@ impl Config {
         if inputs.is_foreign {
             only_plugins(&sources, &body)?;
         }
-        let known = Known {
+        let symbols = Symbols {
             variables: variables(&sources, &body, directory, variables_files, inputs)?,
             locals: locals(&sources, &body)?,
-            is_foreign: inputs.is_foreign,
+            is_restricted: inputs.is_foreign,
             is_early: false,
         };
-        let scope = Scope::new(directory, known);
+        let scope = Scope::new(directory, symbols);
         let evaluator = Evaluator::new(&sources, &scope);
         States::decode(&sources, &body, directory)?;
         let components = components(evaluator, &body, directory)?;
@@ -137,7 +137,7 @@ impl Config {
         })
     }
 
-    /// The context in which it was loaded.
+    /// The context in which the configuration was loaded.
     pub fn context(&self) -> &Context {
         &self.sources.context
     }
@@ -159,7 +159,7 @@ impl Config {
         self.without_override.as_deref()
     }
 
-    /// Whether it may refer to `terraform.workspace`.
+    /// Whether the configuration may refer to `terraform.workspace`.
     pub fn depends_on_workspace(&self) -> bool {
         self.depends_on_workspace
     }
@@ -182,26 +182,25 @@ impl Config {
             .filter(|name| name.starts_with("method."))
     }
 
-    /// Whether it declares a variable.
+    /// Whether the configuration declares the variable `name`.
     pub fn has_variable(&self, name: &str) -> bool {
         self.scope.has_variable(name)
     }
 
-    /// What paths in it are relative to.
+    /// The base directory for relative paths.
     pub fn directory(&self) -> &Path {
         &self.directory
     }
 
-    /// Every component, by type: those of the configuration, and those that come with
-    /// keyhost.
+    /// All configured and bundled components, sorted by type.
     pub fn components(&self) -> impl Iterator<Item = &ComponentConfig> {
         self.components.values()
     }
 
-    /// The components of these names, or all where there are no names.
+    /// The named components, or all components if `names` is empty.
     ///
     /// # Errors
-    /// [`ConfigError`] where there is none of a name.
+    /// [`ConfigError`] if a name is unknown.
     pub fn chosen_components(
         &self,
         names: &[String],
@@ -215,10 +214,10 @@ impl Config {
             .collect()
     }
 
-    /// A component by its name.
+    /// Looks up a component, and checks that it is pinned.
     ///
     /// # Errors
-    /// [`ConfigError`] where there is none, or it is not pinned.
+    /// [`ConfigError`] if the component is unknown or not pinned.
     pub fn pinned_component(&self, name: &str) -> Result<&ComponentConfig, ConfigError> {
         let component = self.named_component(name)?;
         self.require_pin(component)?;
@@ -232,10 +231,10 @@ impl Config {
         })
     }
 
-    /// Refuses a component that is not pinned.
+    /// Checks that a component is pinned or bundled.
     ///
     /// # Errors
-    /// [`ConfigError`] with its place.
+    /// [`ConfigError`] at the component's block.
     pub fn require_pin(&self, component: &ComponentConfig) -> Result<(), ConfigError> {
         if component.sha256.is_some() || component.official.is_some() {
             return Ok(());
@@ -258,7 +257,7 @@ impl Config {
         })
     }
 
-    /// File, line and column of a component's block, or what errors call one without.
+    /// Identifies a component in errors: by its block's file, line and column, or else by name.
     pub fn place(&self, component: &ComponentConfig) -> String {
         match &component.span {
             Some(span) => self.sources.of(span).place(span),
@@ -266,30 +265,30 @@ impl Config {
         }
     }
 
-    /// Where tokens and components' values are kept.
+    /// The store for tokens and components' values.
     pub fn storage(&self) -> &StorageConfig {
         &self.storage.0
     }
 
-    /// The TLS client certificate of a Redis storage.
+    /// The TLS client certificate for a Redis store.
     pub fn storage_client_certificate(&self) -> Option<&ClientCertificate> {
         self.storage.1.as_ref()
     }
 
-    /// Reads every variable, also from programs and files: another process can have them as
-    /// [`Inputs::read`]. Those that only a team key's members need are left out.
+    /// Resolves the variables, including those with a `command` or `file`, so that another process
+    /// can use them as [`Inputs::read`]. Sources that only a team key's members need are not read.
     ///
     /// # Errors
-    /// [`ConfigError`] where a program or a file does not give its secret.
+    /// [`ConfigError`] if a variable's `command` or `file` fails.
     pub fn read_variables(&self) -> Result<Map<String, Value>, ConfigError> {
-        let skipped = self.variables_of_members();
+        let skipped = self.member_only_variables();
         let variables = self.evaluator().variables(|name| !skipped.contains(name))?;
         let json = |(name, value)| Some((name, serde_json::to_value(&value).ok()?));
         Ok(variables.into_iter().filter_map(json).collect())
     }
 
-    /// The variables that are declared `sensitive` or `ephemeral`, and have no program or
-    /// file of their own: a module's environment can give them.
+    /// The `sensitive` or `ephemeral` variables that have no `command` or `file`, and can therefore
+    /// be set through `TF_VAR_*`.
     pub fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
         self.scope.sensitive_variables()
     }
@@ -303,7 +302,7 @@ impl Config {
             evaluator: self.evaluator(),
             block,
             name,
-            known: Some(&self.blocks),
+            declared: Some(&self.blocks),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The circumstances in which a configuration is loaded.
+//! Options and shared caches for loading a configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

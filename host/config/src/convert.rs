@@ -1,16 +1,16 @@
-//! HCL's conversions between types: number and text where nothing is lost.
+//! HCL's type conversions. Numbers and strings are converted only if no precision is lost.
 
 use hcl::{Number, Value};
 use keyhost_policy::descriptor::AttributeType;
 use serde_json::Value as Json;
 
-/// Whole numbers beyond this are not exact in 64-bit floats.
-const LARGEST_EXACT: f64 = 9_007_199_254_740_992.0;
+/// 2^53. A 64-bit float cannot represent every integer above it.
+const MAXIMUM_EXACT_INTEGER: f64 = 9_007_199_254_740_992.0;
 
-/// Converts a value to a type, or says what it is instead.
-pub(super) fn convert(value: &Value, wanted: AttributeType) -> Result<Json, &'static str> {
+/// Converts a value to a type. The error describes the value's actual type.
+pub(super) fn convert(value: &Value, target: AttributeType) -> Result<Json, &'static str> {
     let mismatch = type_of(value);
-    match wanted {
+    match target {
         AttributeType::String | AttributeType::Passphrase | AttributeType::Key => {
             text(value).map(Json::String).ok_or(mismatch)
         }
@@ -27,11 +27,11 @@ pub(super) fn convert(value: &Value, wanted: AttributeType) -> Result<Json, &'st
         },
         AttributeType::ListOfString => match value {
             Value::Array(elements) => {
-                let texts = elements
+                let strings = elements
                     .iter()
                     .map(|element| text(element).map(Json::String));
-                let texts = texts.collect::<Option<_>>();
-                texts
+                let strings = strings.collect::<Option<_>>();
+                strings
                     .map(Json::Array)
                     .ok_or("a list with elements of another type")
             }
@@ -39,11 +39,11 @@ pub(super) fn convert(value: &Value, wanted: AttributeType) -> Result<Json, &'st
         },
         AttributeType::MapOfString => match value {
             Value::Object(fields) => {
-                let texts = fields
+                let strings = fields
                     .iter()
                     .map(|(name, field)| Some((name.clone(), Json::String(text(field)?))));
-                let texts = texts.collect::<Option<_>>();
-                texts
+                let strings = strings.collect::<Option<_>>();
+                strings
                     .map(Json::Object)
                     .ok_or("an object with values of another type")
             }
@@ -57,19 +57,19 @@ pub(super) fn convert(value: &Value, wanted: AttributeType) -> Result<Json, &'st
     }
 }
 
-/// A value as a text, where it has one.
+/// Converts a primitive value to a string.
 pub(super) fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
-        Value::Number(number) => number_text(number),
+        Value::Number(number) => format_number(number),
         Value::Bool(flag) => Some(flag.to_string()),
         _ => None,
     }
 }
 
-/// A number in digits, never with an exponent. `None`: OpenTofu keeps more digits, and the
-/// text would be another one.
-fn number_text(number: &Number) -> Option<String> {
+/// Formats a number without an exponent. Returns `None` if OpenTofu, which has more precision,
+/// could produce a different string.
+fn format_number(number: &Number) -> Option<String> {
     if number.is_i64() || number.is_u64() {
         return Some(number.to_string());
     }
@@ -82,41 +82,41 @@ fn number_text(number: &Number) -> Option<String> {
     (digits <= f64::DIGITS as usize).then(|| float.to_string())
 }
 
-/// A value as a number, where it has one.
+/// Converts a number or a numeric string to a number.
 pub(super) fn number(value: &Value) -> Option<Number> {
     match value {
         Value::Number(number) => Some(*number),
         Value::String(text) => {
             let signed = text.parse::<i64>().map(Number::from).ok();
-            let whole = signed.or_else(|| text.parse::<u64>().map(Number::from).ok());
-            whole.or_else(|| Number::from_f64(text.parse().ok()?))
+            let integer = signed.or_else(|| text.parse::<u64>().map(Number::from).ok());
+            integer.or_else(|| Number::from_f64(text.parse().ok()?))
         }
         _ => None,
     }
 }
 
-/// `1e6` is the whole number 1000000.
+/// Integral floats become integers, so `1e6` is 1000000.
 fn json_number(number: &Number) -> Option<Json> {
-    if let Some(whole) = number.as_i64() {
-        return Some(whole.into());
+    if let Some(integer) = number.as_i64() {
+        return Some(integer.into());
     }
-    if let Some(whole) = number.as_u64() {
-        return Some(whole.into());
+    if let Some(integer) = number.as_u64() {
+        return Some(integer.into());
     }
     let float = number.as_f64()?;
-    if float.fract() == 0.0 && float.abs() <= LARGEST_EXACT {
+    if float.fract() == 0.0 && float.abs() <= MAXIMUM_EXACT_INTEGER {
         #[allow(clippy::cast_possible_truncation)]
         return Some((float as i64).into());
     }
     serde_json::Number::from_f64(float).map(Json::Number)
 }
 
-/// A program and its arguments.
+/// Converts a list to a command line. The program must not be empty, and no word may contain NUL.
 pub(super) fn command(value: &Value) -> Option<Vec<String>> {
     let words = convert(value, AttributeType::ListOfString).ok()?;
     let words: Vec<String> = serde_json::from_value(words).ok()?;
-    let is_there = words.first().is_some_and(|program| !program.is_empty());
-    (is_there && !words.iter().any(|word| word.contains('\0'))).then_some(words)
+    let has_program = words.first().is_some_and(|program| !program.is_empty());
+    (has_program && !words.iter().any(|word| word.contains('\0'))).then_some(words)
 }
 
 /// The bytes of a list of numbers, such as `[1, 2, 255]`.
@@ -135,7 +135,7 @@ pub(super) fn type_of(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "true or false",
-        Value::Number(number) if number_text(number).is_none() => {
+        Value::Number(number) if format_number(number).is_none() => {
             "a number with too many digits (put it in quotes)"
         }
         Value::Number(_) => "a number",
@@ -156,8 +156,8 @@ mod tests {
     };
 
     #[test]
-    fn converts_where_nothing_is_lost() {
-        for (value, wanted, expected) in [
+    fn lossless_conversions_succeed() {
+        for (value, target, expected) in [
             (
                 value!(1234567890123456_i64),
                 String,
@@ -172,13 +172,13 @@ mod tests {
             (value!(["a", 1]), ListOfString, json!(["a", "1"])),
             (value!({ "a" = 1 }), MapOfString, json!({ "a": "1" })),
         ] {
-            assert_eq!(convert(&value, wanted), Ok(expected));
+            assert_eq!(convert(&value, target), Ok(expected));
         }
     }
 
     #[test]
-    fn refuses_the_rest() {
-        for (value, wanted) in [
+    fn lossy_and_invalid_conversions_fail() {
+        for (value, target) in [
             (Value::Null, String),
             (value!(1e21), String),
             (value!(0.30000000000000004), String),
@@ -191,7 +191,7 @@ mod tests {
             (value!([["a"]]), ListOfString),
             (value!("a"), MapOfString),
         ] {
-            assert!(convert(&value, wanted).is_err(), "{value} to {wanted}");
+            assert!(convert(&value, target).is_err(), "{value} to {target}");
         }
     }
 }

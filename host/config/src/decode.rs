@@ -6,7 +6,7 @@ use serde_json::{Map, Value as Json};
 
 use super::blocks::ComponentBlocks;
 use super::convert::{bytes, convert, type_of};
-use super::document::{Attribute as Written, Block, Expression};
+use super::document::{Attribute as BlockAttribute, Block, Expression};
 use super::evaluate::Evaluator;
 use super::reference::{self, Address};
 use super::source::ConfigError;
@@ -16,11 +16,11 @@ use super::source::ConfigError;
 pub enum KeySource {
     /// Another key provider.
     Provider(Address),
-    /// Written out: `{ encryption_key = [1, 2, …] }`.
+    /// Literal keys: `{ encryption_key = [1, 2, …] }`.
     Literal(KeyPair),
 }
 
-/// A block, decoded; its references are not resolved yet.
+/// A decoded block whose references are not resolved yet.
 #[derive(Clone, Debug, Default)]
 pub struct Decoded {
     /// The plain attributes, with defaults.
@@ -35,10 +35,10 @@ pub struct Decoded {
 pub(super) struct Decoder<'a> {
     pub(super) evaluator: Evaluator<'a>,
     pub(super) block: &'a Block,
-    /// What the block is called in errors.
+    /// The block's name in errors.
     pub(super) name: String,
-    /// What references can refer to; `None`: to anything.
-    pub(super) known: Option<&'a ComponentBlocks>,
+    /// The blocks that references may point to. `None` skips this check.
+    pub(super) declared: Option<&'a ComponentBlocks>,
 }
 
 impl Decoder<'_> {
@@ -47,18 +47,18 @@ impl Decoder<'_> {
         self.decode_only(descriptor, |_| true)
     }
 
-    /// Decodes the declared attributes of the wanted types, and evaluates no others.
+    /// Decodes only the attributes whose type is selected. The others are not evaluated.
     pub(super) fn decode_only(
         &self,
         descriptor: &Descriptor,
-        is_wanted: fn(AttributeType) -> bool,
+        is_selected: fn(AttributeType) -> bool,
     ) -> Result<Decoded, ConfigError> {
         let known = descriptor.attributes.iter();
         let known: Vec<_> = known.map(|known| known.name.as_str()).collect();
         self.refuse_unknown(&known)?;
         let mut decoded = Decoded::default();
         let attributes = descriptor.attributes.iter();
-        for attribute in attributes.filter(|attribute| is_wanted(attribute.kind)) {
+        for attribute in attributes.filter(|attribute| is_selected(attribute.kind)) {
             let name = &attribute.name;
             let Some(written) = self.block.body.attribute(name) else {
                 if attribute.required {
@@ -74,9 +74,9 @@ impl Decoder<'_> {
                 decoded.keys.push((name.clone(), self.key(&written.value)?));
                 continue;
             }
-            match self.plain(attribute, written)? {
+            match self.convert_attribute(attribute, written)? {
                 Json::String(text) if attribute.kind.is_hidden() => {
-                    let secret = self.evaluator.secret_text(&written.value, text)?;
+                    let secret = self.evaluator.to_secret(&written.value, text)?;
                     decoded.secrets.push((name.clone(), secret));
                 }
                 value => {
@@ -101,7 +101,7 @@ impl Decoder<'_> {
         Err(self.evaluator.error(&unknown.span, message))
     }
 
-    pub(super) fn required(&self, name: &str) -> Result<&Written, ConfigError> {
+    pub(super) fn required(&self, name: &str) -> Result<&BlockAttribute, ConfigError> {
         let written = self.block.body.attribute(name);
         written.ok_or_else(|| self.missing(name, ""))
     }
@@ -114,7 +114,11 @@ impl Decoder<'_> {
         self.evaluator.error(&self.block.span, message)
     }
 
-    fn plain(&self, attribute: &Attribute, written: &Written) -> Result<Json, ConfigError> {
+    fn convert_attribute(
+        &self,
+        attribute: &Attribute,
+        written: &BlockAttribute,
+    ) -> Result<Json, ConfigError> {
         let (block, name, kind) = (&self.name, &attribute.name, attribute.kind);
         if !kind.is_hidden()
             && let Some(secret) = self.evaluator.secret_in(&written.value)
@@ -136,12 +140,12 @@ impl Decoder<'_> {
         })
     }
 
-    /// A reference, or keys written out.
+    /// Decodes a key provider reference or literal keys.
     pub(super) fn key(&self, value: &Expression) -> Result<KeySource, ConfigError> {
         let error = |message: &str| self.evaluator.error(&value.span, message);
         if let Some(address) = reference::address(value) {
-            return match self.known {
-                Some(known) if !known.contains_key(&address) => {
+            return match self.declared {
+                Some(declared) if !declared.contains_key(&address) => {
                     Err(error(&format!("{address} is not declared")))
                 }
                 _ => Ok(KeySource::Provider(address)),

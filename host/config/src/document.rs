@@ -1,10 +1,10 @@
-//! Blocks and attributes, the same from HCL and from JSON.
+//! The tree of blocks and attributes into which both HCL and JSON are parsed.
 
 use hcl_edit::expr;
 
 use super::source::Span;
 
-/// The inside of a block, or of a file.
+/// The contents of a block or file.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Body {
     pub(super) attributes: Vec<Attribute>,
@@ -15,17 +15,17 @@ pub(super) struct Body {
 #[derive(Clone, Debug)]
 pub(super) struct Attribute {
     pub(super) name: String,
-    /// Name and value.
+    /// Covers the name and the value.
     pub(super) span: Span,
     pub(super) value: Expression,
 }
 
-/// A value that is not evaluated yet.
+/// An unevaluated expression.
 #[derive(Clone, Debug)]
 pub(super) struct Expression {
     pub(super) expression: expr::Expression,
     pub(super) span: Span,
-    /// JSON has no syntax for references: a text may be one.
+    /// JSON has no syntax for references, so a string from JSON may be one.
     pub(super) from_json: bool,
 }
 
@@ -34,7 +34,7 @@ pub(super) struct Expression {
 pub(super) struct Block {
     pub(super) name: String,
     pub(super) labels: Vec<String>,
-    /// The block's name, or what stands for it.
+    /// The block's name in HCL, or its object in JSON.
     pub(super) span: Span,
     pub(super) body: Body,
 }

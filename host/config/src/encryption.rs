@@ -1,4 +1,4 @@
-//! OpenTofu's `encryption` block: methods, and what is encrypted with them.
+//! OpenTofu's `encryption` block: methods and targets.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,18 +12,18 @@ use super::evaluate::{Evaluator, Scope};
 use super::source::ConfigError;
 use super::sources::Sources;
 
-/// Methods by address, as `method.TYPE.NAME`, and targets by name, as
-/// `remote_state_data_source "NAME"`. Some targets must be encrypted.
+/// Methods by address, such as `method.TYPE.NAME`, and targets by name, such as
+/// `remote_state_data_source "NAME"`. The flag says whether a target enforces encryption.
 pub(super) type Encryption = BTreeMap<String, (Block, bool)>;
 
-/// Reads the block, and that of the storage, which is one more target.
+/// Reads the `encryption` block. A `storage` block with a `method` is an additional target.
 pub(super) fn encryption(sources: &Sources, body: &Body) -> Result<Encryption, ConfigError> {
     let mut found = body.blocks("encryption");
-    let whole = found.next();
+    let first = found.next();
     if let Some(second) = found.next() {
         return Err(sources.error(&second.span, "only one encryption block is allowed"));
     }
-    let inside = whole.map_or(&[][..], |whole| &whole.body.blocks);
+    let inside = first.map_or(&[][..], |first| &first.body.blocks);
     let remote = inside.iter().flat_map(|block| &block.body.blocks);
     let storage = body.blocks("storage");
     let storage = storage.filter(|storage| storage.body.attribute("method").is_some());
@@ -31,7 +31,7 @@ pub(super) fn encryption(sources: &Sources, body: &Body) -> Result<Encryption, C
     for block in inside.iter().chain(remote).chain(storage) {
         let (name, is_enforced) = match block.name.as_str() {
             "method" => (format!("method.{}", block.labels.join(".")), false),
-            // Nothing is ever stored in the clear.
+            // The store is always encrypted.
             "storage" => (block.name.clone(), true),
             "state" | "plan" | "default" | "remote_state_data_source" => {
                 let label = block.labels.iter().map(|label| format!(" \"{label}\""));
@@ -41,10 +41,10 @@ pub(super) fn encryption(sources: &Sources, body: &Body) -> Result<Encryption, C
             // Key providers, and the fallbacks of targets.
             _ => continue,
         };
-        let twice = format!("{name} is configured twice");
+        let duplicate_message = format!("{name} is configured twice");
         let earlier = encryption.insert(name, (block.clone(), is_enforced));
         if earlier.is_some() {
-            return Err(sources.error(&block.span, twice));
+            return Err(sources.error(&block.span, duplicate_message));
         }
     }
     Ok(encryption)
@@ -54,7 +54,7 @@ fn is_enforced(sources: &Sources, target: &Block) -> Result<bool, ConfigError> {
     let Some(attribute) = target.body.attribute("enforced") else {
         return Ok(false);
     };
-    // As in OpenTofu, no variable counts here.
+    // As in OpenTofu, `enforced` cannot use variables.
     let scope = Scope::early(Path::new(""));
     let value = Evaluator::new(sources, &scope).evaluate(&attribute.value)?;
     match convert(&value, AttributeType::Bool) {

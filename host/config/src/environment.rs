@@ -1,5 +1,5 @@
-//! `TF_ENCRYPTION`: an `encryption` block in the environment, which OpenTofu
-//! merges over that of the files.
+//! `TF_ENCRYPTION`: an `encryption` block in the environment, which OpenTofu merges over the one in
+//! the module's files.
 
 use std::path::Path;
 
@@ -12,11 +12,11 @@ use super::reference;
 use super::source::{ConfigError, Source};
 use super::syntax::Syntax;
 
-/// OpenTofu's variable for encryption.
+/// The environment variable that holds OpenTofu's encryption settings.
 pub const TF_ENCRYPTION: &str = "TF_ENCRYPTION";
 
-/// The variable's text, where it says something. Errors show names in it at most: its
-/// values are secret.
+/// Wraps the variable's value, unless it is blank. It contains secrets, so errors may show names
+/// from it but never values.
 pub(super) fn source(text: Option<&Secret>) -> Option<Source> {
     let text = String::from_utf8(text?.expose().to_vec()).ok()?;
     let source = Source::secret(TF_ENCRYPTION.to_owned(), text);
@@ -25,8 +25,8 @@ pub(super) fn source(text: Option<&Secret>) -> Option<Source> {
     (!text.is_empty() && !text.starts_with("keyhost_error ")).then_some(source)
 }
 
-/// Reads the variable, in either syntax, with or without the `encryption` block
-/// and the `terraform` block around it.
+/// Parses the variable in either syntax, with or without the enclosing `encryption` and `terraform`
+/// blocks.
 pub(super) fn parse(source: &Source) -> Result<Body, ConfigError> {
     let syntax = if source.text().trim_start().starts_with('{') {
         Syntax::Json
@@ -35,9 +35,9 @@ pub(super) fn parse(source: &Source) -> Result<Body, ConfigError> {
     };
     let mut body = syntax.parse(source, &ENVIRONMENT)?;
     normalise(&mut body);
-    let is_whole = |block: &Block| block.name == "encryption";
-    let whole = body.blocks.iter().any(is_whole);
-    if !whole {
+    let is_encryption = |block: &Block| block.name == "encryption";
+    let has_encryption_block = body.blocks.iter().any(is_encryption);
+    if !has_encryption_block {
         return Ok(Body {
             attributes: Vec::new(),
             blocks: vec![Block {
@@ -48,23 +48,23 @@ pub(super) fn parse(source: &Source) -> Result<Body, ConfigError> {
             }],
         });
     }
-    match body.blocks.iter().find(|block| !is_whole(block)) {
+    match body.blocks.iter().find(|block| !is_encryption(block)) {
         None => Ok(body),
-        Some(beside) => {
+        Some(stray) => {
             let message = format!(
                 "the {} block must be inside the encryption block",
-                beside.name
+                stray.name
             );
-            Err(source.error(&beside.span, message))
+            Err(source.error(&stray.span, message))
         }
     }
 }
 
-/// The variable's text with another merged over it, as OpenTofu merges the variable over a
-/// module.
-pub(super) fn with(there: &Source, over: &str) -> Result<String, ConfigError> {
-    let mut body = parse(there)?;
-    if asks_keyhost(&body) {
+/// Merges `over` into the inherited value, by the rules with which OpenTofu merges the variable
+/// over a module. An inherited value that delegates to keyhost is replaced.
+pub(super) fn merge(inherited: &Source, over: &str) -> Result<String, ConfigError> {
+    let mut body = parse(inherited)?;
+    if delegates_to_keyhost(&body) {
         return Ok(over.to_owned());
     }
     override_with(
@@ -72,15 +72,15 @@ pub(super) fn with(there: &Source, over: &str) -> Result<String, ConfigError> {
         parse(&Source::secret(TF_ENCRYPTION.to_owned(), over.to_owned()))?,
     );
     let inside = body.blocks.iter().flat_map(|block| &block.body.blocks);
-    let inside: hcl::Body = inside.map(written).collect();
+    let inside: hcl::Body = inside.map(to_hcl_block).collect();
     hcl::format::to_string(&inside)
         .map_err(|error| ConfigError::new(format!("failed to generate {TF_ENCRYPTION}: {error}")))
 }
 
-fn written(block: &Block) -> hcl::Block {
+fn to_hcl_block(block: &Block) -> hcl::Block {
     let attributes = block.body.attributes.iter().map(|attribute| {
         let value = &attribute.value;
-        // In JSON a reference is a text.
+        // In JSON, a reference is a string.
         let reference = reference::path(value).filter(|_| value.from_json);
         let reference = reference.and_then(|path| path.join(".").parse().ok());
         let value = reference.unwrap_or_else(|| value.expression.clone());
@@ -89,13 +89,13 @@ fn written(block: &Block) -> hcl::Block {
     hcl::Block::builder(block.name.as_str())
         .add_labels(block.labels.iter().map(String::as_str))
         .add_attributes(attributes)
-        .add_blocks(block.body.blocks.iter().map(written))
+        .add_blocks(block.body.blocks.iter().map(to_hcl_block))
         .build()
 }
 
-/// Whether the variable has `tofu` ask keyhost for its keys. Then it is meant for `tofu`
-/// alone, which passes it on: keyhost has its own configuration.
-pub(super) fn asks_keyhost(body: &Body) -> bool {
+/// Whether the variable makes `tofu` request its keys from keyhost. Such a value is meant only for
+/// `tofu`. keyhost inherits it from `tofu`, but uses its own configuration.
+pub(super) fn delegates_to_keyhost(body: &Body) -> bool {
     let encryption = body.blocks("encryption");
     let mut providers = encryption.flat_map(|block| block.body.blocks("key_provider"));
     providers.any(calls_keyhost)
@@ -105,7 +105,7 @@ pub(super) fn asks_keyhost(body: &Body) -> bool {
 pub(super) fn calls_keyhost(provider: &Block) -> bool {
     let is_callback = command_words(provider).any(|word| word == "--keyhost-call");
     let mut words = command_words(provider);
-    // Also behind another program, or with a version in its name.
+    // keyhost may be run through a wrapper, or have a version in its file name.
     let is_keyhost = |word: &str| {
         let name = Path::new(word).file_name().and_then(|name| name.to_str());
         name.is_some_and(|name| name.starts_with("keyhost"))
@@ -126,18 +126,18 @@ pub(super) fn command_words(provider: &Block) -> impl Iterator<Item = &str> {
 mod tests {
     use super::{ConfigError, Source, TF_ENCRYPTION};
 
-    fn with(text: &str, over: &str) -> Result<String, ConfigError> {
-        super::with(
+    fn merge(text: &str, over: &str) -> Result<String, ConfigError> {
+        super::merge(
             &Source::secret(TF_ENCRYPTION.to_owned(), text.to_owned()),
             over,
         )
     }
 
-    const OURS: &str =
+    const GENERATED: &str =
         "method \"aes_gcm\" \"ours\" {}\nstate {\n  method = method.aes_gcm.ours\n}\n";
 
     #[test]
-    fn what_is_there_stays_beneath_ours() {
+    fn generated_settings_are_merged_over_inherited_ones() {
         let hcl = r#"encryption {
   key_provider "pbkdf2" "a" {
     passphrase = "a $${b} \"c\""
@@ -171,13 +171,13 @@ state {
 method "aes_gcm" "ours" {}
 "#;
         for text in [hcl, json] {
-            assert_eq!(with(text, OURS).expect(text), expected);
+            assert_eq!(merge(text, GENERATED).expect(text), expected);
         }
     }
 
     #[test]
-    fn what_asks_keyhost_is_replaced() {
+    fn inherited_settings_that_call_keyhost_are_replaced() {
         let text = r#"key_provider "external" "k" { command = ["/bin/keyhost", "external", "x"] }"#;
-        assert_eq!(with(text, OURS).expect("text"), OURS);
+        assert_eq!(merge(text, GENERATED).expect("text"), GENERATED);
     }
 }

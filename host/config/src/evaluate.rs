@@ -1,4 +1,4 @@
-//! From expressions to values. Errors never show a value: it may be secret.
+//! Evaluates expressions. Errors never show a value, because it may be secret.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,10 +10,10 @@ use keyhost_secrets::secret::Secret;
 
 use super::convert::{command, type_of};
 use super::document::{Attribute, Expression};
-use super::functions::{self, attempts, files, operators};
+use super::functions::{self, files, operators, try_can};
 use super::graph;
 use super::inputs::OWN_PREFIX;
-use super::names::{self, Known};
+use super::names::{self, Symbols};
 use super::nfc;
 use super::reference;
 use super::secret_source::{KeySecret, SecretSource};
@@ -22,38 +22,39 @@ use super::sources::Sources;
 use super::uses::Uses;
 use super::workspace;
 
-/// What expressions can refer to, and the values of it that are known by now.
+/// The names that expressions can refer to, and the values computed so far.
 pub(super) struct Scope {
     context: Context<'static>,
-    known: Known,
-    /// The local values that something referred to.
+    symbols: Symbols,
+    /// The local values evaluated so far.
     locals: Mutex<Map<String, Value>>,
     /// The variables that have a value.
     variables: Mutex<Map<String, Value>>,
 }
 
 impl Scope {
-    /// Before there are variables: functions and paths alone.
+    /// A scope for expressions that are evaluated before variables. It has functions, `path` and
+    /// `terraform`, but no variables or local values.
     pub(super) fn early(directory: &Path) -> Self {
-        let known = Known {
+        let symbols = Symbols {
             is_early: true,
-            ..Known::default()
+            ..Symbols::default()
         };
-        Self::new(directory, known)
+        Self::new(directory, symbols)
     }
 
-    /// For the values of variables. As in OpenTofu they call nothing: a function could put a
-    /// file's content where others see it.
+    /// A scope for the values of variables. As in OpenTofu, they cannot call functions, which could
+    /// expose a file's contents.
     pub(super) fn of_values() -> Self {
-        let known = Known {
+        let symbols = Symbols {
             is_early: true,
-            is_foreign: true,
-            ..Known::default()
+            is_restricted: true,
+            ..Symbols::default()
         };
-        Self::new(Path::new(""), known)
+        Self::new(Path::new(""), symbols)
     }
 
-    pub(super) fn new(directory: &Path, known: Known) -> Self {
+    pub(super) fn new(directory: &Path, symbols: Symbols) -> Self {
         let mut context = Context::new();
         functions::declare(&mut context);
         context.declare_var(
@@ -61,31 +62,31 @@ impl Scope {
             paths(directory, &std::env::current_dir().unwrap_or_default()),
         );
         context.declare_var("terraform", terraform(&workspace::chosen(directory)));
-        let variables = known.variables.iter();
+        let variables = symbols.variables.iter();
         let given = variables.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)));
         Self {
             context,
             variables: Mutex::new(given.collect()),
             locals: Mutex::default(),
-            known,
+            symbols,
         }
     }
 
     pub(super) fn has_variable(&self, name: &str) -> bool {
-        self.known.variables.contains_key(name)
+        self.symbols.variables.contains_key(name)
     }
 
     pub(super) fn variable_names(&self) -> impl Iterator<Item = &str> {
-        self.known.variables.keys().map(String::as_str)
+        self.symbols.variables.keys().map(String::as_str)
     }
 
     pub(super) fn source(&self, variable: &str) -> Option<&SecretSource> {
-        let (source, _) = self.known.variables.get(variable)?.source.as_ref()?;
+        let (source, _) = self.symbols.variables.get(variable)?.source.as_ref()?;
         Some(source)
     }
 
     pub(super) fn secret_files(&self) -> impl Iterator<Item = &Path> {
-        let variables = self.known.variables.values();
+        let variables = self.symbols.variables.values();
         variables.filter_map(|variable| match &variable.source {
             Some((SecretSource::File(path, _), _)) => Some(&**path),
             _ => None,
@@ -93,13 +94,13 @@ impl Scope {
     }
 
     pub(super) fn sensitive_variables(&self) -> impl Iterator<Item = &str> {
-        let variables = self.known.variables.iter();
+        let variables = self.symbols.variables.iter();
         let read = variables.filter(|(_, it)| it.is_sensitive && it.source.is_none());
         read.map(|(name, _)| name.as_str())
     }
 }
 
-/// Evaluates the expressions of a configuration's texts.
+/// Evaluates the expressions of a configuration.
 #[derive(Clone, Copy)]
 pub(super) struct Evaluator<'a> {
     sources: &'a Sources,
@@ -120,20 +121,20 @@ impl<'a> Evaluator<'a> {
     pub(super) fn error_showing(
         self,
         attribute: &Attribute,
-        masks: bool,
+        mask_strings: bool,
         message: impl Into<String>,
     ) -> ConfigError {
         let (span, value) = (&attribute.span, &attribute.value.span);
         let source = self.sources.of(value);
-        source.error_showing(span, value, masks, message)
+        source.error_showing(span, value, mask_strings, message)
     }
 
-    /// Evaluates an expression, and first the local values that it refers to.
+    /// Evaluates an expression, after the local values that it refers to.
     pub(super) fn evaluate(self, value: &Expression) -> Result<Value, ConfigError> {
         let locals = &self.scope.locals;
         let mut locals = locals.lock().unwrap_or_else(PoisonError::into_inner);
-        // No local value is without a name: that stands for the expression itself.
-        let named = |name: &str| self.scope.known.locals.get(name).unwrap_or(value);
+        // No local value has an empty name, so that name denotes the expression itself.
+        let named = |name: &str| self.scope.symbols.locals.get(name).unwrap_or(value);
         let order = graph::order(
             &String::new(),
             |name| {
@@ -153,7 +154,7 @@ impl<'a> Evaluator<'a> {
         self.evaluate_with(value, &locals)
     }
 
-    /// The program and its arguments that an attribute names.
+    /// Evaluates an attribute to a program and its arguments.
     pub(super) fn command(self, attribute: &Attribute) -> Result<Vec<String>, ConfigError> {
         command(&self.evaluate(&attribute.value)?).ok_or_else(|| {
             let name = &attribute.name;
@@ -162,18 +163,19 @@ impl<'a> Evaluator<'a> {
         })
     }
 
-    /// The first secret that an expression refers to.
+    /// Describes the first secret that an expression refers to.
     pub(super) fn secret_in(self, value: &Expression) -> Option<String> {
-        self.scope.known.secret_in(&value.expression)
+        self.scope.symbols.secret_in(&value.expression)
     }
 
-    /// What a secret is to be. Its own name would be a secret that anybody can read.
-    pub(super) fn secret_text(
+    /// Wraps an evaluated string as a secret. Rejects a quoted reference such as
+    /// `"var.passphrase"`, which would be a secret that anyone can read.
+    pub(super) fn to_secret(
         self,
         written: &Expression,
         text: String,
     ) -> Result<Secret, ConfigError> {
-        if reference::names_variable(&text) {
+        if reference::is_quoted_reference(&text) {
             let message = "this secret is a quoted variable name\n\
                  help: remove the quotes or, in JSON, write \"${…}\"";
             return Err(self.error(&written.span, message));
@@ -181,15 +183,15 @@ impl<'a> Evaluator<'a> {
         Ok(Secret::from(text))
     }
 
-    /// The variables' values, also of those that are used and have a source. Each source is
-    /// asked once.
+    /// The values of the variables. First reads the `command` or `file` of each variable that
+    /// `is_used` selects, unless it already has a value.
     pub(super) fn variables(
         self,
         is_used: impl Fn(&str) -> bool,
     ) -> Result<Map<String, Value>, ConfigError> {
         let values = &self.scope.variables;
         let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
-        for (name, variable) in &self.scope.known.variables {
+        for (name, variable) in &self.scope.symbols.variables {
             if let Some((source, span)) = &variable.source
                 && !values.contains_key(name)
                 && is_used(name)
@@ -201,14 +203,14 @@ impl<'a> Evaluator<'a> {
                         source.read()
                     }
                 };
-                let secret = secret.map_err(|cause| self.unset(name, span, &cause))?;
+                let secret = secret.map_err(|cause| self.no_value_error(name, span, &cause))?;
                 values.insert(name.clone(), Value::String(secret));
             }
         }
         Ok(values.clone())
     }
 
-    fn unset(self, name: &str, span: &Span, cause: &str) -> ConfigError {
+    fn no_value_error(self, name: &str, span: &Span, cause: &str) -> ConfigError {
         let message = format!("the variable {name} has no value\n  {cause}");
         let help = format!("check its `command` or `file`, or set {OWN_PREFIX}{name}");
         self.error(
@@ -219,12 +221,12 @@ impl<'a> Evaluator<'a> {
 
     /// Whether an expression refers to a variable.
     pub(super) fn has_variable(self, value: &Expression, name: &str) -> bool {
-        self.scope.known.has_variable(&value.expression, name)
+        self.scope.symbols.has_variable(&value.expression, name)
     }
 
     /// Whether evaluating an expression runs a variable's `command`.
     pub(super) fn runs_command(self, value: &Expression) -> bool {
-        self.scope.known.variables.iter().any(|(name, variable)| {
+        self.scope.symbols.variables.iter().any(|(name, variable)| {
             variable.value.is_none()
                 && matches!(variable.source, Some((SecretSource::Command(..), _)))
                 && self.has_variable(value, name)
@@ -233,13 +235,13 @@ impl<'a> Evaluator<'a> {
 
     /// Whether an expression depends on a variable or on the workspace.
     pub(super) fn varies(self, value: &Expression) -> bool {
-        self.scope.known.varies(&value.expression)
+        self.scope.symbols.varies(&value.expression)
     }
 
-    /// The secrets that have a source, and were read or given.
+    /// The values of the variables with a `command` or `file` that were already read or overridden.
     pub(super) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {
         let read = self.variables(|_| false)?;
-        let variables = self.scope.known.variables.iter();
+        let variables = self.scope.symbols.variables.iter();
         let secrets = variables.filter_map(|(name, variable)| {
             let (source, _) = variable.source.as_ref()?;
             Some(KeySecret {
@@ -252,17 +254,17 @@ impl<'a> Evaluator<'a> {
         Ok(secrets.collect())
     }
 
-    /// Reads a secret from its source once more.
+    /// Reads a secret from its source again, and checks that the value is the same.
     pub(super) fn read_again(self, secret: &KeySecret) -> Result<(), ConfigError> {
         let name = &secret.variable;
-        let variable = self.scope.known.variables.get(name);
+        let variable = self.scope.symbols.variables.get(name);
         let Some((source, span)) = variable.and_then(|variable| variable.source.as_ref()) else {
             return Ok(());
         };
         let message = match (source.read(), secret.is_given) {
             (Ok(text), _) if text.as_bytes() == secret.value.expose() => return Ok(()),
             (Err(_), true) => return Ok(()),
-            (Err(cause), false) => return Err(self.unset(name, span, &cause)),
+            (Err(cause), false) => return Err(self.no_value_error(name, span, &cause)),
             (Ok(_), true) => format!(
                 "the value given for the variable {name} differs from its `file` or `command`\n\
                  help: unset {OWN_PREFIX}{name}, or update the source"
@@ -275,14 +277,13 @@ impl<'a> Evaluator<'a> {
         Err(self.error(span, message))
     }
 
-    /// The local values that an expression refers to, where all its names are
-    /// known.
+    /// The local values that an expression refers to. Fails if it uses an unknown name.
     fn locals_in(self, value: &Expression) -> Result<BTreeSet<String>, ConfigError> {
-        let locals = self.scope.known.locals_in(&value.expression);
+        let locals = self.scope.symbols.locals_in(&value.expression);
         locals.map_err(|problem| self.error(&value.span, problem))
     }
 
-    /// Evaluates an expression whose local values are evaluated.
+    /// Evaluates an expression whose local values are already in `locals`.
     fn evaluate_with(
         self,
         value: &Expression,
@@ -304,7 +305,7 @@ impl<'a> Evaluator<'a> {
         }
         let _access = files::Access::enter(directory, &self.sources.data_files);
         let expression = operators::replace(&value.expression);
-        let expression = attempts::settle(&expression, &context);
+        let expression = try_can::resolve(&expression, &context);
         hcl::Expression::from(expression)
             .evaluate(&context)
             .map(nfc::value)

@@ -1,22 +1,22 @@
-//! The functions that configurations may call: OpenTofu's that people use for secrets
-//! and methods, with OpenTofu's meaning. <https://opentofu.org/docs/language/functions/>
+//! The functions that configurations may call: the subset of OpenTofu's that is useful for secrets
+//! and methods, with the same semantics. <https://opentofu.org/docs/language/functions/>
 //!
-//! No error shows a value: it may be secret.
+//! Errors never show a value, because it may be secret.
 
 mod arguments;
-pub(super) mod attempts;
 pub(crate) mod collections;
 mod encoding;
 pub(crate) mod files;
 mod format;
 pub(super) mod operators;
 mod text;
+pub(super) mod try_can;
 
 use hcl::Value;
 use hcl::eval::{Context, FuncArgs, FuncDef, ParamType};
 
 use arguments::values;
-use attempts::{CAN, TRY};
+use try_can::{CAN, TRY};
 
 type Function = fn(FuncArgs) -> Result<Value, String>;
 
@@ -71,23 +71,23 @@ const FUNCTIONS: [(&str, Function); 51] = [
     ("upper", text::upper),
     ("values", collections::values_of),
     ("yamldecode", encoding::yamldecode),
-    // Their arguments may fail: they are evaluated before the others.
+    // Their arguments may fail, so `try_can` resolves these calls before evaluation.
     (CAN, identity),
     (TRY, identity),
 ];
 
-/// Whether there is a function.
+/// Whether a function named `name` exists.
 pub(super) fn is_known(name: &str) -> bool {
     FUNCTIONS.iter().any(|(known, _)| *known == name)
 }
 
-/// Every function, for messages.
+/// The names of all functions, for messages.
 pub(super) fn names() -> String {
     FUNCTIONS.map(|(name, _)| name).join(", ")
 }
 
-/// Declares every function. The evaluator's own checks of arguments would tell
-/// values in their errors: each function checks its own.
+/// Declares every function. Each one checks its own arguments, because the errors of the `hcl`
+/// crate's checks would reveal values.
 pub(super) fn declare(context: &mut Context<'_>) {
     for (name, function) in FUNCTIONS.into_iter().chain(operators::FUNCTIONS) {
         let any = FuncDef::builder().variadic_param(ParamType::Any);

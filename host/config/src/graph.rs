@@ -1,12 +1,11 @@
-//! The order of what refers to each other, found before any of it is asked or
-//! evaluated.
+//! Topological sorting of references, done before anything is evaluated or called.
 
 use std::collections::BTreeSet;
 
-/// The start and all that it refers to, each after what it refers to itself.
+/// Returns `start` and its transitive dependencies, each after its own dependencies.
 ///
-/// `references` gives the direct references of one. `cycle` gets the way round, which ends
-/// where it began, and the last one before that.
+/// `references` returns a node's direct dependencies. `cycle` builds the error from the node that
+/// closes a cycle and the cycle's path, which starts and ends with the same node.
 pub(super) fn order<T: Clone + Ord, E>(
     start: &T,
     mut references: impl FnMut(&T) -> Result<Vec<T>, E>,
@@ -14,24 +13,27 @@ pub(super) fn order<T: Clone + Ord, E>(
 ) -> Result<Vec<T>, E> {
     let mut done: Vec<T> = Vec::new();
     let mut seen = BTreeSet::from([start.clone()]);
-    // Each entry: one on the way down, and what of it is left to visit.
-    let mut way = vec![(start.clone(), references(start)?.into_iter())];
-    while let Some((one, rest)) = way.last_mut() {
+    // Each entry is a node on the current path, with its unvisited dependencies.
+    let mut stack = vec![(start.clone(), references(start)?.into_iter())];
+    while let Some((node, rest)) = stack.last_mut() {
         let Some(next) = rest.next() else {
-            done.push(one.clone());
-            way.pop();
+            done.push(node.clone());
+            stack.pop();
             continue;
         };
         if !seen.insert(next.clone()) {
-            let Some(position) = way.iter().position(|(one, _)| *one == next) else {
+            let Some(position) = stack.iter().position(|(node, _)| *node == next) else {
                 continue;
             };
-            let mut path: Vec<_> = way[position..].iter().map(|(one, _)| one.clone()).collect();
+            let mut path: Vec<_> = stack[position..]
+                .iter()
+                .map(|(node, _)| node.clone())
+                .collect();
             path.push(next.clone());
             return Err(cycle(&path[path.len() - 2], &path));
         }
-        let below = references(&next)?.into_iter();
-        way.push((next, below));
+        let dependencies = references(&next)?.into_iter();
+        stack.push((next, dependencies));
     }
     Ok(done)
 }
@@ -41,8 +43,8 @@ mod tests {
     use super::order;
 
     fn ordered(edges: &[(&str, &[&'static str])]) -> Result<String, String> {
-        let references = |of: &&str| {
-            let found = edges.iter().find(|(from, _)| from == of);
+        let references = |node: &&str| {
+            let found = edges.iter().find(|(from, _)| from == node);
             Ok(found.map_or_else(Vec::new, |(_, to)| to.to_vec()))
         };
         let order = order(&"a", references, |_, cycle| cycle.concat())?;
@@ -50,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_comes_once_after_what_it_needs() {
+    fn each_node_appears_once_after_its_dependencies() {
         assert_eq!(
             ordered(&[("a", &["b", "c"]), ("b", &["d"]), ("c", &["d"])]),
             Ok("dbca".to_owned())
@@ -59,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cycle_is_told_with_its_whole_path() {
+    fn a_cycle_is_reported_with_its_full_path() {
         let cycle = ordered(&[("a", &["b"]), ("b", &["c"]), ("c", &["b"])]);
         assert_eq!(cycle, Err("bcb".to_owned()));
         assert!(ordered(&[("a", &["a"])]).is_err());
@@ -67,7 +69,7 @@ mod tests {
 
     #[test]
     fn a_long_chain_does_not_exhaust_the_stack() {
-        let references = |of: &u32| Ok((*of + 1..5_001).take(1).collect());
+        let references = |node: &u32| Ok((*node + 1..5_001).take(1).collect());
         let order = order(&0, references, |_, cycle| cycle.to_vec()).expect("order");
         assert_eq!(order.len(), 5_001);
     }

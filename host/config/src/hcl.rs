@@ -1,20 +1,21 @@
-//! HCL's own syntax.
+//! Parses HCL's native syntax.
 
 use hcl_edit::structure;
 use hcl_edit::visit_mut::VisitMut;
 
 use super::document::{Attribute, Block, Body, Expression};
-use super::heredoc::{Heredocs, without_false_ends};
+use super::heredoc::{Heredocs, mask_false_terminators};
 use super::layout::Layout;
 use super::parser;
 use super::source::{ConfigError, Source, Span};
 
 pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
-    let body =
-        parser::parse::<structure::Body>(&without_false_ends(source.text())).map_err(|error| {
+    let body = parser::parse::<structure::Body>(&mask_false_terminators(source.text())).map_err(
+        |error| {
             let message = format!("invalid HCL: {}", error.message);
             source.error_at(error.line, error.column, message)
-        })?;
+        },
+    )?;
     lower(source, &body, layout)
 }
 
@@ -63,7 +64,7 @@ fn lower_attribute(source: &Source, attribute: &structure::Attribute) -> Attribu
     }
 }
 
-/// Where a part of the source stands among the configuration's texts.
+/// Converts a node's range in its file to a [`Span`] in the configuration.
 fn span(source: &Source, part: &impl hcl_edit::Span) -> Span {
     let span = part.span().unwrap_or_default();
     source.start + span.start..source.start + span.end

@@ -1,5 +1,5 @@
-//! Heredocs as HCL's own parser reads them: each line is a literal of its own, whose spaces are
-//! counted and stripped by themselves.
+//! Makes heredocs behave as in HashiCorp's parser, where each line is a separate literal whose
+//! whitespace is counted and stripped on its own.
 //! <https://github.com/hashicorp/hcl/blob/main/hclsyntax/spec.md#template-literals>
 
 use std::mem;
@@ -8,9 +8,9 @@ use hcl_edit::template::{Directive, Element, HeredocTemplate, Strip, Template};
 use hcl_edit::visit_mut::{VisitMut, visit_heredoc_template_mut};
 use hcl_edit::{Span, Spanned};
 
-/// A text for the parser, which would end a heredoc where a line only begins with its marker: there
-/// stands something else, as long. [`Heredocs`] has the text itself.
-pub(super) fn without_false_ends(text: &str) -> String {
+/// `hcl_edit` ends a heredoc at any line that merely starts with its marker. This replaces those
+/// markers with underscores of the same length, and [`Heredocs`] restores the original text.
+pub(super) fn mask_false_terminators(text: &str) -> String {
     let mut marker = None;
     let mut masked = String::with_capacity(text.len());
     for line in text.split_inclusive('\n') {
@@ -37,14 +37,15 @@ pub(super) fn without_false_ends(text: &str) -> String {
 fn marker_of(line: &str) -> Option<&str> {
     let (_, marker) = line.trim_end().rsplit_once("<<")?;
     let marker = marker.strip_prefix('-').unwrap_or(marker);
-    let is_of_name = |character: char| character.is_alphanumeric() || "_-".contains(character);
-    (!marker.is_empty() && marker.chars().all(is_of_name)).then_some(marker)
+    let is_identifier_character =
+        |character: char| character.is_alphanumeric() || "_-".contains(character);
+    (!marker.is_empty() && marker.chars().all(is_identifier_character)).then_some(marker)
 }
 
-/// Puts right what the parser made of the heredocs in a text.
+/// Rebuilds the literals of parsed heredocs from the original source text.
 pub(super) struct Heredocs<'a>(pub(super) &'a str);
 
-/// What a template is made of, in its order.
+/// A template's literal, or the strip markers of an interpolation or directive.
 enum Part<'a> {
     Literal(&'a mut Spanned<String>),
     Sequence(&'a mut Strip),
@@ -62,7 +63,7 @@ impl VisitMut for Heredocs<'_> {
         let mut counts = Vec::new();
         walk(&mut node.template, &mut |part| match part {
             Part::Literal(text) => {
-                // The parser has stripped spaces from its own.
+                // The parser has already stripped whitespace from its copy, so use the source.
                 let written = text.span().and_then(|span| self.0.get(span));
                 let written = written.unwrap_or(text);
                 let written = written.replace("$${", "${").replace("%%{", "%{");
@@ -116,7 +117,7 @@ fn walk(template: &mut Template, visit: &mut dyn FnMut(Part<'_>)) {
     }
 }
 
-/// Does what `~` asks for. It reaches no further than the line beside it.
+/// Applies the `~` strip markers, each of which affects only the adjacent line.
 fn strip(tokens: &mut [Token]) {
     for at in 0..tokens.len() {
         let Token::Sequence(strip) = tokens[at] else {
@@ -134,15 +135,15 @@ fn strip(tokens: &mut [Token]) {
     }
 }
 
-/// Takes as many spaces from each line as the least indented has. Blank lines do not count.
+/// Removes the smallest indentation from every line. Blank lines are ignored.
 fn dedent(tokens: &mut [Token]) {
-    let mut least = usize::MAX;
+    let mut minimum = usize::MAX;
     let mut indented = Vec::new();
     let mut begins_line = true;
     for token in tokens {
         let is_first = mem::replace(&mut begins_line, false);
         match token {
-            Token::Sequence(_) if is_first => least = 0,
+            Token::Sequence(_) if is_first => minimum = 0,
             Token::Sequence(_) => {}
             Token::Line(line) => {
                 begins_line = line.ends_with('\n');
@@ -151,14 +152,14 @@ fn dedent(tokens: &mut [Token]) {
                     let spaces = line
                         .chars()
                         .take_while(|character| character.is_whitespace());
-                    least = least.min(spaces.count());
+                    minimum = minimum.min(spaces.count());
                     indented.push(line);
                 }
             }
         }
     }
     for line in indented {
-        *line = line.chars().skip(least).collect();
+        *line = line.chars().skip(minimum).collect();
     }
 }
 
@@ -172,7 +173,7 @@ mod tests {
     use crate::sources::Sources;
     use crate::syntax::Syntax;
 
-    /// With what `terraform console` 1.11.4 says of each.
+    /// The expected values come from `terraform console` 1.11.4.
     const CASES: [(&str, &str); 15] = [
         ("<<-E\r\n    a\r\n    b\r\n  E\r\n", "a\r\nb\r\n"),
         ("<<-E\n    a\n    \n    b\n  E\n", "a\n    \nb\n"),
@@ -212,9 +213,9 @@ mod tests {
         ),
     ];
 
-    /// By HCL's specification, a line that holds nothing but the marker ends a heredoc.
+    /// In HCL's specification, only a line with nothing but the marker ends a heredoc.
     #[test]
-    fn a_line_that_begins_with_the_marker_ends_nothing() {
+    fn a_line_that_only_starts_with_the_marker_does_not_end_the_heredoc() {
         for text in ["a\nEOT # b\n", "  a\n  EOT; b\n", "a\nEOTb\nEOT, EOT\n"] {
             let written = format!("<<EOT\n{text}EOT\n");
             assert_eq!(read(&written), text);
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn each_gives_the_text_that_terraform_reads() {
+    fn heredocs_evaluate_as_in_terraform() {
         for (written, expected) in CASES {
             assert_eq!(read(written), expected, "{written}");
         }

@@ -1,5 +1,4 @@
-//! What a configuration takes from outside its files: variables' values, and
-//! more encryption.
+//! Inputs from outside a configuration's files: variable values and `TF_ENCRYPTION`.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -12,31 +11,32 @@ use super::environment;
 pub use super::environment::TF_ENCRYPTION;
 use super::source::ConfigError;
 
-/// The prefixes of environment variables: those of a module, and our own, which win.
+/// The prefixes of environment variables: OpenTofu's, then keyhost's, which takes precedence.
 const PREFIXES: [&str; 2] = ["TF_VAR_", OWN_PREFIX];
 
-/// What the names of variables begin with that are keyhost's alone.
+/// The prefix of the environment variables that set a variable only for keyhost.
 pub const OWN_PREFIX: &str = "KEYHOST_VAR_";
 
-/// What comes from outside the configuration's files.
+/// Inputs from outside the configuration's files.
 #[derive(Clone, Default)]
 pub struct Inputs {
-    /// `TF_VAR_name`, names without prefix. A variable that has its own program or file
-    /// takes none: the module may have another one of the name.
+    /// The `TF_VAR_name` values, without the prefix. They do not apply to a variable with a
+    /// `command` or `file`, because the module may have an unrelated variable of the same name.
     pub module_environment: Vec<(String, String)>,
-    /// `KEYHOST_VAR_name`, names without prefix. They win.
+    /// The `KEYHOST_VAR_name` values, without the prefix. They override `TF_VAR_name`.
     pub environment: Vec<(String, String)>,
-    /// Files of values, in HCL or JSON, later ones winning.
+    /// Variables files in HCL or JSON. Later ones take precedence.
     pub files: Vec<PathBuf>,
-    /// Single values, later ones winning.
+    /// `-var` values. Later ones take precedence.
     pub values: Vec<(String, String)>,
-    /// Values that another process read from such a configuration. They count alone.
+    /// Values that another process resolved for this configuration. If set, all other variable
+    /// inputs are ignored, and no `command` or `file` is read.
     pub read: Option<Map<String, Value>>,
-    /// Whether nobody has vetted the configuration: it may have blocks of plugins alone, with
-    /// neither functions nor loops. Others could run programs, read files and take memory.
+    /// Whether the configuration is untrusted. It may then contain only plugin blocks, without
+    /// functions or loops. Anything else could run programs, read files or exhaust memory.
     pub is_foreign: bool,
-    /// `TF_ENCRYPTION`: an `encryption` block, or its inside, in HCL or JSON. It
-    /// is merged over the configuration's own.
+    /// `TF_ENCRYPTION`: an `encryption` block or its contents, in HCL or JSON. It is merged over
+    /// the configuration's block.
     pub encryption: Option<Secret>,
 }
 
@@ -47,17 +47,17 @@ impl std::fmt::Debug for Inputs {
 }
 
 impl Inputs {
-    /// Takes what concerns configurations from an environment.
+    /// Collects `TF_VAR_*`, `KEYHOST_VAR_*` and `TF_ENCRYPTION` from an environment.
     ///
     /// # Errors
-    /// [`ConfigError`] where a value of it is not UTF-8: without it, the
-    /// configuration would say something else.
+    /// [`ConfigError`] if one of their values is not UTF-8. Skipping it would silently change the
+    /// configuration.
     pub fn from_environment(
         environment: impl IntoIterator<Item = (OsString, OsString)>,
     ) -> Result<Self, ConfigError> {
         let mut pairs = Vec::new();
         for (name, value) in environment {
-            // No configuration can name what is not UTF-8.
+            // A configuration cannot refer to a name that is not UTF-8.
             let Ok(name) = name.into_string() else {
                 continue;
             };
@@ -73,7 +73,7 @@ impl Inputs {
                 pairs.push((name, value));
             }
         }
-        let of_prefix = |prefix: &'static str| {
+        let with_prefix = |prefix: &'static str| {
             pairs.iter().filter_map(move |(name, value)| {
                 Some((name.strip_prefix(prefix)?.to_owned(), value.clone()))
             })
@@ -84,9 +84,9 @@ impl Inputs {
             .map(|(_, text)| Secret::from(text.clone()));
         Ok(Self {
             encryption,
-            module_environment: of_prefix(PREFIXES[0]).collect(),
-            // As that of a file.
-            environment: of_prefix(PREFIXES[1])
+            module_environment: with_prefix(PREFIXES[0]).collect(),
+            // Strip a trailing newline, as for a variable's `file`.
+            environment: with_prefix(PREFIXES[1])
                 .map(|(name, value)| (name, value.strip_suffix('\n').unwrap_or(&value).to_owned()))
                 .collect(),
             ..Self::default()
@@ -96,10 +96,10 @@ impl Inputs {
     /// Merges these settings over the inherited `TF_ENCRYPTION`.
     ///
     /// # Errors
-    /// [`ConfigError`] for the one that is there.
+    /// [`ConfigError`] if the inherited value is invalid.
     pub fn encryption_with(&self, over: &str) -> Result<String, ConfigError> {
         match environment::source(self.encryption.as_ref()) {
-            Some(source) => environment::with(&source, over),
+            Some(source) => environment::merge(&source, over),
             None => Ok(over.to_owned()),
         }
     }
@@ -112,25 +112,25 @@ mod tests {
 
     use super::Inputs;
 
-    fn taken(name: &str, value: &[u8]) -> Result<Inputs, String> {
+    fn from_variable(name: &str, value: &[u8]) -> Result<Inputs, String> {
         let pair = (name.into(), OsString::from_vec(value.to_vec()));
         Inputs::from_environment([pair]).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn values_that_are_no_text_are_refused_and_not_shown() {
+    fn non_utf8_values_are_rejected_without_being_shown() {
         for name in [
             "TF_ENCRYPTION",
             "TF_VAR_passphrase",
             "KEYHOST_VAR_passphrase",
         ] {
-            let error = taken(name, b"geheim\xf6").expect_err(name);
+            let error = from_variable(name, b"geheim\xf6").expect_err(name);
             assert!(error.contains(name), "{error}");
             assert!(!error.contains("geheim"), "{error}");
-            assert!(taken(name, "geheimö".as_bytes()).is_ok());
+            assert!(from_variable(name, "geheimö".as_bytes()).is_ok());
         }
-        assert!(taken("PATH", b"/b\xf6n").is_ok());
-        let inputs = taken("TF_VAR_a", b"b").expect("text");
+        assert!(from_variable("PATH", b"/b\xf6n").is_ok());
+        let inputs = from_variable("TF_VAR_a", b"b").expect("valid UTF-8");
         assert_eq!(
             inputs.module_environment,
             [("a".to_owned(), "b".to_owned())]

@@ -1,5 +1,5 @@
-//! The JSON syntax: blocks are objects, labels are nested objects, and texts
-//! are templates, but for the values of variables. <https://opentofu.org/docs/language/syntax/json/>
+//! Parses HCL's JSON syntax: blocks are objects, labels are nested objects, and strings are
+//! templates, except in the values of variables. <https://opentofu.org/docs/language/syntax/json/>
 
 use hcl_edit::Number;
 use hcl_edit::expr::{self, Object, ObjectKey, ObjectValue};
@@ -13,7 +13,7 @@ use super::layout::{BlockLayout, Layout};
 use super::parser;
 use super::source::{ConfigError, Source, Span};
 
-/// A property that is a comment.
+/// The property name that marks a comment.
 const COMMENT: &str = "//";
 
 pub(super) const STRICT: ParseOptions = ParseOptions {
@@ -45,7 +45,7 @@ pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
     }
 }
 
-/// Where a part of the source stands among the configuration's texts.
+/// Converts a node's range in its file to a [`Span`] in the configuration.
 fn span(source: &Source, part: &impl Ranged) -> Span {
     let range = part.range();
     source.start + range.start..source.start + range.end
@@ -79,7 +79,7 @@ fn body(source: &Source, object: &ast::Object<'_>, layout: &Layout) -> Result<Bo
     Ok(lowered)
 }
 
-/// Unfolds labels and repetitions.
+/// Expands nested label objects and arrays into individual blocks.
 fn blocks(
     source: &Source,
     value: &Value<'_>,
@@ -110,7 +110,7 @@ fn blocks(
             span: span(source, object),
             body: body(source, object, layout.body)?,
         }),
-        // As if it were not there.
+        // A null block is treated as absent.
         Value::NullKeyword(_) => {}
         other => {
             let message = format!("a {} block must be a JSON object", layout.name);
@@ -120,7 +120,7 @@ fn blocks(
     Ok(())
 }
 
-/// `is_literal`: texts stand for themselves.
+/// Converts a JSON value. With `is_literal`, strings are not parsed as templates.
 fn expression(
     source: &Source,
     value: &Value<'_>,
@@ -154,14 +154,14 @@ fn expression(
 
 fn number(source: &Source, literal: &ast::NumberLit<'_>) -> Result<Number, ConfigError> {
     let text = literal.value;
-    let whole = text.parse::<i64>().map(Number::from).ok();
-    let whole = whole.or_else(|| text.parse::<u64>().map(Number::from).ok());
-    whole
+    let integer = text.parse::<i64>().map(Number::from).ok();
+    let integer = integer.or_else(|| text.parse::<u64>().map(Number::from).ok());
+    integer
         .or_else(|| text.parse().ok().and_then(Number::from_f64))
         .ok_or_else(|| source.error(&span(source, literal), "the number is out of range"))
 }
 
-/// A text is a template; one interpolation alone is the expression in it.
+/// Parses a string as a template. A single interpolation yields the expression inside it.
 fn template(
     source: &Source,
     literal: &ast::StringLit<'_>,

@@ -1,4 +1,4 @@
-//! What key provider blocks refer to, found without evaluating them or reading a secret.
+//! Queries the references of key provider blocks, without evaluating them or reading a secret.
 
 use std::collections::BTreeSet;
 
@@ -13,11 +13,11 @@ use crate::source::ConfigError;
 impl Config {
     /// A block's address, and those of all key providers that it takes keys from.
     pub fn providers_behind(&self, address: &Address) -> BTreeSet<Address> {
-        let (mut found, mut left) = (BTreeSet::new(), vec![address.clone()]);
-        while let Some(address) = left.pop() {
+        let (mut found, mut pending) = (BTreeSet::new(), vec![address.clone()]);
+        while let Some(address) = pending.pop() {
             if found.insert(address.clone()) {
                 let attributes = self.attributes(&address);
-                left.extend(attributes.filter_map(|it| reference::address(&it.value)));
+                pending.extend(attributes.filter_map(|it| reference::address(&it.value)));
             }
         }
         found
@@ -74,8 +74,9 @@ impl Config {
         users.map(|(name, _)| name).collect()
     }
 
-    /// The variables that only blocks use which can be no more than members of a team key.
-    pub(super) fn variables_of_members(&self) -> BTreeSet<&str> {
+    /// If there is a team key, the variables that only otherwise unused key providers refer to.
+    /// Those providers can only be members of the team key.
+    pub(super) fn member_only_variables(&self) -> BTreeSet<&str> {
         let has_team = self.blocks.keys().any(|address| address.kind() == "team");
         let Some(Ok(used)) = has_team.then(|| self.providers_in_use()) else {
             return BTreeSet::new();

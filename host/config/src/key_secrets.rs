@@ -1,4 +1,4 @@
-//! The secrets of which components make keys. What is encrypted with one that changes is lost.
+//! The secrets from which keys are derived. If one changes, data encrypted with it is lost.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -13,10 +13,10 @@ use crate::secret_source::{KeySecret, SecretSource};
 use crate::source::ConfigError;
 
 impl Config {
-    /// Those that were read so far.
+    /// The secrets read so far that a component key provider or a method uses.
     ///
     /// # Errors
-    /// [`ConfigError`] where the variables cannot be looked at.
+    /// [`ConfigError`] if the variables cannot be evaluated.
     pub fn key_secrets(&self) -> Result<Vec<KeySecret>, ConfigError> {
         let mut secrets =
             self.key_secrets_of(|address| self.components.contains_key(address.kind()))?;
@@ -69,7 +69,7 @@ impl Config {
         })
     }
 
-    /// The files that give variables their secrets.
+    /// The files from which variables read their secrets.
     pub fn secret_files(&self) -> impl Iterator<Item = &Path> {
         self.scope.secret_files()
     }
@@ -88,10 +88,11 @@ impl Config {
         Some(text == secret.value)
     }
 
-    /// Reads a secret from its source once more. One that was given needs none.
+    /// Reads a secret from its source again, and compares the values. If the secret was overridden,
+    /// an unreadable source is not an error.
     ///
     /// # Errors
-    /// [`ConfigError`] with the variable where the source has another one.
+    /// [`ConfigError`] at the variable if the source fails or returns a different value.
     pub fn confirm(&self, secret: &KeySecret) -> Result<(), ConfigError> {
         self.evaluator().read_again(secret)
     }

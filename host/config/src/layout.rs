@@ -1,5 +1,5 @@
-//! Which blocks and attributes stand where: read by the JSON reader, which
-//! cannot tell a block from an object otherwise, and checked for both syntaxes.
+//! The schema of blocks and attributes. Both syntaxes are validated against it, and the JSON parser
+//! needs it to distinguish a block from an object.
 
 use keyhost_policy::descriptor::is_name;
 
@@ -14,16 +14,16 @@ pub(super) struct Layout {
 
 /// Which attributes a body has.
 pub(super) enum Attributes {
-    /// These.
+    /// Only these attributes are allowed.
     Known(&'static [&'static str]),
-    /// These; others, and other blocks, are not ours: they are neither read nor
-    /// judged.
+    /// Only these attributes are read. Other attributes and unknown blocks belong to OpenTofu, and
+    /// are neither read nor validated.
     Only(&'static [&'static str]),
-    /// Whatever a guest declares.
+    /// Any attribute is allowed, such as those that a component declares.
     Any,
 }
 
-/// A block and its inside.
+/// The layout of a block and its body.
 pub(super) struct BlockLayout {
     pub(super) name: &'static str,
     pub(super) labels: &'static [&'static str],
@@ -45,7 +45,7 @@ const fn block(
     }
 }
 
-/// The operator's file.
+/// keyhost's configuration file.
 pub(super) static FILE: Layout = Layout {
     attributes: Attributes::Known(&[]),
     blocks: &[
@@ -98,8 +98,7 @@ pub(super) static BACKEND: Layout = Layout {
     ],
 };
 
-/// What an environment variable says of encryption: a file with an `encryption`
-/// block, or the inside of one.
+/// `TF_ENCRYPTION`: either a file with an `encryption` block, or the contents of that block.
 pub(super) static ENVIRONMENT: Layout = Layout {
     attributes: Attributes::Known(&[]),
     blocks: &[
@@ -113,7 +112,7 @@ pub(super) static ENVIRONMENT: Layout = Layout {
     ],
 };
 
-/// A file of variables' values.
+/// A variables file.
 pub(super) static VARIABLES_FILE: Layout = ANY;
 
 const ANY: Layout = Layout {
@@ -222,7 +221,7 @@ impl Layout {
         self.blocks.iter().find(|block| block.name == name)
     }
 
-    /// Whether an attribute, or a block that is none of these, is not ours.
+    /// Whether an attribute, or a block that is not in this layout, is ignored.
     pub(super) fn skips(&self, name: &str) -> bool {
         match self.attributes {
             Attributes::Only(names) => !names.contains(&name),
@@ -230,14 +229,15 @@ impl Layout {
         }
     }
 
-    /// Whether the texts of an attribute stand for themselves in JSON, and are no templates:
-    /// values of variables do.
+    /// Whether an attribute's JSON strings are literals instead of templates. This is the case for
+    /// the values of variables.
     pub(super) fn is_literal(&self, name: &str) -> bool {
         let is = |layout| std::ptr::eq(self, layout);
         is(&VARIABLES_FILE) || name == "default" && (is(&VARIABLE) || is(&MODULE_VARIABLE))
     }
 
-    /// The layout of what is refused: all of it is read, and told of.
+    /// The layout for an unexpected block. It skips nothing, and [`Layout::check`] then reports the
+    /// block.
     pub(super) fn unknown() -> &'static Self {
         &ATTRIBUTES
     }
@@ -275,7 +275,7 @@ impl Layout {
         Ok(())
     }
 
-    /// The layout of a block that may stand here, or what is wrong with its name and labels.
+    /// Validates a block's name and labels, and returns its layout.
     fn check_block(&self, Block { name, labels, .. }: &Block) -> Result<&BlockLayout, String> {
         let Some(layout) = self.block(name) else {
             if self.blocks.is_empty() {
@@ -297,7 +297,7 @@ impl Layout {
         }
         let mut parts = layout.labels.iter().zip(labels);
         match parts.find(|(_, label)| !is_name(label)) {
-            // These make an address.
+            // These labels become part of an address.
             Some((part, label)) if layout.labels[0] == "type" => Err(format!(
                 "invalid {part} \"{label}\" for a {name} block\n\
                  help: use only letters, digits, _ and -"

@@ -1,5 +1,5 @@
-//! The operator's files: texts, values, and what components declare, brought
-//! together with errors that point at file, line and column.
+//! Loads keyhost's configuration: parses and merges files, evaluates variables, and decodes blocks
+//! according to components' descriptors. Errors point to a file, line and column.
 
 #[doc(hidden)]
 pub mod backend;

@@ -1,5 +1,4 @@
-//! `locals` blocks: values that are evaluated when something refers to them, and
-//! not before.
+//! `locals` blocks. Their values are evaluated lazily, on first reference.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +6,7 @@ use super::document::{Body, Expression};
 use super::source::ConfigError;
 use super::sources::Sources;
 
-/// Reads every block: the expressions by name.
+/// Collects the expressions of all `locals` blocks by name.
 pub(super) fn locals(
     sources: &Sources,
     body: &Body,

@@ -25,7 +25,8 @@ pub fn find(directory: &Path) -> Result<Option<PathBuf>, ConfigError> {
     if own.symlink_metadata().is_ok() {
         return Ok(Some(own));
     }
-    // JSON has to be named with `--config`, but it must not be passed over for a parent's key.
+    // A JSON file has to be named with `--config`, but must not be skipped in favor of a parent's
+    // key.
     if own.with_extension("json").exists() {
         return Ok(None);
     }

@@ -1,13 +1,13 @@
-//! Making one body of several files', as OpenTofu does: primary files stand side
-//! by side, and what overrides them is merged into them attribute by attribute.
+//! Merges files as OpenTofu does: primary files are concatenated, and overrides are merged into
+//! them attribute by attribute.
 
 use super::document::{Attribute, Block, Body};
 
-/// Where a variable's value comes from.
+/// The attributes that supply a variable's value.
 const SOURCES: [&str; 3] = ["command", "default", "file"];
 
-/// Brings a body into the form that is merged: `encryption` blocks stand at the
-/// top, and all local values in one block.
+/// Prepares a body for merging: moves `encryption` blocks to the top level, and all local values
+/// into one block.
 pub(super) fn normalise(body: &mut Body) {
     let mut normal = Vec::new();
     let mut locals: Option<Block> = None;
@@ -28,14 +28,14 @@ pub(super) fn normalise(body: &mut Body) {
     body.blocks = normal;
 }
 
-/// Puts another primary file beside those that there are.
+/// Appends a primary file.
 pub(super) fn join(base: &mut Body, other: Body) {
     base.attributes.extend(other.attributes);
     base.blocks.extend(other.blocks);
 }
 
-/// Merges what overrides into a body: attributes replace attributes of the same
-/// name, and blocks are merged into blocks of the same name and labels.
+/// Merges an override into a body. Attributes replace those of the same name, and blocks are merged
+/// into those with the same name and labels.
 pub(super) fn override_with(base: &mut Body, over: Body) {
     for attribute in over.attributes {
         override_attribute(&mut base.attributes, attribute);
@@ -47,7 +47,7 @@ pub(super) fn override_with(base: &mut Body, over: Body) {
 
 fn override_attribute(base: &mut Vec<Attribute>, over: Attribute) {
     match base.iter_mut().find(|base| base.name == over.name) {
-        // What is enforced somewhere stays enforced, as in OpenTofu.
+        // As in OpenTofu, an override cannot turn off `enforced = true`.
         Some(base) if base.name == "enforced" && is_true(base) => {}
         Some(base) => *base = over,
         None => base.push(over),
@@ -61,9 +61,9 @@ fn is_true(attribute: &Attribute) -> bool {
 fn override_block(base: &mut Vec<Block>, over: Block) {
     let same = |base: &&mut Block| base.name == over.name && base.labels == over.labels;
     match base.iter_mut().find(same) {
-        // A chain of fallbacks counts as a whole.
+        // A chain of fallbacks is replaced as a whole.
         Some(base) if base.name == "fallback" => *base = over,
-        // A variable has one source.
+        // A variable has only one source, so a new source replaces the old one.
         Some(base) if base.name == "variable" => {
             let is_source = |attribute: &Attribute| SOURCES.contains(&attribute.name.as_str());
             if over.body.attributes.iter().any(is_source) {

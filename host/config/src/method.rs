@@ -1,4 +1,4 @@
-//! `method` blocks: what is done with the keys.
+//! `method` blocks, which select how data is encrypted.
 
 use super::convert::bytes;
 use super::decode::{Decoder, KeySource};
@@ -6,7 +6,7 @@ use super::document::Expression;
 use super::reference::Address;
 use super::source::ConfigError;
 
-/// A method, decoded.
+/// A decoded `method` block.
 #[derive(Clone, Debug)]
 pub enum Method {
     /// `aes_gcm`.
@@ -20,26 +20,26 @@ pub enum Method {
     Unencrypted,
     /// `external`.
     External(ExternalMethod),
-    /// A type that keyhost does not have. Among fallbacks it is passed over.
+    /// A type that keyhost does not support. As a fallback, it is skipped.
     Unknown(String),
 }
 
-/// Programs that encrypt and decrypt, by OpenTofu's external method protocol.
+/// Programs that encrypt and decrypt through OpenTofu's external method protocol.
 #[derive(Clone, Debug)]
 pub struct ExternalMethod {
     /// The program that encrypts, and its arguments; never empty.
     pub encrypt_command: Vec<String>,
     /// The program that decrypts, and its arguments; never empty.
     pub decrypt_command: Vec<String>,
-    /// Where the keys come from, if the programs want any.
+    /// Where the keys come from, if the programs need any.
     pub keys: Option<KeySource>,
 }
 
 impl Method {
-    /// The types that there are.
+    /// The supported types, for messages.
     pub(super) const TYPES: &str = "aes_gcm, external and unencrypted";
 
-    /// Where its keys come from, if it takes any.
+    /// Where the method's keys come from, if it takes any.
     pub fn keys(&self) -> Option<&KeySource> {
         match self {
             Self::AesGcm { keys, .. } => Some(keys),
@@ -48,7 +48,7 @@ impl Method {
         }
     }
 
-    /// The key provider that it takes keys from.
+    /// The key provider that the method takes keys from.
     pub fn key_provider(&self) -> Option<&Address> {
         match self.keys()? {
             KeySource::Provider(address) => Some(address),
@@ -78,7 +78,7 @@ impl Method {
                     decrypt_command: command("decrypt_command")?,
                 }))
             }
-            // As in OpenTofu, what is written inside is ignored.
+            // As in OpenTofu, the block's contents are ignored.
             "unencrypted" => Ok(Self::Unencrypted),
             other => Ok(Self::Unknown(other.to_owned())),
         }
@@ -91,7 +91,7 @@ fn associated_data(decoder: &Decoder<'_>, value: &Expression) -> Result<Vec<u8>,
         return Ok(Vec::new());
     }
     bytes(&evaluated).ok_or_else(|| {
-        let wanted = "expected a list of integers from 0 to 255";
-        decoder.evaluator.error(&value.span, wanted)
+        let message = "expected a list of integers from 0 to 255";
+        decoder.evaluator.error(&value.span, message)
     })
 }

@@ -1,5 +1,4 @@
-//! The files of an OpenTofu module that concern encryption, and keyhost's own
-//! file beside them.
+//! Finds an OpenTofu module's files, and keyhost's own file in the same directory.
 
 use keyhost_secrets::shown_text;
 use std::path::{Path, PathBuf};
@@ -13,28 +12,27 @@ pub const GUARD_FILE: &str = "keyhost_override.tofu";
 /// keyhost's own file, in either syntax.
 const OWN_FILES: [&str; 2] = ["keyhost.hcl", "keyhost.json"];
 
-/// What the files of OpenTofu's language end in, and the ending of the files
-/// that count in their place.
-const ENDINGS: [(&str, Option<&str>); 4] = [
+/// The extensions of module files, each with the extension that takes precedence over it.
+const EXTENSIONS: [(&str, Option<&str>); 4] = [
     (".tf", Some(".tofu")),
     (".tf.json", Some(".tofu.json")),
     (".tofu", None),
     (".tofu.json", None),
 ];
 
-/// The values of variables that are read first.
+/// The variables files that are read first.
 const FIRST_VARIABLES_FILES: [&str; 2] = ["terraform.tfvars", "terraform.tfvars.json"];
 
-/// What the names of further files of values end in.
-const VARIABLES_ENDINGS: [&str; 2] = [".auto.tfvars", ".auto.tfvars.json"];
+/// The suffixes of the other variables files that are loaded automatically.
+const VARIABLES_SUFFIXES: [&str; 2] = [".auto.tfvars", ".auto.tfvars.json"];
 
-/// The files of a directory, each kind in the order in which it is read.
+/// A directory's files by kind, in loading order.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ModuleFiles {
     pub(super) primary: Vec<PathBuf>,
-    /// Merged over the primary files, one after the other.
+    /// Merged over the primary files, in order.
     pub(super) overrides: Vec<PathBuf>,
-    /// Values of variables, later ones winning.
+    /// Variables files. Later ones take precedence.
     pub(super) variables: Vec<PathBuf>,
     /// keyhost's own file.
     pub(super) own: Option<PathBuf>,
@@ -44,7 +42,7 @@ impl ModuleFiles {
     /// Finds the files of a directory.
     pub(super) fn find(directory: &Path) -> Result<Self, ConfigError> {
         let names = names(directory)?;
-        let files = Self::of(&names, directory);
+        let files = Self::classify(&names, directory);
         files.refuse_pipes()?;
         let own: Vec<_> = OWN_FILES
             .iter()
@@ -69,7 +67,7 @@ impl ModuleFiles {
 
     /// Like [`ModuleFiles::find`], for a directory that need not be a configuration.
     pub(super) fn list(directory: &Path) -> Result<Self, ConfigError> {
-        let files = Self::of(&names(directory)?, directory);
+        let files = Self::classify(&names(directory)?, directory);
         files.refuse_pipes()?;
         Ok(files)
     }
@@ -80,10 +78,10 @@ impl ModuleFiles {
         paths.try_for_each(|path| refuse_pipe(path))
     }
 
-    /// Sorts names, which are in order, by what they are.
-    fn of(names: &[String], directory: &Path) -> Self {
+    /// Classifies a sorted list of file names.
+    fn classify(names: &[String], directory: &Path) -> Self {
         let mut files = Self::default();
-        let has = |wanted: &str| names.iter().any(|name| name == wanted);
+        let has = |file: &str| names.iter().any(|name| name == file);
         for name in FIRST_VARIABLES_FILES {
             if has(name) {
                 files.variables.push(directory.join(name));
@@ -91,16 +89,16 @@ impl ModuleFiles {
         }
         for name in names {
             let path = directory.join(name);
-            if VARIABLES_ENDINGS
+            if VARIABLES_SUFFIXES
                 .iter()
                 .any(|ending| name.ends_with(ending))
             {
                 files.variables.push(path);
-            } else if is_left_behind(name) || name == GUARD_FILE {
+            } else if is_hidden_or_backup(name) || name == GUARD_FILE {
                 continue;
             } else if OWN_FILES.contains(&name.as_str()) {
                 files.own = Some(path);
-            } else if let Some((stem, replacement)) = language(name) {
+            } else if let Some((stem, replacement)) = split_module_file(name) {
                 if replacement.is_some_and(|ending| has(&format!("{stem}{ending}"))) {
                     continue;
                 }
@@ -115,8 +113,8 @@ impl ModuleFiles {
     }
 }
 
-/// Refuses what is no regular file: a pipe would be waited for for ever. What
-/// cannot be looked at cannot be read either, and is told then.
+/// Rejects anything but a regular file, because reading a pipe could block forever. If the metadata
+/// is unavailable, the later read fails too and reports the error.
 fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
     if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
         return Err(ConfigError::new(format!(
@@ -127,8 +125,8 @@ fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Refuses a pipe that has the name of keyhost's own file, as a repository can hold
-/// one. One of another name is the operator's, as of `--config <(…)`.
+/// Rejects a pipe that is named like keyhost's own file, because a repository could supply it. A
+/// pipe with any other name comes from the operator, as in `--config <(…)`.
 pub(super) fn refuse_own_pipe(path: &Path) -> Result<(), ConfigError> {
     match OWN_FILES.iter().any(|own| path.ends_with(own)) {
         true => refuse_pipe(path),
@@ -136,11 +134,10 @@ pub(super) fn refuse_own_pipe(path: &Path) -> Result<(), ConfigError> {
     }
 }
 
-/// keyhost's own file of a configuration: the configuration itself where it is
-/// no directory.
+/// The path of keyhost's own file in the directory `path`, or `path` if it is not a directory.
 ///
 /// # Errors
-/// [`ConfigError`] where a directory has none.
+/// [`ConfigError`] if the directory has no such file.
 pub fn own_file(path: &Path) -> Result<PathBuf, ConfigError> {
     if !path.is_dir() {
         return Ok(path.to_owned());
@@ -156,24 +153,23 @@ pub fn own_file(path: &Path) -> Result<PathBuf, ConfigError> {
 
 /// Whether a file name has one of the extensions of OpenTofu's language.
 pub fn is_module_file(name: &str) -> bool {
-    language(name).is_some()
+    split_module_file(name).is_some()
 }
 
-/// The name of a file of OpenTofu's language without its ending, and the ending
-/// of a file that counts in its place.
-fn language(name: &str) -> Option<(&str, Option<&'static str>)> {
-    ENDINGS
+/// Splits a module file's name into its stem and the extension that takes precedence over its own.
+fn split_module_file(name: &str) -> Option<(&str, Option<&'static str>)> {
+    EXTENSIONS
         .iter()
         .find_map(|(ending, replacement)| Some((name.strip_suffix(ending)?, *replacement)))
 }
 
-/// Whether editors leave files of such a name behind. Values of variables are read
-/// from them all the same, as by OpenTofu.
-fn is_left_behind(name: &str) -> bool {
+/// Whether a name is that of a hidden file or an editor's backup. As in OpenTofu, this does not
+/// exclude variables files.
+fn is_hidden_or_backup(name: &str) -> bool {
     name.starts_with('.') || name.ends_with('~') || (name.starts_with('#') && name.ends_with('#'))
 }
 
-/// The names of a directory's files, in order.
+/// The sorted names of a directory's files.
 fn names(directory: &Path) -> Result<Vec<String>, ConfigError> {
     let failed = |error| ConfigError::unreadable(shown_text::path(directory), &error);
     let mut names = Vec::new();
@@ -199,7 +195,7 @@ mod tests {
     fn found(names: &[&str]) -> [String; 3] {
         let mut names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
         names.sort();
-        let files = ModuleFiles::of(&names, Path::new(""));
+        let files = ModuleFiles::classify(&names, Path::new(""));
         [files.primary, files.overrides, files.variables].map(|paths| {
             let paths: Vec<_> = paths
                 .iter()
@@ -210,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tofu_file_counts_in_place_of_the_tf_file_of_its_name() {
+    fn a_tofu_file_replaces_the_tf_file_of_the_same_name() {
         let [primary, overrides, _] = found(&[
             "a.tf",
             "a.tofu",
@@ -233,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_variables_come_in_opentofus_order() {
+    fn variables_files_are_ordered_as_in_opentofu() {
         let [_, _, variables] = found(&[
             "b.auto.tfvars",
             "a.auto.tfvars.json",

@@ -1,5 +1,4 @@
-//! The names in an expression: which of them are known, and which local values it
-//! refers to.
+//! Checks that an expression's names resolve, and finds the local values that it refers to.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
@@ -11,11 +10,11 @@ use hcl_edit::{Decorated, Ident};
 
 use super::document;
 use super::functions;
-use super::functions::attempts::{CAN, TRY};
+use super::functions::try_can::{CAN, TRY};
 use super::uses::{Uses, first_name};
 use super::variable::Variable;
 
-/// The name is not told: it may be a secret whose quotes were forgotten.
+/// Omits the name, because it may be a secret whose quotes were forgotten.
 pub(super) const UNKNOWN: &str = "unknown name\n\
      help: put strings in quotes, or use var.NAME, local.NAME, path.NAME or a function";
 
@@ -23,29 +22,28 @@ const LOCAL_BY_NAME: &str = "expected a reference of the form local.NAME";
 
 const EARLY: &str = "neither variables nor local values can be used here";
 
-const FOREIGN: &str = "neither functions nor loops are allowed here";
+const RESTRICTED: &str = "neither functions nor loops are allowed here";
 
-/// The evaluator calls itself for each `[*]`.
-const MOST_PARTS: usize = 64;
+/// Limits the operators in a traversal, because the evaluator recurses for each `[*]`.
+const MAXIMUM_PARTS: usize = 64;
 
-/// What expressions can refer to.
+/// The variables and local values that expressions can refer to.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct Symbols {
     pub(super) variables: BTreeMap<String, Variable>,
-    /// Evaluated where something refers to them, and not before.
+    /// Evaluated lazily, on first reference.
     pub(super) locals: BTreeMap<String, document::Expression>,
     /// Whether functions and loops are refused.
-    pub(super) is_foreign: bool,
-    /// Whether the expression is read before there are variables and local values.
+    pub(super) is_restricted: bool,
+    /// Whether the expression is evaluated before variables and local values are available.
     pub(super) is_early: bool,
 }
 
-impl Known {
-    /// The local values that an expression refers to, or what is wrong with its
-    /// names.
+impl Symbols {
+    /// The local values that an expression refers to, or the first error in its names.
     pub(super) fn locals_in(&self, expression: &Expression) -> Result<BTreeSet<String>, String> {
-        let mut names = Names {
-            known: self,
+        let mut names = NameChecker {
+            symbols: self,
             problem: None,
             bound: Vec::new(),
             locals: BTreeSet::new(),
@@ -57,17 +55,17 @@ impl Known {
         }
     }
 
-    /// The variables that are secret.
+    /// The names of the sensitive variables.
     pub(super) fn sensitive(&self) -> impl Iterator<Item = &str> {
         let variables = self.variables.iter();
         let sensitive = variables.filter(|(_, variable)| variable.is_sensitive);
         sensitive.map(|(name, _)| name.as_str())
     }
 
-    /// A secret that an expression refers to, also through local values.
+    /// Describes a secret that an expression refers to, directly or through local values.
     pub(super) fn secret_in(&self, expression: &Expression) -> Option<String> {
         self.uses(expression, Uses::secret_in).find_map(|uses| {
-            if uses.marks {
+            if uses.calls_sensitive {
                 return Some("a value that is marked as sensitive".to_owned());
             }
             if let Some(name) = self.sensitive().find(|name| uses.variables.contains(*name)) {
@@ -78,38 +76,39 @@ impl Known {
         })
     }
 
-    /// Whether an expression refers to a variable, also through local values.
+    /// Whether an expression refers to a variable, directly or through local values.
     pub(super) fn has_variable(&self, expression: &Expression, name: &str) -> bool {
         let mut uses = self.uses(expression, Uses::of);
         uses.any(|uses| uses.any_variable || uses.variables.contains(name))
     }
 
-    /// Whether an expression refers to any variable or to the workspace, also through local values.
+    /// Whether an expression refers to any variable or to the workspace, directly or through local
+    /// values.
     pub(super) fn varies(&self, expression: &Expression) -> bool {
         let mut uses = self.uses(expression, Uses::of);
         uses.any(|uses| uses.any_variable || uses.workspace || !uses.variables.is_empty())
     }
 
-    /// What an expression refers to, and each local value that takes part.
+    /// The references of an expression and of each local value that it depends on.
     fn uses<'a>(
         &'a self,
         expression: &'a Expression,
         of: fn(&Expression) -> Uses,
     ) -> impl Iterator<Item = Uses> + 'a {
         let mut seen = BTreeSet::new();
-        let mut left = vec![expression];
+        let mut pending = vec![expression];
         iter::from_fn(move || {
-            let uses = of(left.pop()?);
+            let uses = of(pending.pop()?);
             for name in &uses.locals {
                 let local = self.locals.get(name);
                 let local = local.filter(|_| seen.insert(name.clone()));
-                left.extend(local.map(|it| &it.expression));
+                pending.extend(local.map(|it| &it.expression));
             }
             Some(uses)
         })
     }
 
-    /// What is wrong with a reference, if anything.
+    /// The error for the reference `root.name`, if it is invalid.
     fn problem(&self, root: &str, name: &str) -> Option<String> {
         Some(match root {
             "var" | "local" if self.is_early => EARLY.to_owned(),
@@ -142,32 +141,31 @@ impl Known {
     }
 }
 
-/// Looks for names that cannot be resolved, to say so better than evaluation
-/// does, and for local values.
-struct Names<'a> {
-    known: &'a Known,
-    /// The first one.
+/// Collects local values, and finds unresolvable names to give better errors than evaluation does.
+struct NameChecker<'a> {
+    symbols: &'a Symbols,
+    /// The first error.
     problem: Option<String>,
-    /// The names that loops around give to elements.
+    /// The variables of the enclosing loops.
     bound: Vec<String>,
     locals: BTreeSet<String>,
 }
 
-impl Names<'_> {
+impl NameChecker<'_> {
     fn refuse(&mut self, problem: impl Into<String>) {
         self.problem.get_or_insert_with(|| problem.into());
     }
 
-    /// What a loop runs over does not know the names that the loop gives to elements.
-    fn nest(
+    /// Visits a loop. Its variables are in scope in `visit`, but not in `collection`.
+    fn visit_loop(
         &mut self,
         collection: &Expression,
         (key, value): (Option<&Decorated<Ident>>, &Decorated<Ident>),
         visit: impl FnOnce(&mut Self),
     ) {
         self.visit_expr(collection);
-        if self.known.is_foreign {
-            self.refuse(FOREIGN);
+        if self.symbols.is_restricted {
+            self.refuse(RESTRICTED);
         }
         let outer = self.bound.len();
         let names = key.into_iter().chain([value]);
@@ -177,27 +175,27 @@ impl Names<'_> {
         self.bound.truncate(outer);
     }
 
-    /// A name that no loop gives.
-    fn free<'a>(&self, expression: &'a Expression) -> Option<&'a str> {
+    /// The expression's name, if it is an identifier that no enclosing loop binds.
+    fn free_variable<'a>(&self, expression: &'a Expression) -> Option<&'a str> {
         let name = expression.as_variable()?.as_str();
         let is_bound = self.bound.iter().any(|bound| bound == name);
         (!is_bound).then_some(name)
     }
 }
 
-impl Visit for Names<'_> {
+impl Visit for NameChecker<'_> {
     fn visit_expr(&mut self, node: &Expression) {
-        // The word alone: no name stands behind it.
-        if self.free(node) == Some("local") {
+        // A bare `local`, without a name after it.
+        if self.free_variable(node) == Some("local") {
             self.refuse(LOCAL_BY_NAME);
         }
         visit::visit_expr(self, node);
     }
 
     fn visit_traversal(&mut self, node: &Traversal) {
-        match (self.free(&node.expr), first_name(node)) {
+        match (self.free_variable(&node.expr), first_name(node)) {
             (Some(root), Some(name)) => {
-                if let Some(problem) = self.known.problem(root, name) {
+                if let Some(problem) = self.symbols.problem(root, name) {
                     self.refuse(problem);
                 }
                 if root == "local" {
@@ -207,13 +205,15 @@ impl Visit for Names<'_> {
             (Some("local"), None) => self.refuse(LOCAL_BY_NAME),
             _ => {}
         }
-        if node.operators.len() > MOST_PARTS {
-            self.refuse(format!("a reference can have at most {MOST_PARTS} parts"));
+        if node.operators.len() > MAXIMUM_PARTS {
+            self.refuse(format!(
+                "a reference can have at most {MAXIMUM_PARTS} parts"
+            ));
         }
         for operator in &node.operators {
             self.visit_traversal_operator(operator.value());
         }
-        // A name before an operator was judged with it.
+        // A root identifier was already checked above, with its first operator.
         if node.expr.as_variable().is_none() {
             self.visit_expr(&node.expr);
         }
@@ -221,10 +221,10 @@ impl Visit for Names<'_> {
 
     fn visit_func_call(&mut self, node: &FuncCall) {
         let name = node.name.name.as_str();
-        if self.known.is_foreign {
-            self.refuse(FOREIGN);
+        if self.symbols.is_restricted {
+            self.refuse(RESTRICTED);
         } else if !node.name.namespace.is_empty() || !functions::is_known(name) {
-            // The name is not told: it may be a secret whose quotes were forgotten.
+            // Omit the name, because it may be a secret whose quotes were forgotten.
             let known = functions::names();
             self.refuse(format!("unknown function\nhelp: the functions are {known}"));
         } else if [TRY, CAN].contains(&name) && !self.bound.is_empty() {
@@ -236,7 +236,7 @@ impl Visit for Names<'_> {
     fn visit_for_expr(&mut self, node: &ForExpr) {
         let intro = &node.intro;
         let names = (intro.key_var.as_ref(), &intro.value_var);
-        self.nest(&intro.collection_expr, names, |visitor| {
+        self.visit_loop(&intro.collection_expr, names, |visitor| {
             if let Some(key) = &node.key_expr {
                 visitor.visit_expr(key);
             }
@@ -250,7 +250,7 @@ impl Visit for Names<'_> {
     fn visit_for_directive(&mut self, node: &ForDirective) {
         let node = &node.for_expr;
         let names = (node.key_var.as_ref(), &node.value_var);
-        self.nest(&node.collection_expr, names, |visitor| {
+        self.visit_loop(&node.collection_expr, names, |visitor| {
             visitor.visit_template(&node.template);
         });
     }

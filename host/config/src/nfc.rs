@@ -1,12 +1,12 @@
-//! Texts in Unicode's normal form C: OpenTofu keeps every string so, and derives
-//! keys from that. <https://www.unicode.org/reports/tr15/>
+//! Unicode normalization form C. OpenTofu normalizes every string, and derives keys from the
+//! normalized form. <https://www.unicode.org/reports/tr15/>
 
 use std::borrow::Cow;
 
 use hcl::Value;
 use icu_normalizer::ComposingNormalizerBorrowed;
 
-/// Normalizes a text.
+/// Normalizes a string.
 pub(super) fn text(text: String) -> String {
     match ComposingNormalizerBorrowed::new_nfc().normalize(&text) {
         Cow::Borrowed(_) => text,
@@ -14,7 +14,7 @@ pub(super) fn text(text: String) -> String {
     }
 }
 
-/// Normalizes every text in a value.
+/// Normalizes every string in a value, including object keys.
 pub(super) fn value(value: Value) -> Value {
     match value {
         Value::String(string) => Value::String(text(string)),

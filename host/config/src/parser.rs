@@ -1,40 +1,39 @@
-//! The parser of HCL, which never takes long.
+//! Wraps the HCL parser in a timeout.
 
 use std::str::FromStr;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-/// What the parser says of an incomplete expression, at its start.
+/// The parser's message for an incomplete expression, which it reports at the expression's start.
 const UNEXPECTED: &str = "unexpected token";
 
-/// How deep brackets have to be nested for the bound to matter: where a text is not valid, each
-/// level can take the parser twice as long.
-const DEEP: usize = 10;
+/// The nesting depth from which the timeout applies. On invalid input, each level can double the
+/// parsing time.
+const TIMEOUT_DEPTH: usize = 10;
 
-/// The longest that a text may take.
-const BOUND: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Why a text is not valid, and where, from 1.
+/// A syntax error, with its one-based line and column.
 pub(super) struct ParseError {
     pub(super) message: String,
     pub(super) line: usize,
     pub(super) column: usize,
 }
 
-/// Reads a body, an expression or a template.
+/// Parses a body, an expression or a template.
 pub(super) fn parse<T>(text: &str) -> Result<T, ParseError>
 where
     T: FromStr<Err = hcl_edit::parser::Error> + Send + 'static,
 {
-    if depth(text) < DEEP {
+    if depth(text) < TIMEOUT_DEPTH {
         return text.parse().map_err(ParseError::new);
     }
     let (sender, parsed) = mpsc::channel();
     let owned = text.to_owned();
-    // Nothing stops the parser: the thread may outlive the answer.
+    // The parser cannot be cancelled, so the thread may outlive this call.
     let started = thread::Builder::new().spawn(move || sender.send(owned.parse::<T>()));
-    let parsed = started.ok().and_then(|_| parsed.recv_timeout(BOUND).ok());
+    let parsed = started.ok().and_then(|_| parsed.recv_timeout(TIMEOUT).ok());
     parsed.map_or_else(
         || {
             Err(ParseError {
@@ -49,7 +48,7 @@ where
     )
 }
 
-/// How deep brackets are nested at most, with those in texts and comments.
+/// The maximum nesting depth of brackets, counting those in strings and comments.
 fn depth(text: &str) -> usize {
     let mut depth = 0_usize;
     let depths = text.bytes().map(|byte| {
@@ -85,7 +84,7 @@ mod tests {
     use hcl_edit::structure::Body;
     use hcl_edit::template::Template;
 
-    fn refused<T>(text: &str) -> String
+    fn error_message<T>(text: &str) -> String
     where
         T: FromStr<Err = hcl_edit::parser::Error> + Send + 'static,
     {
@@ -94,16 +93,16 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_closed_is_refused_soon() {
+    fn unclosed_brackets_fail_without_hanging() {
         let body = format!("a = {}", "x * { y. e * ".repeat(40));
-        assert!(refused::<Body>(&body).contains("unclosed bracket"));
+        assert!(error_message::<Body>(&body).contains("unclosed bracket"));
         let template = format!("${{{}", "x * { y. e * ".repeat(40));
-        assert!(refused::<Template>(&template).contains("unclosed bracket"));
-        assert!(refused::<Expression>("{ a = 1").contains("incomplete"));
+        assert!(error_message::<Template>(&template).contains("unclosed bracket"));
+        assert!(error_message::<Expression>("{ a = 1").contains("incomplete"));
     }
 
     #[test]
-    fn what_is_deep_and_closed_is_read() {
+    fn deeply_nested_valid_input_is_parsed() {
         let text = format!("{}1{}", "[".repeat(60), "]".repeat(60));
         assert!(parse::<Expression>(&text).is_ok());
     }

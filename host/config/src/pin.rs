@@ -1,4 +1,4 @@
-//! Writing digests into a configuration, leaving every other byte as it was.
+//! Writes digests into a configuration, and preserves every other byte.
 
 use std::ops::Range;
 use std::path::Path;
@@ -15,19 +15,19 @@ use super::source::BYTE_ORDER_MARK;
 use super::source::ConfigError;
 use super::syntax::Syntax;
 
-/// The attribute that is written.
+/// The attribute that holds the digest.
 const ATTRIBUTE: &str = "sha256";
 
-/// A piece of text in the place of another.
+/// A replacement for a range of the text.
 struct Edit {
     place: Range<usize>,
     text: String,
 }
 
-/// The text with the digest of each named component written into its block.
+/// Returns `text` with the digest of each named component written into its block.
 ///
 /// # Errors
-/// [`ConfigError`] where the text has no such block.
+/// [`ConfigError`] if the text is invalid or has no such block.
 pub fn pinned(
     text: &str,
     path: &Path,
@@ -82,7 +82,7 @@ fn hcl_edit(text: &str, block: &Block, digest: &Digest) -> Option<Edit> {
     let indent = &text[line..key.start];
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     if !indent.trim().is_empty() {
-        // A block on one line holds one attribute: it gets lines of its own.
+        // A one-line block can hold only one attribute, so expand it to several lines.
         let end = value.end + text[value.end..].find('}')?;
         let written = &text[key.start..value.end];
         let start = line + indent.trim_end().len();
@@ -92,7 +92,7 @@ fn hcl_edit(text: &str, block: &Block, digest: &Digest) -> Option<Edit> {
             text,
         });
     }
-    // After the line, with what stands behind the path on it.
+    // Insert after the end of the `path` line, which may have a trailing comment.
     let end = text[value.end..]
         .find('\n')
         .map_or(text.len(), |newline| value.end + newline + 1);
@@ -120,7 +120,7 @@ fn json_edits(text: &str, digests: &[(String, Digest)]) -> Result<Vec<Edit>, Con
     digests.iter().map(edit).collect()
 }
 
-/// An object, or all the objects of a list.
+/// The object itself, or all objects in an array.
 fn objects<'a, 'b>(value: &'b Value<'a>) -> Vec<&'b Object<'a>> {
     match value {
         Value::Object(object) => vec![object],
@@ -145,7 +145,7 @@ fn json_edit(text: &str, block: &Object<'_>, digest: &Digest) -> Option<Edit> {
         });
     }
     let path = properties(block, "path").first()?.range();
-    // What stands before the path, stands before the digest, too.
+    // Reuse the whitespace that precedes `path`.
     let before = text[..path.start]
         .trim_end_matches([' ', '\t', '\r', '\n'])
         .len();
@@ -196,14 +196,14 @@ mod tests {
     }
 
     #[test]
-    fn keeps_the_mark_at_the_beginning() {
+    fn keeps_the_byte_order_mark() {
         let text = "\u{feff}component \"a\" {\n  path = \"a.wasm\"\n  sha256 = \"\"\n}\n";
         let expected = text.replace("\"\"", &format!("\"{}\"", digest()));
         assert_eq!(pin(text, "f.hcl"), expected);
     }
 
     #[test]
-    fn gives_a_block_on_one_line_lines_of_its_own() {
+    fn expands_a_one_line_block() {
         let text = "component \"a\" { path = \"a.wasm\" }\n";
         let expected = format!(
             "component \"a\" {{\n  path = \"a.wasm\"\n  sha256 = \"{}\"\n}}\n",
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_json_in_every_form() {
+    fn pins_every_json_form_of_a_block() {
         let with = |path: &str| {
             path.replace(
                 "\"a.wasm\"",

@@ -30,8 +30,8 @@ impl Config {
     /// The component of a block.
     ///
     /// # Errors
-    /// [`ConfigError`] where there is no such block, no component has its type, or the one
-    /// that has is not pinned.
+    /// [`ConfigError`] if the block does not exist, no component has its type, or the component is
+    /// not pinned.
     pub fn component(&self, address: &Address) -> Result<&ComponentConfig, ConfigError> {
         let block = &self.block(address)?.block;
         let kind = address.kind();
@@ -53,11 +53,11 @@ impl Config {
         Ok(component)
     }
 
-    /// Decodes a block by what its component declares.
+    /// Decodes a block according to its component's descriptor.
     ///
     /// # Errors
-    /// [`ConfigError`] at the attribute that is missing, unknown or of the
-    /// wrong type, or that refers to nothing.
+    /// [`ConfigError`] if an attribute is missing, unknown or of the wrong type, or refers to an
+    /// undeclared block.
     pub fn decode(
         &self,
         address: &Address,
@@ -115,7 +115,7 @@ impl Config {
         Ok(decoded.attributes)
     }
 
-    /// As [`Config::decode`], whatever references refer to.
+    /// Like [`Config::decode`], but does not check that referenced key providers are declared.
     ///
     /// # Errors
     /// [`ConfigError`] as for [`Config::decode`].
@@ -126,7 +126,7 @@ impl Config {
     ) -> Result<Decoded, ConfigError> {
         let block = &self.block(address)?.block;
         let decoder = Decoder {
-            known: None,
+            declared: None,
             ..self.decoder(address.to_string(), block)
         };
         decoder.decode(descriptor)
@@ -169,44 +169,44 @@ impl Config {
     /// `encrypted_metadata_alias`, or its address.
     ///
     /// # Errors
-    /// [`ConfigError`] where there is no such provider.
+    /// [`ConfigError`] if there is no such provider.
     pub fn metadata_key(&self, address: &Address) -> Result<&str, ConfigError> {
         Ok(&self.block(address)?.metadata_key)
     }
 
-    /// The tokens that a credentials helper's block has, by host. An empty one, such as
-    /// that of a variable that is not set, is none.
+    /// The `tokens` of a credentials helper's block, by host. Empty tokens, such as those from an
+    /// unset variable, are omitted.
     ///
     /// # Errors
-    /// [`ConfigError`] for what is no map of hosts and texts.
+    /// [`ConfigError`] if `tokens` is not a map from hosts to strings.
     pub fn tokens(&self, address: &Address) -> Result<BTreeMap<HostName, Secret>, ConfigError> {
         let Some(written) = &self.block(address)?.tokens else {
             return Ok(BTreeMap::new());
         };
-        let wrong = |message: String| self.sources.error(&written.value.span, message);
+        let error_at_tokens = |message: String| self.sources.error(&written.value.span, message);
         let value = self.evaluator().evaluate(&written.value)?;
         let Ok(Value::Object(fields)) = convert(&value, AttributeType::MapOfString) else {
             let message = "tokens must map hosts to tokens, as in { \"example.com\" = var.token }";
-            return Err(wrong(message.to_owned()));
+            return Err(error_at_tokens(message.to_owned()));
         };
         let mut tokens = BTreeMap::new();
         for (host, token) in fields {
             let host = host.parse();
-            let host = host.map_err(|error: InvalidHost| wrong(error.to_string()))?;
+            let host = host.map_err(|error: InvalidHost| error_at_tokens(error.to_string()))?;
             if let Value::String(token) = token
                 && !token.is_empty()
             {
-                let token = self.evaluator().secret_text(&written.value, token)?;
+                let token = self.evaluator().to_secret(&written.value, token)?;
                 tokens.insert(host, token);
             }
         }
         Ok(tokens)
     }
 
-    /// A key provider and all that it refers to, in the order to ask them.
+    /// A key provider and its transitive dependencies, each after its own dependencies.
     ///
     /// # Errors
-    /// What `references` answers, or a cycle with its whole path.
+    /// An error from `references`, or a cycle with its full path.
     pub fn order<E: From<ConfigError>>(
         &self,
         start: &Address,

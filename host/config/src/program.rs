@@ -1,5 +1,5 @@
-//! Runs a program that a configuration names. It may read late, write early, never end, or
-//! leave children that hold its pipes.
+//! Runs a program that a configuration names. The program may read its input late, write output
+//! early, never exit, or leave children that keep its pipes open.
 
 use std::env;
 use std::ffi::OsStr;
@@ -17,25 +17,25 @@ use rustix::io::Errno;
 use rustix::process::{Pid, Signal, getpgid, kill_process_group};
 use zeroize::Zeroizing;
 
-/// How much is read at once, in bytes.
-const PIECE: usize = 64 << 10;
+/// The size of the read buffer, in bytes.
+const BUFFER_SIZE: usize = 64 << 10;
 
-/// How often a program that says nothing is looked at.
-const INTERVAL: Duration = Duration::from_millis(20);
+/// How often to check whether a silent program has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How often one that closed its pipes is looked at until it ends.
-const END_INTERVAL: Duration = Duration::from_millis(5);
+/// How often to check whether a program has exited after closing its pipes.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Why a program did not come to its end. It does not run any more.
+/// Why a program did not run to completion. It is no longer running.
 #[derive(Debug)]
 pub enum Failure<E> {
-    /// It does not start.
+    /// The program could not be started.
     Start(io::Error),
-    /// It took too long.
+    /// The program timed out.
     TimeLimit,
-    /// What it wrote was refused.
+    /// The output callback rejected the program's output.
     Refused(E),
-    /// The pipes to it failed.
+    /// I/O on the program's pipes failed.
     Pipe(io::Error),
 }
 
@@ -45,7 +45,7 @@ impl<E> From<Errno> for Failure<E> {
     }
 }
 
-/// Whether a program is to be found, as a shell would look for it.
+/// Whether a program exists, at its path or in a directory of `PATH`.
 pub fn is_installed(program: impl AsRef<OsStr>) -> bool {
     let program = program.as_ref();
     let path = Path::new(program);
@@ -55,48 +55,48 @@ pub fn is_installed(program: impl AsRef<OsStr>) -> bool {
         })
 }
 
-/// Why a program does not start. Where a directory of `PATH` cannot be read, the system says so
-/// of a program that is nowhere.
+/// Corrects a spawn error. If a directory in `PATH` is inaccessible, the system reports "permission
+/// denied" for a program that is not installed.
 pub fn not_started(program: &OsStr, error: io::Error) -> io::Error {
-    let is_named = program
+    let is_bare_name = program
         .to_str()
         .is_some_and(|program| !program.contains('/'));
-    match error.kind() == ErrorKind::PermissionDenied && is_named && !is_installed(program) {
+    match error.kind() == ErrorKind::PermissionDenied && is_bare_name && !is_installed(program) {
         true => Errno::NOENT.into(),
         false => error,
     }
 }
 
-/// Shows a person at a terminal what a program says, and nobody else: it may ask for the touch of
-/// a key, or repeat a secret.
-pub fn show_on_terminal(said: &[u8]) {
+/// Forwards a program's messages to the terminal, and nowhere else. They may ask the user to touch
+/// a hardware key, but may also contain a secret.
+pub fn show_on_terminal(message: &[u8]) {
     let mut stderr = io::stderr();
     if stderr.is_terminal() {
-        let _ = stderr.write_all(said);
+        let _ = stderr.write_all(message);
     } else if let Ok(mut terminal) = File::options().write(true).open("/dev/tty") {
         // `tofu` captures the standard error of key providers and credentials helpers.
-        let _ = terminal.write_all(said);
+        let _ = terminal.write_all(message);
     }
 }
 
-/// It is stopped and waited for, whatever happens: with all that it started, where it has a
-/// process group of its own.
-struct Running(Child);
+/// Kills and reaps the child when dropped. If the child leads a process group, kills the whole
+/// group.
+struct KillOnDrop(Child);
 
-impl Drop for Running {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let process = Pid::from_child(&self.0);
         if getpgid(Some(process)) == Ok(process) {
             let _ = kill_process_group(process, Signal::KILL);
         }
-        // It may have ended long ago.
+        // The child may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// Runs a program. It gets `input` where its standard input is piped; `output` and `errors`
-/// take what it writes, piece by piece.
+/// Runs a program, and writes `input` to its standard input if that is piped. `output` and `errors`
+/// receive chunks of its standard output and standard error.
 pub fn run<E>(
     command: &mut Command,
     limit: Duration,
@@ -106,7 +106,7 @@ pub fn run<E>(
 ) -> Result<ExitStatus, Failure<E>> {
     let deadline = Instant::now() + limit;
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut running = Running(
+    let mut running = KillOnDrop(
         child
             .spawn()
             .map_err(|error| Failure::Start(not_started(command.get_program(), error)))?,
@@ -118,8 +118,8 @@ pub fn run<E>(
     for (pipe, _) in open(&stdin, &stdout, &stderr) {
         fcntl_setfl(pipe, fcntl_getfl(pipe)? | OFlags::NONBLOCK)?;
     }
-    let mut piece = Zeroizing::new(vec![0; PIECE]);
-    let mut has_ended = false;
+    let mut buffer = Zeroizing::new(vec![0; BUFFER_SIZE]);
+    let mut has_exited = false;
     while stdout.is_some() || stderr.is_some() {
         wait(&open(&stdin, &stdout, &stderr), deadline)?;
         if let Some(pipe) = &mut stdin
@@ -127,19 +127,19 @@ pub fn run<E>(
         {
             stdin = None;
         }
-        if let Some(length) = read(&mut stderr, &mut piece).map_err(Failure::Pipe)? {
-            errors(&piece[..length]);
+        if let Some(length) = read(&mut stderr, &mut buffer).map_err(Failure::Pipe)? {
+            errors(&buffer[..length]);
         }
-        let answered = read(&mut stdout, &mut piece).map_err(Failure::Pipe)?;
-        if let Some(length) = answered {
-            output(&piece[..length]).map_err(Failure::Refused)?;
+        let output_length = read(&mut stdout, &mut buffer).map_err(Failure::Pipe)?;
+        if let Some(length) = output_length {
+            output(&buffer[..length]).map_err(Failure::Refused)?;
         }
-        // What it wrote before its end is read by then, whatever a child that it
-        // left behind goes on to write to standard error.
-        if has_ended && answered.is_none() {
+        // The program has exited and its output is drained. Stop, even if a leftover child keeps
+        // writing to standard error.
+        if has_exited && output_length.is_none() {
             break;
         }
-        has_ended = child.try_wait().map_err(Failure::Pipe)?.is_some();
+        has_exited = child.try_wait().map_err(Failure::Pipe)?.is_some();
     }
     loop {
         if let Some(status) = child.try_wait().map_err(Failure::Pipe)? {
@@ -148,11 +148,11 @@ pub fn run<E>(
         if Instant::now() >= deadline {
             return Err(Failure::TimeLimit);
         }
-        thread::sleep(END_INTERVAL);
+        thread::sleep(EXIT_POLL_INTERVAL);
     }
 }
 
-/// The pipes that are open, and what is waited for.
+/// The open pipes, each with the event to poll for.
 fn open<'a>(
     stdin: &'a Option<impl AsFd>,
     stdout: &'a Option<impl AsFd>,
@@ -168,26 +168,26 @@ fn open<'a>(
         .collect()
 }
 
-/// Waits a while, or until there is something to do.
+/// Waits until a pipe is ready, for at most [`POLL_INTERVAL`].
 fn wait<E>(pipes: &[(BorrowedFd<'_>, PollFlags)], deadline: Instant) -> Result<(), Failure<E>> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    if left == Duration::ZERO {
+    let remaining = deadline.saturating_duration_since(Instant::now());
+    if remaining == Duration::ZERO {
         return Err(Failure::TimeLimit);
     }
     let pipes = pipes.iter();
     let mut pipes: Vec<_> = pipes
         .map(|(pipe, flags)| PollFd::new(pipe, *flags))
         .collect();
-    let left = Timespec::try_from(left.min(INTERVAL)).ok();
-    // The pipes do not block: where there is nothing, nothing is read.
-    match poll(&mut pipes, left.as_ref()) {
+    let remaining = Timespec::try_from(remaining.min(POLL_INTERVAL)).ok();
+    // The pipes are non-blocking, so the caller need not know which one is ready.
+    match poll(&mut pipes, remaining.as_ref()) {
         Ok(_) | Err(Errno::INTR) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }
 
-/// Sends what the pipe takes, and says whether there is more. A program need not
-/// read all of it.
+/// Writes as much as the pipe accepts, and returns whether there is more to send. A program need
+/// not read all of its input.
 fn send(pipe: &mut impl Write, input: &mut impl BufRead) -> io::Result<bool> {
     loop {
         let next = input.fill_buf()?;
@@ -206,12 +206,12 @@ fn send(pipe: &mut impl Write, input: &mut impl BufRead) -> io::Result<bool> {
     }
 }
 
-/// Reads what there is, and closes the pipe at its end.
-fn read(pipe: &mut Option<impl Read>, piece: &mut [u8]) -> io::Result<Option<usize>> {
+/// Reads the available bytes, and closes the pipe at end of file.
+fn read(pipe: &mut Option<impl Read>, buffer: &mut [u8]) -> io::Result<Option<usize>> {
     let Some(open) = pipe else {
         return Ok(None);
     };
-    match open.read(piece) {
+    match open.read(buffer) {
         Ok(0) => *pipe = None,
         Ok(length) => return Ok(Some(length)),
         Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {}

@@ -1,4 +1,4 @@
-//! Reading the files that a configuration is made of.
+//! Reads configuration files.
 
 use std::fs::File;
 use std::io;
@@ -15,14 +15,14 @@ const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
 fn open(path: &Path) -> io::Result<File> {
     let file = File::open(path)?;
-    // A repository can hold a link to a device that waits for somebody to type.
+    // A repository can contain a symbolic link to a terminal device, where a read would block.
     if file.metadata()?.file_type().is_char_device() {
         fcntl_setfl(&file, OFlags::NONBLOCK)?;
     }
     Ok(file)
 }
 
-/// Reads a file's text, bounded.
+/// Reads a UTF-8 file of limited size.
 pub(super) fn read(path: &Path) -> Result<Source, ConfigError> {
     let name = shown_text::path(path);
     let bytes = open(path).and_then(|opened| file::read_open(&opened, MAXIMUM_FILE_SIZE));

@@ -1,4 +1,4 @@
-//! Addresses, and the expressions that name them.
+//! Block addresses, and the expressions that refer to them.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ use super::document;
 pub struct Address {
     plugin: PluginKind,
     kind: String,
-    /// Credentials helpers have none.
+    /// Empty for credentials helpers.
     name: String,
 }
 
@@ -28,10 +28,10 @@ impl Address {
         }
     }
 
-    /// Reads the address of a key provider or an ephemeral resource.
+    /// Parses the address of a key provider or an ephemeral resource.
     ///
     /// # Errors
-    /// [`ParseAddressError`] also for the address of another plugin.
+    /// [`ParseAddressError`] if the address is malformed or belongs to another plugin kind.
     pub fn parse(plugin: PluginKind, text: &str) -> Result<Self, ParseAddressError> {
         let path: Vec<&str> = text.split('.').collect();
         match path.as_slice() {
@@ -42,12 +42,12 @@ impl Address {
         }
     }
 
-    /// What the component is to be.
+    /// The plugin kind that the component must implement.
     pub fn plugin(&self) -> PluginKind {
         self.plugin
     }
 
-    /// What tells it from others of its plugin.
+    /// The form that identifies the block in a list of blocks of the same plugin kind.
     pub(super) fn short(&self) -> String {
         match self.plugin {
             PluginKind::CredentialsHelper => self.kind.clone(),
@@ -76,7 +76,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// The text is not an address.
+/// The string is not a valid address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected {0}.TYPE.NAME, using only letters, digits, _ and -")]
 pub struct ParseAddressError(&'static str);
@@ -90,14 +90,14 @@ impl std::str::FromStr for Address {
     }
 }
 
-/// The dotted path that an expression spells, such as `method.aes_gcm.main`:
-/// as itself, in a template of its own, or, in JSON, as a text. As in OpenTofu, neither
-/// brackets nor parentheses stand in it.
+/// The dotted path in an expression, such as `method.aes_gcm.main`. It may be bare, a template's
+/// only interpolation or, in JSON, a string. As in OpenTofu, it cannot contain brackets or
+/// parentheses.
 pub(super) fn path(value: &document::Expression) -> Option<Vec<String>> {
     path_of(&value.expression, value.from_json)
 }
 
-fn path_of(expression: &Expression, is_text: bool) -> Option<Vec<String>> {
+fn path_of(expression: &Expression, allows_string: bool) -> Option<Vec<String>> {
     match expression {
         Expression::Traversal(traversal) => {
             let mut path = vec![traversal.expr.as_variable()?.as_str().to_owned()];
@@ -116,7 +116,7 @@ fn path_of(expression: &Expression, is_text: bool) -> Option<Vec<String>> {
                 _ => None,
             }
         }
-        Expression::String(text) if is_text => {
+        Expression::String(text) if allows_string => {
             let path: Vec<_> = text.value().split('.').map(str::to_owned).collect();
             (path.len() > 1 && path.iter().all(|part| is_name(part))).then_some(path)
         }
@@ -124,7 +124,7 @@ fn path_of(expression: &Expression, is_text: bool) -> Option<Vec<String>> {
     }
 }
 
-/// The key provider that an expression names, also as a text.
+/// The key provider that an expression refers to. Parentheses and strings are accepted too.
 pub(super) fn address(value: &document::Expression) -> Option<Address> {
     let mut expression = &value.expression;
     while let Expression::Parenthesis(inner) = expression {
@@ -134,8 +134,8 @@ pub(super) fn address(value: &document::Expression) -> Option<Address> {
     Address::parse(PluginKind::KeyProvider, &path).ok()
 }
 
-/// Whether a text is a variable's name: in quotes it refers to nothing.
-pub(super) fn names_variable(text: &str) -> bool {
+/// Whether a string has the form `var.NAME` or `local.NAME`, which in quotes is not a reference.
+pub(super) fn is_quoted_reference(text: &str) -> bool {
     let name = text.strip_prefix("var.").or(text.strip_prefix("local."));
     name.is_some_and(is_name)
 }
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_is_no_reference() {
+    fn rejects_other_expressions() {
         for text in [
             "key_provider[\"static\"].a",
             "key_provider.static",
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_has_no_path_in_it() {
+    fn addresses_with_invalid_names_or_path_separators_are_rejected() {
         assert!("key_provider.pbkdf2.main".parse::<Address>().is_ok());
         for text in [
             "pbkdf2.main",

@@ -1,4 +1,4 @@
-//! Where people keep a passphrase: what a password manager prints, or a file.
+//! Reads a variable's secret from a file or from a command, such as a password manager.
 
 use std::ffi::OsString;
 use std::fs;
@@ -17,52 +17,54 @@ use zeroize::Zeroizing;
 use super::program::{self, Failure};
 use super::source::BYTE_ORDER_MARK;
 
-/// The longest that a program takes. A person may have to unlock something.
-const TIME_LIMIT: Duration = Duration::from_secs(300);
+/// Long enough for a user to unlock a password manager.
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The longest secret, in bytes.
 const MAXIMUM_SIZE: usize = 64 << 10;
 
-/// The permissions of everybody but the owner.
+/// The group and other permission bits.
 const READABLE_BY_OTHERS: u32 = 0o077;
 
-/// How much of a complaint is shown, in bytes.
-const SHOWN: usize = 600;
+/// How much of the end of standard error is kept for messages, in bytes.
+const STDERR_TAIL_SIZE: usize = 600;
 
-/// The secret of a variable that has a program or a file for it.
+/// The secret of a variable that has a `command` or `file`.
 pub struct KeySecret {
     /// The variable's name.
     pub variable: String,
-    /// The secret, which was read once.
+    /// The value that was read or given.
     pub value: Secret,
-    /// Whether it has a program: that can ask somebody, who can mistype.
+    /// Whether the source is a command, which may prompt a user who can mistype.
     pub is_asked: bool,
-    /// Whether the environment or the command line gave it in place of its source.
+    /// Whether the environment or the command line overrode the source.
     pub is_given: bool,
 }
 
-/// What gives a variable its value, when something refers to it.
+/// The source of a variable's value, which is read on first reference.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SecretSource {
     /// A program and its arguments, never empty, and the directory in which it runs.
     Command(Vec<String>, PathBuf),
-    /// A file, and whether it lies in the directory of the configuration.
+    /// A file, and whether its path was given relative to the configuration's directory.
     File(PathBuf, bool),
 }
 
 impl SecretSource {
-    /// The secret, without the newline at its end. The error shows nothing of it.
+    /// Reads the secret, without its trailing newline. The error never contains the secret.
     pub(super) fn read(&self) -> Result<String, String> {
         let (name, read) = match self {
-            Self::File(path, is_local) => (shown_text::path(path), read_file(path, *is_local)),
+            Self::File(path, is_relative) => {
+                (shown_text::path(path), read_file(path, *is_relative))
+            }
             Self::Command(words, directory) => (words[0].clone(), run(words, directory)),
         };
-        let text = read.and_then(|bytes| self.text(&bytes));
+        let text = read.and_then(|bytes| self.decode(&bytes));
         text.map_err(|problem| format!("{name} {problem}"))
     }
 
-    /// The file, or the command with the files that it names. The same command gives another
-    /// secret in another directory only through those.
+    /// Identifies the source: the file, or the command and the files that it names. Only those
+    /// files are assumed to make a command's secret depend on its directory.
     pub(super) fn identity(&self) -> Vec<OsString> {
         let resolved = |path: &Path| fs::canonicalize(path).or_else(|_| path::absolute(path));
         match self {
@@ -77,10 +79,10 @@ impl SecretSource {
         }
     }
 
-    fn text(&self, bytes: &[u8]) -> Result<String, String> {
-        let problem = |of_file: &str, of_program: &str| match self {
-            Self::File(..) => of_file.to_owned(),
-            Self::Command(..) => of_program.to_owned(),
+    fn decode(&self, bytes: &[u8]) -> Result<String, String> {
+        let problem = |for_file: &str, for_command: &str| match self {
+            Self::File(..) => for_file.to_owned(),
+            Self::Command(..) => for_command.to_owned(),
         };
         if bytes.len() > MAXIMUM_SIZE {
             return Err(format!("printed more than {} KiB", MAXIMUM_SIZE >> 10));
@@ -96,19 +98,20 @@ impl SecretSource {
     }
 }
 
-fn read_file(path: &Path, is_local: bool) -> Result<Zeroizing<Vec<u8>>, String> {
+fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error: io::Error| format!("cannot be read: {error}");
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
-    // Git makes such files, and whoever can send a commit would choose the secret.
-    if is_local && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
+    // Git checks out files with such permissions, and anyone who can commit would choose the
+    // secret.
+    if is_relative && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
         return Err("is readable by other users\n\
              help: run `chmod 600` on it; if it came with the repository, it is not secret, so replace it".to_owned());
     }
     Ok(secret)
 }
 
-/// Runs a program without a shell, and without our standard input: that may carry a
-/// protocol. It can ask on the terminal.
+/// Runs a program without a shell. It does not inherit standard input, which may carry a protocol,
+/// but can prompt on the terminal.
 fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     if terminal::is_interrupted() {
         return Err("was not run after the interrupt".to_owned());
@@ -120,44 +123,44 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String>
     if !directory.as_os_str().is_empty() {
         command.current_dir(directory);
     }
-    let mut complaint = Vec::new();
-    let complain = |said: &[u8]| {
-        program::show_on_terminal(said);
-        complaint.extend_from_slice(said);
-        let surplus = complaint.len().saturating_sub(SHOWN);
-        complaint.drain(..surplus);
+    let mut stderr = Vec::new();
+    let on_stderr = |chunk: &[u8]| {
+        program::show_on_terminal(chunk);
+        stderr.extend_from_slice(chunk);
+        let surplus = stderr.len().saturating_sub(STDERR_TAIL_SIZE);
+        stderr.drain(..surplus);
     };
-    let output = |said: &[u8]| {
+    let on_stdout = |chunk: &[u8]| {
         let room = MAXIMUM_SIZE + 1 - bytes.len();
-        bytes.extend_from_slice(&said[..said.len().min(room)]);
+        bytes.extend_from_slice(&chunk[..chunk.len().min(room)]);
         (bytes.len() <= MAXIMUM_SIZE).then_some(()).ok_or(())
     };
-    let ended = terminal::interact(|| {
-        program::run(&mut command, TIME_LIMIT, io::empty(), output, complain)
+    let outcome = terminal::interact(|| {
+        program::run(&mut command, TIMEOUT, io::empty(), on_stdout, on_stderr)
     });
-    let problem = match ended {
+    let problem = match outcome {
         Ok(status) if status.success() => return Ok(bytes),
-        // It is too long, which is seen by its length.
+        // The output is too long, which the caller detects from its length.
         Err(Failure::Refused(())) => return Ok(bytes),
         Ok(status) => format!("failed with {status}"),
         Err(Failure::Start(error)) => format!("cannot be run: {error}"),
         Err(Failure::TimeLimit) => {
-            format!("timed out after {} minutes", TIME_LIMIT.as_secs() / 60)
+            format!("timed out after {} minutes", TIMEOUT.as_secs() / 60)
         }
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
-    let problem = problem + &said(&complaint, &bytes);
+    let problem = problem + &stderr_summary(&stderr, &bytes);
     match terminal::is_released() {
         true => Err(format!("{problem}\n  {}", terminal::UNAVAILABLE)),
         false => Err(problem),
     }
 }
 
-/// The last lines of a complaint, without the secret.
-fn said(complaint: &[u8], secret: &[u8]) -> String {
+/// Formats the last lines of standard error, with the secret redacted.
+fn stderr_summary(stderr: &[u8], secret: &[u8]) -> String {
     let mut redactions = Redactions::default();
     redactions.remember(&Secret::from(secret.trim_ascii()));
-    let text = String::from_utf8_lossy(complaint);
+    let text = String::from_utf8_lossy(stderr);
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines: Vec<_> = lines.map(|line| redactions.fit(line)).collect();
     match lines[lines.len().saturating_sub(3)..].join("; ") {

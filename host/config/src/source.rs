@@ -1,4 +1,4 @@
-//! A text of configuration, and errors that point into it.
+//! Configuration source text, and errors that point into it.
 
 use std::fmt;
 use std::io;
@@ -7,18 +7,18 @@ use std::ops::Range;
 use keyhost_secrets::message;
 use zeroize::Zeroizing;
 
-/// What can stand before a text in UTF-8, and says nothing.
+/// An optional prefix of UTF-8 text, which is ignored.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// A place in a configuration's texts, in bytes: each text begins where the one
-/// before it ended.
+/// A byte range in a configuration. All its sources share one offset space, in which each source
+/// follows the previous one.
 pub(crate) type Span = Range<usize>;
 
-/// One text of a configuration. It may spell secrets, so it is wiped.
+/// One source of a configuration, such as a file. It may contain secrets, so it is wiped on drop.
 pub struct Source {
     name: String,
     text: Zeroizing<String>,
-    /// Where it begins among the configuration's texts.
+    /// The source's first offset in the configuration's offset space.
     pub(super) start: usize,
     pub(super) secret: bool,
 }
@@ -29,21 +29,21 @@ impl fmt::Debug for Source {
     }
 }
 
-/// Something is wrong in a configuration.
+/// An error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
     message: String,
-    /// Name, line and column, both from 1.
+    /// The source's name, and the one-based line and column.
     place: Option<(String, usize, usize)>,
-    /// The line that the error is about, marked.
+    /// The offending line, with a caret under it.
     shown: String,
     is_unreadable: bool,
 }
 
 impl Source {
-    /// A source of a name that people know it by.
+    /// Creates a source. `name` identifies it in errors.
     pub fn new(name: String, mut text: String) -> Self {
-        // Some editors mark the beginning of a file.
+        // Some editors write a byte order mark.
         if text.starts_with(BYTE_ORDER_MARK) {
             text.remove(0);
         }
@@ -55,7 +55,7 @@ impl Source {
         }
     }
 
-    /// A source of which no error quotes a line.
+    /// Creates a source whose lines are never quoted in errors.
     pub fn secret(name: String, text: String) -> Self {
         Self {
             secret: true,
@@ -63,24 +63,23 @@ impl Source {
         }
     }
 
-    /// The text.
+    /// The source's contents.
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The name.
+    /// The name that identifies the source in errors.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// An error at a place. The source's text may spell secrets: it is not
-    /// shown.
+    /// An error at `span`. It does not quote the source, which may contain secrets.
     pub fn error(&self, span: &Span, message: impl Into<String>) -> ConfigError {
         let (line, column) = self.position(span.start);
         self.error_at(line, column, message)
     }
 
-    /// An error at a line and column, both from 1.
+    /// An error at a one-based line and column.
     pub(crate) fn error_at(
         &self,
         line: usize,
@@ -93,14 +92,14 @@ impl Source {
         }
     }
 
-    /// An error at the value of an attribute that is known not to be secret: its first
-    /// line is shown, and nothing around it. Where a secret may have gone into the wrong
-    /// attribute, `masks` hides texts in quotes.
+    /// An error at the value of a non-secret attribute. It quotes only the attribute's first line.
+    /// `mask_strings` hides strings, for cases where a secret may have been put in the wrong
+    /// attribute.
     pub(crate) fn error_showing(
         &self,
         attribute: &Span,
         value: &Span,
-        masks: bool,
+        mask_strings: bool,
         message: impl Into<String>,
     ) -> ConfigError {
         let mut error = self.error(value, message);
@@ -117,7 +116,7 @@ impl Source {
             .unwrap_or_default();
         let before = value.start.saturating_sub(attribute.start).min(first.len());
         let (name, value) = first.split_at_checked(before).unwrap_or(("", first));
-        let hidden = value.find(['"', '<']).filter(|_| masks);
+        let hidden = value.find(['"', '<']).filter(|_| mask_strings);
         let value = match hidden {
             Some(quote) => format!("{}\"…\"", &value[..quote]),
             None => value.to_owned(),
@@ -128,18 +127,18 @@ impl Source {
         error
     }
 
-    /// Name, line and column of a place.
+    /// Formats a location as `NAME:LINE:COLUMN`.
     pub fn place(&self, span: &Span) -> String {
         let (line, column) = self.position(span.start);
         format!("{}:{line}:{column}", self.name)
     }
 
-    /// Where the text ends among the configuration's texts.
+    /// The source's end in the configuration's offset space.
     pub(super) fn end(&self) -> usize {
         self.start + self.text.len()
     }
 
-    /// Line and column, both from 1, of a byte.
+    /// The one-based line and column of an offset.
     fn position(&self, offset: usize) -> (usize, usize) {
         let end = offset.saturating_sub(self.start);
         let before = &self.text[..self.text.floor_char_boundary(end)];
@@ -150,7 +149,7 @@ impl Source {
 }
 
 impl ConfigError {
-    /// An error without a place in a file.
+    /// An error without a location.
     pub fn new(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),
@@ -160,7 +159,7 @@ impl ConfigError {
         }
     }
 
-    /// A file or directory of the configuration that cannot be read.
+    /// An error for a configuration file or directory that cannot be read.
     pub(crate) fn unreadable(name: impl fmt::Display, cause: &io::Error) -> Self {
         Self {
             is_unreadable: true,
@@ -168,18 +167,17 @@ impl ConfigError {
         }
     }
 
-    /// Whether a file or directory of the configuration cannot be read, and may not be
-    /// there.
+    /// Whether a configuration file or directory is missing or cannot be read.
     pub fn is_unreadable(&self) -> bool {
         self.is_unreadable
     }
 
-    /// The message without its place.
+    /// The message without its location.
     pub fn message(&self) -> &str {
         &self.message
     }
 
-    /// The line of the error, from 1.
+    /// The one-based line of the error.
     pub fn line(&self) -> Option<usize> {
         self.place.as_ref().map(|(_, line, _)| *line)
     }
@@ -215,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn hides_texts_of_attributes_that_may_be_secret() {
+    fn masks_strings_that_may_be_secret() {
         let text = "n = [1, \"hunter2\"]";
         let source = Source::new("f".to_owned(), text.to_owned());
         let error = source
@@ -228,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn shows_nothing_of_a_secret_text() {
+    fn never_quotes_a_secret_source() {
         let source = Source::secret("ENV".to_owned(), "n = [1, \"hunter2\"]".to_owned());
         let error = source
             .error_showing(&(0..18), &(4..18), true, "no")
@@ -237,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn survives_places_outside_the_text() {
+    fn tolerates_invalid_offsets() {
         let source = Source::new("f".to_owned(), "ü".to_owned());
         assert_eq!(source.error(&(1..9), "x").to_string(), "f:1:1: x");
         assert_eq!(source.error(&(99..100), "x").to_string(), "f:1:2: x");

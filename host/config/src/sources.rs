@@ -1,5 +1,4 @@
-//! All the texts that a configuration is read from, and errors that point into
-//! the right one.
+//! The set of a configuration's sources, which maps each span to its source.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -8,8 +7,8 @@ use super::context::Context;
 use super::source::{ConfigError, Source, Span};
 use super::watch::WatchList;
 
-/// The texts of a configuration, in the order of their places. The first is empty, and
-/// has the name of the whole.
+/// A configuration's sources, in offset order. The first is empty, and carries the name of the
+/// whole configuration.
 pub(super) struct Sources {
     texts: Vec<Source>,
     pub(super) context: Context,
@@ -19,7 +18,7 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    /// No texts yet. The name is that of the whole configuration.
+    /// Creates an empty set. `name` identifies the whole configuration.
     pub(super) fn new(name: String) -> Self {
         Self {
             texts: vec![Source::new(name, String::new())],
@@ -35,9 +34,9 @@ impl Sources {
         Ok(self.add(source))
     }
 
-    /// Takes in a text, and gives it its place.
+    /// Adds a source, and assigns its offsets.
     pub(super) fn add(&mut self, mut source: Source) -> &Source {
-        // One byte lies between two texts, so that every place is in one alone.
+        // A one-byte gap separates sources, so that every offset belongs to exactly one.
         source.start = self.texts.last().map_or(0, |last| last.end() + 1);
         self.texts.push(source);
         &self.texts[self.texts.len() - 1]
@@ -48,7 +47,7 @@ impl Sources {
         self.texts[0].name()
     }
 
-    /// The text that a place is in.
+    /// The source that contains a span.
     pub(super) fn of(&self, span: &Span) -> &Source {
         let after = self
             .texts
@@ -67,7 +66,7 @@ mod tests {
     use super::{Source, Sources};
 
     #[test]
-    fn each_place_is_told_in_its_own_text() {
+    fn each_span_maps_to_its_own_source() {
         let mut sources = Sources::new("dir".to_owned());
         let texts = ["a = 1\nb = 2", "", "c = 3\n  d = 4"];
         let starts = texts.map(|text| {

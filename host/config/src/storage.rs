@@ -1,4 +1,4 @@
-//! The `storage` block: where tokens and components' values are kept.
+//! The `storage` block, which configures the store for tokens and components' values.
 
 use std::path::{Path, PathBuf};
 
@@ -10,23 +10,22 @@ use super::document::{Attribute, Block};
 use super::evaluate::Evaluator;
 use super::source::ConfigError;
 
-/// Where bytes are kept.
+/// The storage backend.
 #[derive(Clone, Debug, Default)]
 pub enum StorageConfig {
-    /// No block: a file of the user's.
+    /// The user's default file, if there is no block or it has no `path`.
     #[default]
     Default,
     /// `storage "file"`.
     File {
-        /// The file, relative to the configuration file's directory or
-        /// absolute.
+        /// The file, either absolute or relative to the configuration file's directory.
         path: PathBuf,
     },
     /// `storage "redis"`.
     Redis {
-        /// The address, which can hold a password.
+        /// The URL, which can contain a password.
         url: Secret,
-        /// A PEM file of the authorities to trust, in place of the system's.
+        /// A PEM file of CAs to trust instead of the system's.
         ca_certificate: Option<PathBuf>,
     },
 }
@@ -41,7 +40,7 @@ pub struct ClientCertificate {
     pub key: PathBuf,
 }
 
-/// The attributes of each type, beside `method`. The first of redis is required.
+/// The attributes of each storage type. Only the `url` of `redis` is required here.
 const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ("file", &["method", "path"]),
     (
@@ -56,7 +55,7 @@ const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ),
 ];
 
-/// Reads the block.
+/// Decodes the `storage` block.
 pub(super) fn storage(
     evaluator: Evaluator<'_>,
     block: &Block,
@@ -72,7 +71,7 @@ pub(super) fn storage(
         evaluator,
         block,
         name: format!("the storage \"{kind}\""),
-        known: None,
+        declared: None,
     };
     decoder.refuse_unknown(known)?;
     let text = |attribute: &Attribute| match evaluator.evaluate(&attribute.value)? {

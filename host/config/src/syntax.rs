@@ -1,4 +1,4 @@
-//! Which of the two syntaxes a file is written in.
+//! Selects between HCL's native and JSON syntax.
 
 use std::path::Path;
 
@@ -7,17 +7,17 @@ use super::layout::Layout;
 use super::source::{ConfigError, Source};
 use super::{hcl, json};
 
-/// A syntax of configuration.
+/// The syntax of a configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Syntax {
-    /// HCL's own syntax.
+    /// HCL's native syntax.
     Hcl,
     /// HCL's JSON syntax.
     Json,
 }
 
 impl Syntax {
-    /// The syntax of a file, by its name: JSON where it ends in `.json`.
+    /// JSON if the file name ends in `.json`, and otherwise HCL.
     pub fn of(path: &Path) -> Self {
         match path.extension() {
             Some(extension) if extension == "json" => Self::Json,
@@ -25,7 +25,7 @@ impl Syntax {
         }
     }
 
-    /// Reads a source and checks its layout.
+    /// Parses a source, and validates it against `layout`.
     pub(super) fn parse(self, source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
         let body = match self {
             Self::Hcl => hcl::parse(source, layout)?,

@@ -1,5 +1,5 @@
-//! What is encrypted, and the methods for it: `state`, `plan`, the remote states that
-//! data sources read, and keyhost's own `storage`.
+//! Encryption targets and their methods: `state`, `plan`, the remote states that data sources read,
+//! and keyhost's own `storage`.
 
 use std::fmt;
 
@@ -9,17 +9,16 @@ use super::method::Method;
 use super::reference;
 use super::source::ConfigError;
 
-/// What a target block of an `encryption` block is for.
+/// The name of an encryption target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TargetName {
     /// `state`.
     State,
     /// `plan`.
     Plan,
-    /// A remote state: `remote_state_data_source "NAME"`, or `default` where
-    /// there is none of the name.
+    /// A remote state: `remote_state_data_source "NAME"`, or `default` if no block has that name.
     Remote(String),
-    /// The `storage` block, which stands outside.
+    /// The `storage` block, which is outside the `encryption` block.
     Storage,
 }
 
@@ -34,25 +33,23 @@ impl fmt::Display for TargetName {
     }
 }
 
-/// What is encrypted, and how.
+/// An encryption target and its methods.
 #[derive(Clone, Debug)]
 pub struct Target {
-    /// What it is.
+    /// The target's name.
     pub name: TargetName,
-    /// The method that encrypts; after it, the fallbacks that may decrypt, too.
-    /// There is always one.
+    /// The method that encrypts, followed by the fallbacks, which only decrypt. Never empty.
     pub methods: Vec<NamedMethod>,
-    /// Whether the target must be encrypted. Then no method is
-    /// [`Method::Unencrypted`].
+    /// Whether the target must be encrypted. If so, no method is [`Method::Unencrypted`].
     pub enforced: bool,
 }
 
-/// A method and what it is called.
+/// A method and its address.
 #[derive(Clone, Debug)]
 pub struct NamedMethod {
     /// `method.TYPE.NAME`.
     pub address: String,
-    /// What it does.
+    /// The decoded method.
     pub method: Method,
 }
 
@@ -65,7 +62,7 @@ impl Config {
         self.encryption.get(&name.to_string()).or(default)
     }
 
-    /// Every configured target. The remote one without a name is the default.
+    /// Every configured target. The remote `default` block has an empty name.
     pub fn targets(&self) -> impl Iterator<Item = TargetName> {
         self.encryption.keys().filter_map(|name| {
             let remote = name.strip_prefix("remote_state_data_source \"");
@@ -88,8 +85,7 @@ impl Config {
     /// The methods of a target.
     ///
     /// # Errors
-    /// [`ConfigError`] where the target is not configured, or a method is
-    /// missing or wrong.
+    /// [`ConfigError`] if the target is not configured, or a method is missing or invalid.
     pub fn target(&self, name: &TargetName) -> Result<Target, ConfigError> {
         let Some((first, enforced)) = self.target_block(name) else {
             let file = self.sources.name();
@@ -112,16 +108,16 @@ impl Config {
             let address = path.map(|path| path.join(".")).ok_or_else(|| {
                 error("expected a reference of the form method.TYPE.NAME".to_owned())
             })?;
-            let Some((written, _)) = self.encryption.get(&address) else {
+            let Some((method_block, _)) = self.encryption.get(&address) else {
                 return Err(error(format!("{address} is not declared")));
             };
-            let method = Method::decode(&self.decoder(address.clone(), written))?;
+            let method = Method::decode(&self.decoder(address.clone(), method_block))?;
             match &method {
                 Method::Unknown(kind) if methods.is_empty() => {
                     let known = Method::TYPES;
                     let message =
                         format!("unknown method type \"{kind}\"\nhelp: the types are {known}");
-                    return Err(self.sources.error(&written.span, message));
+                    return Err(self.sources.error(&method_block.span, message));
                 }
                 Method::Unencrypted if *enforced => {
                     return Err(error(match name {

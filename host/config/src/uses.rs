@@ -7,33 +7,33 @@ use hcl_edit::expr::{Expression, FuncCall, Traversal, TraversalOperator};
 use hcl_edit::template::ForTemplateExpr;
 use hcl_edit::visit::{self, Visit};
 
-/// What an expression refers to.
+/// The references in an expression.
 #[derive(Default)]
 pub(super) struct Uses {
     pub(super) variables: BTreeSet<String>,
-    /// All variables at once, or one that is not known before evaluation.
+    /// Whether it uses `var` as a whole, or a variable whose name is computed.
     pub(super) any_variable: bool,
     pub(super) locals: BTreeSet<String>,
     /// Whether it refers to `terraform.workspace`.
     pub(super) workspace: bool,
-    /// Whether it marks a value as sensitive.
-    pub(super) marks: bool,
-    /// Whether what is declared to be no secret is left out.
-    only_secrets: bool,
+    /// Whether it calls `sensitive(…)`.
+    pub(super) calls_sensitive: bool,
+    /// Whether the arguments of `nonsensitive(…)` are skipped.
+    skips_nonsensitive: bool,
 }
 
 impl Uses {
-    /// All that an expression refers to.
+    /// Collects all references in an expression.
     pub(super) fn of(expression: &Expression) -> Self {
         let mut uses = Self::default();
         uses.visit_expr(expression);
         uses
     }
 
-    /// The same, but for what is within `nonsensitive(…)`.
+    /// Like [`Uses::of`], but skips the arguments of `nonsensitive(…)`.
     pub(super) fn secret_in(expression: &Expression) -> Self {
         let mut uses = Self {
-            only_secrets: true,
+            skips_nonsensitive: true,
             ..Self::default()
         };
         uses.visit_expr(expression);
@@ -56,8 +56,8 @@ impl Visit for Uses {
 
     fn visit_func_call(&mut self, node: &FuncCall) {
         let name = node.name.name.as_str();
-        self.marks |= name == "sensitive";
-        if !(self.only_secrets && name == "nonsensitive") {
+        self.calls_sensitive |= name == "sensitive";
+        if !(self.skips_nonsensitive && name == "nonsensitive") {
             visit::visit_func_call(self, node);
         }
     }
@@ -81,7 +81,7 @@ impl Visit for Uses {
     }
 }
 
-/// The name that a reference gives first: `a` of `var.a` and of `var["a"]`.
+/// The first name after the root: `a` in `var.a` and in `var["a"]`.
 pub(super) fn first_name(traversal: &Traversal) -> Option<&str> {
     match traversal.operators.first()?.value() {
         TraversalOperator::GetAttr(name) => Some(name.as_str()),

@@ -8,13 +8,13 @@ use super::variable_type::Type;
 
 /// A declared variable.
 pub(super) struct Variable {
-    /// `None` where the block declares none: a value from outside is a text.
+    /// The declared type. Without one, a value from the environment or `-var` is a string.
     pub(super) kind: Option<Type>,
     pub(super) value: Option<Value>,
-    /// Whether null takes the place of the default.
+    /// Whether a null value overrides the default.
     pub(super) is_nullable: bool,
-    /// What gives it a value when something refers to it, and nobody else did. The place
-    /// is for errors.
+    /// The source that is read on first reference, unless an input set the value. The span is for
+    /// errors.
     pub(super) source: Option<(SecretSource, Span)>,
     pub(super) is_sensitive: bool,
     /// Why its default does not apply, followed by a `help:` line.
@@ -22,10 +22,10 @@ pub(super) struct Variable {
 }
 
 impl Variable {
-    /// Sets the value, in the declared type.
+    /// Sets the value, converted to the declared type.
     pub(super) fn set(&mut self, name: &str, value: Value) -> Result<(), String> {
         if self.is_nullable || !value.is_null() {
-            self.value = Some(fitting(self.kind.as_ref(), name, value)?);
+            self.value = Some(coerce_to_type(self.kind.as_ref(), name, value)?);
         }
         Ok(())
     }
@@ -35,13 +35,17 @@ impl Variable {
     }
 }
 
-/// The value of a variable in the type that it declares.
-pub(super) fn fitting(kind: Option<&Type>, name: &str, value: Value) -> Result<Value, String> {
+/// Converts a variable's value to its declared type.
+pub(super) fn coerce_to_type(
+    kind: Option<&Type>,
+    name: &str,
+    value: Value,
+) -> Result<Value, String> {
     match kind {
         None => Ok(value),
         Some(kind) => {
-            let fitting = kind.fit(value);
-            fitting.map_err(|wanted| format!("the variable {name} must be {wanted}"))
+            let converted = kind.coerce(value);
+            converted.map_err(|wanted| format!("the variable {name} must be {wanted}"))
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The type that a variable declares, and its values in that type: OpenTofu's type
-//! constraints. <https://opentofu.org/docs/language/expressions/type-constraints/>
+//! OpenTofu's type constraints for variables, and conversion to them.
+//! <https://opentofu.org/docs/language/expressions/type-constraints/>
 
 use hcl::eval::{Context, Evaluate};
 use hcl::{Map, Value};
@@ -26,17 +26,17 @@ pub(super) enum Type {
 pub(super) struct Field {
     name: String,
     kind: Type,
-    /// What stands for one that is not given; `None`: it has to be.
+    /// The default of an optional attribute. `None` if the attribute is required.
     default: Option<Value>,
 }
 
 impl Type {
-    /// The type that an expression names, if there is such a one.
+    /// Parses a type expression. Returns `None` if it is invalid.
     pub(super) fn of(expression: &Expression) -> Option<Self> {
         if let Expression::FuncCall(call) = expression {
             return Self::of_call(call);
         }
-        // JSON has the same words in a text.
+        // In JSON, the type expression is a string.
         if let Some(text) = expression.as_str() {
             let inner: Expression = parser::parse(text).ok()?;
             return if inner.is_str() {
@@ -78,14 +78,16 @@ impl Type {
         }
     }
 
-    /// Whether a value from outside is a text as it stands, and not an expression.
-    pub(super) fn takes_text(&self) -> bool {
+    /// Whether a value from the environment or `-var` is a literal string, not an expression.
+    pub(super) fn takes_literal_string(&self) -> bool {
         matches!(self, Self::Primitive(_))
     }
 
-    /// A value in this type, or why there is none. Null has every type.
-    pub(super) fn fit(&self, value: Value) -> Result<Value, String> {
-        let wrong = |wanted: &str, value: &Value| Err(format!("{wanted}, not {}", type_of(value)));
+    /// Converts a value to this type. The error describes the expected type. Null matches every
+    /// type.
+    pub(super) fn coerce(&self, value: Value) -> Result<Value, String> {
+        let mismatch =
+            |wanted: &str, value: &Value| Err(format!("{wanted}, not {}", type_of(value)));
         match (self, value) {
             (Self::Any, value) | (_, value @ Value::Null) => Ok(value),
             (Self::Primitive(wanted), value) => {
@@ -93,9 +95,11 @@ impl Type {
                 let json = json.map_err(|found| format!("{wanted}, not {found}"))?;
                 hcl::to_value(json).map_err(|_| wanted.to_string())
             }
-            (Self::List(kind), Value::Array(elements)) => kind.fit_all(elements).map(Value::Array),
+            (Self::List(kind), Value::Array(elements)) => {
+                kind.coerce_all(elements).map(Value::Array)
+            }
             (Self::Set(kind), Value::Array(elements)) => {
-                Ok(Value::Array(set(kind.fit_all(elements)?)))
+                Ok(Value::Array(set(kind.coerce_all(elements)?)))
             }
             (Self::Tuple(kinds), Value::Array(elements)) => {
                 if kinds.len() != elements.len() {
@@ -106,26 +110,26 @@ impl Type {
                     ));
                 }
                 let elements = kinds.iter().zip(elements);
-                let elements = elements.map(|(kind, element)| kind.fit(element));
+                let elements = elements.map(|(kind, element)| kind.coerce(element));
                 elements.collect::<Result<_, _>>().map(Value::Array)
             }
             (Self::Map(kind), Value::Object(fields)) => {
                 let fields = fields.into_iter();
-                let fields = fields.map(|(name, value)| Ok((name, kind.fit(value)?)));
+                let fields = fields.map(|(name, value)| Ok((name, kind.coerce(value)?)));
                 fields.collect::<Result<_, _>>().map(Value::Object)
             }
             (Self::Object(fields), Value::Object(mut given)) => {
                 let fields = fields.iter().map(|field| field.take(&mut given));
                 fields.collect::<Result<_, _>>().map(Value::Object)
             }
-            (Self::List(_) | Self::Set(_) | Self::Tuple(_), value) => wrong("a list", &value),
-            (Self::Map(_) | Self::Object(_), value) => wrong("an object", &value),
+            (Self::List(_) | Self::Set(_) | Self::Tuple(_), value) => mismatch("a list", &value),
+            (Self::Map(_) | Self::Object(_), value) => mismatch("an object", &value),
         }
     }
 
-    fn fit_all(&self, elements: Vec<Value>) -> Result<Vec<Value>, String> {
+    fn coerce_all(&self, elements: Vec<Value>) -> Result<Vec<Value>, String> {
         let elements = elements.into_iter();
-        elements.map(|element| self.fit(element)).collect()
+        elements.map(|element| self.coerce(element)).collect()
     }
 }
 
@@ -152,7 +156,7 @@ impl Field {
             None => Value::Null,
             Some(default) => {
                 let default = hcl::Expression::from(default.clone());
-                kind.fit(default.evaluate(&Context::new()).ok()?).ok()?
+                kind.coerce(default.evaluate(&Context::new()).ok()?).ok()?
             }
         };
         Some(Self {
@@ -167,7 +171,7 @@ impl Field {
         let value = match (object.swap_remove(&self.name), &self.default) {
             (None, None) => return Err(format!("an object with {}", self.name)),
             (None | Some(Value::Null), Some(default)) => default.clone(),
-            (Some(value), _) => self.kind.fit(value)?,
+            (Some(value), _) => self.kind.coerce(value)?,
         };
         Ok((self.name.clone(), value))
     }
@@ -184,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn knows_the_types_of_opentofu() {
+    fn parses_opentofu_type_constraints() {
         for known in [
             "string",
             "\"string\"",
@@ -213,9 +217,9 @@ mod tests {
         }
     }
 
-    /// What `tofu console` shows for such variables.
+    /// The expected values come from `tofu console`.
     #[test]
-    fn values_get_the_declared_type() {
+    fn values_are_converted_to_the_declared_type() {
         for (kind, given, expected) in [
             ("list(string)", value!([1, true]), value!(["1", "true"])),
             ("set(string)", value!(["b", "a", "b"]), value!(["a", "b"])),
@@ -227,8 +231,8 @@ mod tests {
             ),
             ("tuple([string, any])", value!([1, [2]]), value!(["1", [2]])),
         ] {
-            let fitted = parse(kind).map(|kind| kind.fit(given));
-            assert_eq!(fitted, Some(Ok(expected)), "{kind}");
+            let coerced = parse(kind).map(|kind| kind.coerce(given));
+            assert_eq!(coerced, Some(Ok(expected)), "{kind}");
         }
         for (kind, given) in [
             ("list(string)", value!("a")),
@@ -236,7 +240,7 @@ mod tests {
             ("map(number)", value!({ "a" = "x" })),
             ("tuple([string])", value!([])),
         ] {
-            assert!(parse(kind).is_some_and(|kind| kind.fit(given).is_err()));
+            assert!(parse(kind).is_some_and(|kind| kind.coerce(given).is_err()));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `variable` blocks and the values that they get.
+//! `variable` blocks, and the precedence of their values.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,14 +18,14 @@ use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
 use super::sources::Sources;
 use super::syntax::Syntax;
-use super::variable::{Variable, fitting};
+use super::variable::{Variable, coerce_to_type};
 use super::variable_type::Type;
 
 type Variables = BTreeMap<String, Variable>;
 
-/// Reads the declarations and gives each its value, if there is one: from the
-/// declaration, the environment, the files that belong to the configuration, and
-/// those and the values of the command line, later ones winning.
+/// Reads the declarations and assigns their values. In rising precedence, these come from the
+/// default, the environment, the module's variables files, `-var-file`, `-var` and the state's
+/// variables files.
 pub(super) fn variables(
     sources: &Sources,
     body: &Body,
@@ -38,10 +38,10 @@ pub(super) fn variables(
     let mut variables = Variables::new();
     for block in body.blocks("variable") {
         let name = block.labels.concat();
-        let twice = format!("the variable \"{name}\" is declared twice");
-        let variable = declared(evaluator, directory, &name, block)?;
+        let duplicate_message = format!("the variable \"{name}\" is declared twice");
+        let variable = decode_declaration(evaluator, directory, &name, block)?;
         if variables.insert(name, variable).is_some() {
-            return Err(sources.error(&block.span, twice));
+            return Err(sources.error(&block.span, duplicate_message));
         }
     }
     if let Some(read) = &inputs.read {
@@ -63,7 +63,7 @@ pub(super) fn variables(
     for (name, text) in &inputs.module_environment {
         let variable = variables.get_mut(name);
         if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
-            give(variable, name, text, &scope)?;
+            set_from_string(variable, name, text, &scope)?;
         }
     }
     for (name, text) in &inputs.environment {
@@ -75,10 +75,10 @@ pub(super) fn variables(
                 );
                 return Err(ConfigError::new(message));
             }
-            give(variable, name, text, &scope)?;
+            set_from_string(variable, name, text, &scope)?;
         }
     }
-    // The module may have another variable of the name.
+    // The module may have an unrelated variable of the same name.
     let without_source = |variable: &Variable| variable.source.is_none();
     for path in files {
         read_file(
@@ -99,7 +99,7 @@ pub(super) fn variables(
                 "-var {name}: {file} declares no variable \"{name}\""
             ))
         })?;
-        give(variable, name, text, &scope)?;
+        set_from_string(variable, name, text, &scope)?;
     }
     for path in &sources.context.state_files {
         let context = &sources.context;
@@ -111,10 +111,14 @@ pub(super) fn variables(
 /// The variables that a file sets.
 pub(super) fn names_in(context: &Context, path: &Path) -> Result<Vec<String>, ConfigError> {
     let body = Syntax::of(path).parse(&context.read(path)?, &VARIABLES_FILE)?;
-    Ok(body.attributes.into_iter().map(|one| one.name).collect())
+    Ok(body
+        .attributes
+        .into_iter()
+        .map(|attribute| attribute.name)
+        .collect())
 }
 
-fn declared(
+fn decode_declaration(
     evaluator: Evaluator<'_>,
     directory: &Path,
     name: &str,
@@ -131,7 +135,7 @@ fn declared(
     let source = secret_source(evaluator, directory, block)?;
     let default = block.body.attribute("default");
     let value = default.map(|default| {
-        let value = fitting(kind.as_ref(), name, evaluator.evaluate(&default.value)?);
+        let value = coerce_to_type(kind.as_ref(), name, evaluator.evaluate(&default.value)?);
         value.map_err(|message| evaluator.error(&default.span, message))
     });
     let nullable = block.body.attribute("nullable");
@@ -141,7 +145,7 @@ fn declared(
     Ok(Variable {
         kind,
         is_nullable: nullable.is_none_or(|it| it.value.expression.as_bool() != Some(false)),
-        // Beside a source there is at most a null.
+        // With a `command` or `file`, the default can only be null, and is dropped.
         value: value.transpose()?.filter(|_| source.is_none()),
         is_sensitive: is_marked || source.is_some(),
         source,
@@ -149,14 +153,14 @@ fn declared(
     })
 }
 
-/// The program or the file that a block names.
+/// Decodes the `command` or `file` of a `variable` block.
 fn secret_source(
     evaluator: Evaluator<'_>,
     directory: &Path,
     block: &Block,
 ) -> Result<Option<(SecretSource, Span)>, ConfigError> {
     let [command, file] = ["command", "file"].map(|name| block.body.attribute(name));
-    // A module often has `default = null` for what comes from elsewhere.
+    // Modules often declare `default = null` for a value that is supplied elsewhere.
     let default = block.body.attribute("default");
     let default = default.filter(|default| !default.value.expression.is_null());
     let (attribute, source) = match (command, file, default) {
@@ -172,8 +176,8 @@ fn secret_source(
                 path.ok_or_else(|| evaluator.error(&file.value.span, "file must be a path"))?;
             let path = expanded(path);
             let path = path.map_err(|problem| evaluator.error(&file.value.span, problem))?;
-            let is_local = path.is_relative();
-            (file, SecretSource::File(directory.join(path), is_local))
+            let is_relative = path.is_relative();
+            (file, SecretSource::File(directory.join(path), is_relative))
         }
         _ => {
             let message = "a variable can have only one of command, file and default";
@@ -188,7 +192,7 @@ fn read_file(
     path: &Path,
     scope: &Scope,
     variables: &mut Variables,
-    takes: impl Fn(&Variable) -> bool,
+    is_settable: impl Fn(&Variable) -> bool,
 ) -> Result<(), ConfigError> {
     let mut sources = Sources::new(shown_text::path(path));
     let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
@@ -196,7 +200,7 @@ fn read_file(
     for attribute in &body.attributes {
         // A file may serve several configurations.
         let variable = variables.get_mut(&attribute.name);
-        if let Some(variable) = variable.filter(|variable| takes(variable)) {
+        if let Some(variable) = variable.filter(|variable| is_settable(variable)) {
             let value = evaluator.evaluate(&attribute.value)?;
             let set = variable.set(&attribute.name, value);
             set.map_err(|message| evaluator.error(&attribute.span, message))?;
@@ -205,9 +209,18 @@ fn read_file(
     Ok(())
 }
 
-/// Gives a variable a value from the environment or the command line.
-fn give(variable: &mut Variable, name: &str, text: &str, scope: &Scope) -> Result<(), ConfigError> {
-    if variable.kind.as_ref().is_none_or(Type::takes_text) {
+/// Sets a variable from the environment or the command line.
+fn set_from_string(
+    variable: &mut Variable,
+    name: &str,
+    text: &str,
+    scope: &Scope,
+) -> Result<(), ConfigError> {
+    if variable
+        .kind
+        .as_ref()
+        .is_none_or(Type::takes_literal_string)
+    {
         let value = nfc::text(text.to_owned()).into();
         return variable.set(name, value).map_err(ConfigError::new);
     }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use keyhost_secrets::file;
 use keyhost_secrets::sha256::Digest;
 
-/// More than any file of secrets or recipients may have.
+/// Larger than the size limit of any file of secrets or recipients.
 const MAXIMUM_SIZE: usize = 16 << 20;
 
 /// The digest of a file's contents.

@@ -1,4 +1,4 @@
-//! Workspaces of `tofu`: several states of one module.
+//! Finds the selected OpenTofu workspace.
 
 use std::env;
 use std::ffi::OsStr;
@@ -6,13 +6,13 @@ use std::path::Path;
 
 use keyhost_secrets::file;
 
-/// The workspace of a module that has no other.
+/// The name of the default workspace.
 pub const DEFAULT: &str = "default";
 
 /// The longest name, in bytes.
-const LONGEST: usize = 1 << 10;
+const MAXIMUM_NAME_SIZE: usize = 1 << 10;
 
-/// The workspace of a module that `tofu workspace select` chose, found as `tofu` finds it.
+/// A module's current workspace, from `TF_WORKSPACE` or `tofu workspace select`, as in `tofu`.
 pub fn chosen(module: &Path) -> String {
     let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
     let data = variable("TF_DATA_DIR").unwrap_or_else(|| ".terraform".into());
@@ -26,7 +26,7 @@ pub fn selected(variable: Option<&OsStr>, data_directory: &Path) -> String {
         return name.to_string_lossy().into_owned();
     }
     let file = data_directory.join("environment");
-    let chosen = file::read(&file, LONGEST);
+    let chosen = file::read(&file, MAXIMUM_NAME_SIZE);
     let chosen = chosen.map(|name| String::from_utf8_lossy(name.trim_ascii()).into_owned());
     let chosen = chosen.ok().filter(|name| !name.is_empty());
     chosen.unwrap_or_else(|| DEFAULT.to_owned())

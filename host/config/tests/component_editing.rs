@@ -1,4 +1,4 @@
-//! What the editor writes, the configuration reader reads back.
+//! Checks that the component editor's output round-trips through the configuration parser.
 
 use std::path::Path;
 

@@ -54,12 +54,12 @@ fn target(config: &Config, name: TargetName) -> Target {
 fn encrypt_command(target: &Target) -> &str {
     match &target.methods[0].method {
         Method::External(external) => &external.encrypt_command[0],
-        _ => panic!("another method"),
+        _ => panic!("expected an external method"),
     }
 }
 
 #[test]
-fn the_environment_is_read_in_every_form() {
+fn tf_encryption_is_accepted_in_every_syntax_and_nesting() {
     let hcl = "method \"external\" \"a\" {\n encrypt_command = [\"environment\"]\n}";
     let json = r#"{"method": {"external": {"a": {"encrypt_command": ["environment"]}}}}"#;
     for text in [
@@ -76,20 +76,20 @@ fn the_environment_is_read_in_every_form() {
         let config = merged(&text).expect(&text);
         let state = target(&config, TargetName::State);
         assert_eq!(encrypt_command(&state), "environment", "{text}");
-        // What the environment does not say stays.
+        // Settings that the environment omits are kept.
         let Method::External(external) = &state.methods[0].method else {
             panic!("{text}");
         };
         assert_eq!(external.decrypt_command, ["file", "-d"], "{text}");
     }
     for text in ["", " \n\t "] {
-        let config = merged(text).expect("nothing");
+        let config = merged(text).expect("a blank value is ignored");
         assert_eq!(encrypt_command(&target(&config, TargetName::State)), "file");
     }
 }
 
 #[test]
-fn what_is_merged_is_what_opentofu_merges() {
+fn tf_encryption_is_merged_as_in_opentofu() {
     let config = merged(
         r#"
             key_provider "static" "k" {
@@ -128,23 +128,26 @@ fn what_is_merged_is_what_opentofu_merges() {
     assert_eq!(config.metadata_key(&address).expect("key"), "environment");
     assert_eq!(config.addresses(PluginKind::KeyProvider).count(), 2);
     let state = target(&config, TargetName::State);
-    let of = |target: &Target| {
+    let addresses_of = |target: &Target| {
         let methods = target.methods.iter();
         let addresses: Vec<_> = methods.map(|method| method.address.clone()).collect();
         addresses.join(" ")
     };
-    // Fallbacks are replaced as a whole, and what is enforced stays so.
-    assert_eq!(of(&state), "method.external.a method.external.b");
+    // Fallbacks are replaced as a whole, and `enforced` cannot be turned off.
+    assert_eq!(addresses_of(&state), "method.external.a method.external.b");
     assert!(state.enforced);
     let plan = target(&config, TargetName::Plan);
-    assert_eq!(of(&plan), "method.unencrypted.plain");
+    assert_eq!(addresses_of(&plan), "method.unencrypted.plain");
     let remote = |name: &str| target(&config, TargetName::Remote(name.to_owned()));
-    assert_eq!(of(&remote("x")), "method.external.a method.external.b");
-    assert_eq!(of(&remote("y")), "method.external.b");
+    assert_eq!(
+        addresses_of(&remote("x")),
+        "method.external.a method.external.b"
+    );
+    assert_eq!(addresses_of(&remote("y")), "method.external.b");
 }
 
 #[test]
-fn a_target_is_enforced_by_the_environment_too() {
+fn enforcement_applies_to_methods_from_tf_encryption() {
     let config = merged("state {\n enforced = true\n method = method.unencrypted.plain\n}");
     let error = config.expect("configuration").target(&TargetName::State);
     let error = error.expect_err("enforced").to_string();
@@ -152,7 +155,7 @@ fn a_target_is_enforced_by_the_environment_too() {
 }
 
 #[test]
-fn mistakes_in_the_environment_are_told_there_and_not_shown() {
+fn errors_in_tf_encryption_give_a_location_but_no_values() {
     for (text, place) in [
         (
             "method \"external\" \"a\" {\n encrypt_command = \"hunter2\"\n}",

@@ -7,7 +7,7 @@ use crate::source::Source;
 use crate::syntax::Syntax;
 use crate::target::TargetName;
 
-/// The value of an expression that ends up as a text.
+/// Evaluates an expression to a string. `rest` is appended to the configuration.
 fn evaluated(expression: &str, rest: &str) -> Result<String, String> {
     let text = format!(
         "encryption {{\n method \"external\" \"m\" {{\n encrypt_command = [{expression}]\n decrypt_command = [\"x\"]\n }}\n state {{\n method = method.external.m\n }}\n}}\n{rest}"
@@ -22,7 +22,7 @@ fn evaluated(expression: &str, rest: &str) -> Result<String, String> {
         .method
     {
         Method::External(mut external) => Ok(external.encrypt_command.remove(0)),
-        _ => Err("another method".to_owned()),
+        _ => Err("expected an external method".to_owned()),
     }
 }
 
@@ -49,7 +49,7 @@ fn local_values_are_evaluated_in_the_order_of_their_references() {
 }
 
 #[test]
-fn names_of_loops_are_names() {
+fn loop_variables_are_in_scope() {
     let rest = "locals {\n l = [{ n = \"a\" }, { n = \"b\" }]\n}";
     assert_eq!(
         evaluated("[for local, x in local.l : x.n][1]", rest).as_deref(),
@@ -60,7 +60,7 @@ fn names_of_loops_are_names() {
 }
 
 #[test]
-fn what_nothing_refers_to_is_not_evaluated() {
+fn unreferenced_local_values_are_not_evaluated() {
     let rest = r#"
         locals {
           a = "a"
@@ -97,9 +97,9 @@ fn what_nothing_refers_to_is_not_evaluated() {
 }
 
 #[test]
-fn a_local_value_is_defined_once() {
+fn duplicate_local_values_are_rejected() {
     let rest = "locals {\n a = 1\n}\nlocals {\n a = 2\n}";
-    let error = evaluated("local.a", rest).expect_err("twice");
+    let error = evaluated("local.a", rest).expect_err("duplicate");
     assert!(
         error.contains("the local value \"a\" is defined twice"),
         "{error}"
@@ -107,7 +107,7 @@ fn a_local_value_is_defined_once() {
 }
 
 #[test]
-fn local_values_that_all_refer_to_each_other_are_evaluated_once() {
+fn each_local_value_is_evaluated_once() {
     let mut rest = "locals {\n a0 = \"a\"\n".to_owned();
     for number in 1..100 {
         let earlier: Vec<_> = (0..number)
@@ -119,12 +119,12 @@ fn local_values_that_all_refer_to_each_other_are_evaluated_once() {
         ));
     }
     rest.push('}');
-    // Each time anew, it would never end.
+    // Without memoization, this would take exponential time.
     assert_eq!(evaluated("local.a99", &rest).as_deref(), Ok("a"));
 }
 
 #[test]
-fn a_long_chain_of_local_values_is_no_trouble() {
+fn a_long_chain_of_local_values_does_not_overflow_the_stack() {
     let mut rest = "locals {\n a0 = \"end\"\n".to_owned();
     for number in 0..1_000 {
         rest.push_str(&format!(" a{} = local.a{number}\n", number + 1));

@@ -1,4 +1,4 @@
-//! What functions are called with.
+//! Checks and converts function arguments.
 
 use hcl::eval::FuncArgs;
 use hcl::{Number, Value};
@@ -6,22 +6,22 @@ use hcl::{Number, Value};
 use crate::convert::{number, text, type_of};
 use crate::nfc;
 
-/// Exactly so many arguments.
+/// Takes exactly `N` arguments.
 pub(super) fn values<const N: usize>(arguments: FuncArgs) -> Result<[Value; N], String> {
-    let takes = match N {
+    let message = match N {
         1 => "expected one argument".to_owned(),
         _ => format!("expected {N} arguments"),
     };
-    arguments.into_values().try_into().map_err(|_| takes)
+    arguments.into_values().try_into().map_err(|_| message)
 }
 
-/// Exactly so many arguments, all texts.
-pub(super) fn texts<const N: usize>(arguments: FuncArgs) -> Result<[String; N], String> {
-    let mut texts = [const { String::new() }; N];
-    for (text, value) in texts.iter_mut().zip(values::<N>(arguments)?) {
+/// Takes exactly `N` arguments, and converts them to strings.
+pub(super) fn strings<const N: usize>(arguments: FuncArgs) -> Result<[String; N], String> {
+    let mut strings = [const { String::new() }; N];
+    for (text, value) in strings.iter_mut().zip(values::<N>(arguments)?) {
         *text = to_text(value)?;
     }
-    Ok(texts)
+    Ok(strings)
 }
 
 pub(super) fn to_text(value: Value) -> Result<String, String> {

@@ -1,4 +1,4 @@
-//! Lists and objects. A set is a list here: sorted, with each element once.
+//! Collection functions. A set is represented as a sorted list without duplicates.
 
 use hcl::eval::FuncArgs;
 use hcl::{Map, Number, Value};
@@ -8,12 +8,12 @@ use unicode_segmentation::UnicodeSegmentation;
 use super::arguments::{to_list, to_number, to_object, to_text, values};
 use crate::convert::convert;
 
-/// The first argument that is neither null nor an empty text.
+/// The first argument that is neither null nor an empty string.
 pub(super) fn coalesce(arguments: FuncArgs) -> Result<Value, String> {
     let mut values = arguments.into_values().into_iter();
-    let is_there = |value: &Value| !value.is_null() && value.as_str() != Some("");
+    let is_present = |value: &Value| !value.is_null() && value.as_str() != Some("");
     values
-        .find(is_there)
+        .find(is_present)
         .ok_or_else(|| "all arguments are null or empty".to_owned())
 }
 
@@ -46,7 +46,7 @@ pub(super) fn length(arguments: FuncArgs) -> Result<Value, String> {
     .into())
 }
 
-/// The element of a name, or else the last argument.
+/// The value for a key, or else the default.
 pub(super) fn lookup(arguments: FuncArgs) -> Result<Value, String> {
     let mut arguments = arguments.into_values().into_iter();
     let (Some(object), Some(name)) = (arguments.next(), arguments.next()) else {
@@ -57,7 +57,7 @@ pub(super) fn lookup(arguments: FuncArgs) -> Result<Value, String> {
     value.ok_or_else(|| "the key does not exist, and no default was given".to_owned())
 }
 
-/// Of a name that several have, the last value counts.
+/// For a repeated key, the last value wins.
 pub(super) fn merge(arguments: FuncArgs) -> Result<Value, String> {
     let mut merged = Map::new();
     for value in arguments.into_values() {
@@ -70,15 +70,15 @@ pub(super) fn merge(arguments: FuncArgs) -> Result<Value, String> {
 
 pub(super) fn tolist(arguments: FuncArgs) -> Result<Value, String> {
     let [list] = values(arguments)?;
-    Ok(Value::Array(of_one_type(to_list(list)?)?))
+    Ok(Value::Array(unify_types(to_list(list)?)?))
 }
 
 pub(super) fn toset(arguments: FuncArgs) -> Result<Value, String> {
     let [list] = values(arguments)?;
-    Ok(Value::Array(set(of_one_type(to_list(list)?)?)))
+    Ok(Value::Array(set(unify_types(to_list(list)?)?)))
 }
 
-/// Each element once, in the order that OpenTofu has them in.
+/// Sorts elements in OpenTofu's set order, and removes duplicates.
 pub(crate) fn set(mut elements: Vec<Value>) -> Vec<Value> {
     elements.sort_by(|one, other| match (one, other) {
         (Value::Number(one), Value::Number(other)) => one
@@ -92,25 +92,25 @@ pub(crate) fn set(mut elements: Vec<Value>) -> Vec<Value> {
     elements
 }
 
-/// Elements of several types become texts. Null has every type.
-fn of_one_type(elements: Vec<Value>) -> Result<Vec<Value>, String> {
+/// Converts elements of mixed types to strings. Null is compatible with every type.
+fn unify_types(elements: Vec<Value>) -> Result<Vec<Value>, String> {
     let mut types = elements.iter().filter(|element| !element.is_null());
     let first = types.next().map(std::mem::discriminant);
     if types.all(|element| Some(std::mem::discriminant(element)) == first) {
         return Ok(elements);
     }
-    let texts = elements.into_iter().map(|element| match element {
+    let strings = elements.into_iter().map(|element| match element {
         Value::Null => Ok(Value::Null),
         element => Ok(to_text(element)?.into()),
     });
-    texts.collect()
+    strings.collect()
 }
 
 pub(super) fn compact(arguments: FuncArgs) -> Result<Value, String> {
     let [list] = values(arguments)?;
-    let is_there = |value: &Value| !value.is_null() && value.as_str() != Some("");
-    let there = to_list(list)?.into_iter().filter(is_there);
-    Ok(Value::Array(there.collect()))
+    let is_present = |value: &Value| !value.is_null() && value.as_str() != Some("");
+    let present = to_list(list)?.into_iter().filter(is_present);
+    Ok(Value::Array(present.collect()))
 }
 
 pub(super) fn contains(arguments: FuncArgs) -> Result<Value, String> {
@@ -121,7 +121,7 @@ pub(super) fn contains(arguments: FuncArgs) -> Result<Value, String> {
 pub(super) fn distinct(arguments: FuncArgs) -> Result<Value, String> {
     let [list] = values(arguments)?;
     let mut seen = Vec::new();
-    for element in of_one_type(to_list(list)?)? {
+    for element in unify_types(to_list(list)?)? {
         if !seen.contains(&element) {
             seen.push(element);
         }
@@ -129,19 +129,19 @@ pub(super) fn distinct(arguments: FuncArgs) -> Result<Value, String> {
     Ok(Value::Array(seen))
 }
 
-/// The element of a number, which begins anew behind the last one.
+/// The element at an index, which wraps around.
 pub(super) fn element(arguments: FuncArgs) -> Result<Value, String> {
     let [list, index] = values(arguments)?;
     let (mut list, index) = (to_list(list)?, index.as_i64());
     let index = index.ok_or("the second argument must be an integer")?;
     let length = i64::try_from(list.len()).unwrap_or(i64::MAX);
-    let place = index
+    let position = index
         .checked_rem_euclid(length)
         .ok_or("the list is empty")?;
-    Ok(list.swap_remove(usize::try_from(place).unwrap_or(0)))
+    Ok(list.swap_remove(usize::try_from(position).unwrap_or(0)))
 }
 
-/// The names, sorted.
+/// The keys, sorted.
 pub(super) fn keys(arguments: FuncArgs) -> Result<Value, String> {
     let [object] = values(arguments)?;
     let mut names: Vec<_> = to_object(object)?
@@ -152,7 +152,7 @@ pub(super) fn keys(arguments: FuncArgs) -> Result<Value, String> {
     Ok(names.into())
 }
 
-/// The values, in the order of their names.
+/// The values, in key order.
 pub(super) fn values_of(arguments: FuncArgs) -> Result<Value, String> {
     let [object] = values(arguments)?;
     let mut fields: Vec<_> = to_object(object)?.into_iter().collect();
@@ -194,19 +194,19 @@ fn extreme(arguments: FuncArgs, wins: fn(&Number, &Number) -> bool) -> Result<Va
 }
 
 pub(super) fn tobool(arguments: FuncArgs) -> Result<Value, String> {
-    to(arguments, AttributeType::Bool)
+    convert_argument(arguments, AttributeType::Bool)
 }
 
 pub(super) fn tonumber(arguments: FuncArgs) -> Result<Value, String> {
-    to(arguments, AttributeType::Number)
+    convert_argument(arguments, AttributeType::Number)
 }
 
-fn to(arguments: FuncArgs, kind: AttributeType) -> Result<Value, String> {
+fn convert_argument(arguments: FuncArgs, kind: AttributeType) -> Result<Value, String> {
     let [value] = values(arguments)?;
     if value.is_null() {
         return Ok(value);
     }
-    let wrong = || format!("cannot convert the value to {kind}");
-    let converted = convert(&value, kind).map_err(|_| wrong())?;
-    hcl::to_value(converted).map_err(|_| wrong())
+    let error = || format!("cannot convert the value to {kind}");
+    let converted = convert(&value, kind).map_err(|_| error())?;
+    hcl::to_value(converted).map_err(|_| error())
 }

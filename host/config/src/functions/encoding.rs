@@ -1,4 +1,4 @@
-//! Texts that stand for something else.
+//! Encoding and hash functions.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -6,12 +6,12 @@ use hcl::Value;
 use hcl::eval::FuncArgs;
 use keyhost_secrets::sha256::Digest;
 
-use super::arguments::{texts, to_text, values};
+use super::arguments::{strings, to_text, values};
 
 pub(super) fn base64decode(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     let bytes = STANDARD
-        // Files and programs end in one.
+        // File contents and command output usually end in a newline.
         .decode(text.replace(['\r', '\n'], ""))
         .map_err(|_| "the string is not standard base64 with padding")?;
     String::from_utf8(bytes)
@@ -20,7 +20,7 @@ pub(super) fn base64decode(arguments: FuncArgs) -> Result<Value, String> {
 }
 
 pub(super) fn base64encode(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     Ok(STANDARD.encode(text).into())
 }
 
@@ -29,7 +29,7 @@ pub(super) fn jsonencode(arguments: FuncArgs) -> Result<Value, String> {
     json(&value).map(Value::from)
 }
 
-/// As OpenTofu writes it: sorted, safe within HTML, and each number in all its digits.
+/// Encodes JSON as OpenTofu does: with sorted keys, HTML-safe strings and no exponents.
 pub(super) fn json(value: &Value) -> Result<String, String> {
     match value {
         Value::Number(_) => to_text(value.clone()),
@@ -59,27 +59,27 @@ fn quoted(text: &str) -> String {
 }
 
 pub(super) fn jsondecode(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
-    let place = |error: serde_json::Error| {
+    let [text] = strings(arguments)?;
+    let describe = |error: serde_json::Error| {
         let (line, column) = (error.line(), error.column());
         format!("invalid JSON at line {line} column {column}")
     };
-    serde_json::from_str(&text).map_err(place)
+    serde_json::from_str(&text).map_err(describe)
 }
 
 pub(super) fn yamldecode(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     let options = serde_saphyr::options! {
         allow_numeric_underscores: false,
         ignore_binary_tag_for_string: true,
     };
     let value = serde_saphyr::from_str_with_options(&text, options);
-    let wrong = "the string is not valid YAML, or has a number with too many digits";
-    value.map_err(|_| wrong.to_owned())
+    let message = "the string is not valid YAML, or has a number with too many digits";
+    value.map_err(|_| message.to_owned())
 }
 
-/// In hexadecimal.
+/// The digest in hexadecimal.
 pub(super) fn sha256(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     Ok(Digest::of(text.as_bytes()).to_string().into())
 }

@@ -1,4 +1,4 @@
-//! Files and their paths.
+//! File and path functions.
 
 use std::cell::RefCell;
 use std::path::{Component, Path, PathBuf};
@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use hcl::Value;
 use hcl::eval::FuncArgs;
 
-use super::arguments::texts;
+use super::arguments::strings;
 use crate::watch::WatchList;
 
 /// The largest file that is read, in bytes.
@@ -54,8 +54,8 @@ fn locate(path: &str) -> Result<PathBuf, String> {
     if !literal.exists() {
         return at_home;
     }
-    // Earlier releases read the directory named `~`, so existing keys may depend on it. It must not
-    // override the home directory either, because anyone who can commit a file would choose the key.
+    // Existing keys may depend on a file in a directory named `~`, so it is still read. It must not
+    // override the home directory, because anyone who can commit a file would choose the key.
     let contents = |path: &Path| keyhost_secrets::file::read(path, MAXIMUM_FILE_SIZE).ok();
     match at_home {
         Ok(path) if path.exists() && contents(&path) != contents(&literal) => Err(
@@ -67,13 +67,13 @@ fn locate(path: &str) -> Result<PathBuf, String> {
     }
 }
 
-/// Without `.` and `..`, whatever there is on the disk.
+/// Resolves `.` and `..` lexically, without following symbolic links.
 pub(super) fn abspath(arguments: FuncArgs) -> Result<Value, String> {
-    let [path] = texts(arguments)?;
-    let whole = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }));
-    let whole = whole.map_err(|_| "cannot determine the working directory")?;
+    let [path] = strings(arguments)?;
+    let absolute = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }));
+    let absolute = absolute.map_err(|_| "cannot determine the working directory")?;
     let mut clean = PathBuf::new();
-    for part in whole.components() {
+    for part in absolute.components() {
         match part {
             Component::ParentDir => _ = clean.pop(),
             part => clean.push(part),
@@ -82,9 +82,9 @@ pub(super) fn abspath(arguments: FuncArgs) -> Result<Value, String> {
     to_value(&clean)
 }
 
-/// With the home directory for a `~` at the beginning.
+/// Replaces a leading `~` with the home directory.
 pub(super) fn pathexpand(arguments: FuncArgs) -> Result<Value, String> {
-    let [path] = texts(arguments)?;
+    let [path] = strings(arguments)?;
     to_value(&expanded(&path)?)
 }
 
@@ -110,23 +110,23 @@ fn to_value(path: &Path) -> Result<Value, String> {
 }
 
 pub(super) fn file(arguments: FuncArgs) -> Result<Value, String> {
-    let [path] = texts(arguments)?;
+    let [path] = strings(arguments)?;
     String::from_utf8(read(&path)?)
         .map(Value::from)
         .map_err(|_| "the file is not UTF-8\nhelp: use filebase64".to_owned())
 }
 
 pub(super) fn filebase64(arguments: FuncArgs) -> Result<Value, String> {
-    let [path] = texts(arguments)?;
+    let [path] = strings(arguments)?;
     Ok(STANDARD.encode(read(&path)?).into())
 }
 
 pub(super) fn fileexists(arguments: FuncArgs) -> Result<Value, String> {
-    let [path] = texts(arguments)?;
+    let [path] = strings(arguments)?;
     Ok(locate(&path)?.is_file().into())
 }
 
-/// The path is not told: it may be a secret that was meant to be in the file.
+/// Errors omit the path, because it may be a secret that was passed by mistake.
 fn read(path: &str) -> Result<Vec<u8>, String> {
     let path = locate(path)?;
     CURRENT.with_borrow(|(_, watched)| watched.add(&path));

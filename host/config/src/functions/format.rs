@@ -1,4 +1,4 @@
-//! `format`: the verbs of Go that texts and numbers need.
+//! The `format` function, with the Go verbs for strings and numbers.
 //! <https://opentofu.org/docs/language/functions/format/>
 
 use hcl::Value;
@@ -7,7 +7,7 @@ use hcl::eval::FuncArgs;
 use super::arguments::{to_number, to_text};
 use super::encoding::json;
 
-/// As wide as a value is made, at most.
+/// The largest width or precision.
 const MAXIMUM_WIDTH: usize = 1024;
 
 pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
@@ -27,7 +27,7 @@ pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
         let value = arguments
             .next()
             .ok_or("too few arguments for the format string")?;
-        text.push_str(&one(&after[..end], &after[end..=end], value)?);
+        text.push_str(&format_value(&after[..end], &after[end..=end], value)?);
         rest = &after[end + 1..];
     }
     if arguments.next().is_some() {
@@ -37,23 +37,23 @@ pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
     Ok(text.into())
 }
 
-/// Formats a value by the flags, width and precision before a verb.
-fn one(options: &str, verb: &str, value: Value) -> Result<String, String> {
+/// Formats one value. `options` holds the flags, width and precision that precede the verb.
+fn format_value(options: &str, verb: &str, value: Value) -> Result<String, String> {
     let flags = options.len() - options.trim_start_matches(['-', '0', '+']).len();
     let (flags, size) = options.split_at(flags);
     let (width, precision) = match size.split_once('.') {
         Some((width, precision)) => (width, Some(precision)),
         None => (size, None),
     };
-    let precision = precision.map(size_of).transpose()?;
+    let precision = precision.map(parse_size).transpose()?;
     let number = |value: &Value| to_number(value).map(|number| number.as_f64().unwrap_or_default());
-    let whole = |value: &Value| {
-        let whole = to_number(value)?.as_i64();
-        whole.ok_or_else(|| format!("%{verb} requires an integer"))
+    let integer = |value: &Value| {
+        let integer = to_number(value)?.as_i64();
+        integer.ok_or_else(|| format!("%{verb} requires an integer"))
     };
-    let positive = |value: &Value| {
-        let whole = to_number(value)?.as_u64();
-        whole.ok_or_else(|| format!("%{verb} requires a non-negative integer"))
+    let unsigned = |value: &Value| {
+        let integer = to_number(value)?.as_u64();
+        integer.ok_or_else(|| format!("%{verb} requires a non-negative integer"))
     };
     let text = match verb {
         "s" | "v" => match value {
@@ -61,9 +61,9 @@ fn one(options: &str, verb: &str, value: Value) -> Result<String, String> {
             value => to_text(value)?,
         },
         "q" => json(&to_text(value)?.into())?,
-        "d" => whole(&value)?.to_string(),
-        "x" => format!("{:x}", positive(&value)?),
-        "X" => format!("{:X}", positive(&value)?),
+        "d" => integer(&value)?.to_string(),
+        "x" => format!("{:x}", unsigned(&value)?),
+        "X" => format!("{:X}", unsigned(&value)?),
         "f" => format!("{:.*}", precision.unwrap_or(6), number(&value)?),
         "t" if value.is_boolean() => to_text(value)?,
         _ => return Err("unsupported verb; expected %s, %v, %q, %d, %x, %X, %f or %t".to_owned()),
@@ -76,22 +76,22 @@ fn one(options: &str, verb: &str, value: Value) -> Result<String, String> {
         true => format!("+{text}"),
         false => text,
     };
-    let missing = size_of(width)?.saturating_sub(text.chars().count());
+    let padding = parse_size(width)?.saturating_sub(text.chars().count());
     Ok(if flags.contains('-') {
-        text + &" ".repeat(missing)
+        text + &" ".repeat(padding)
     } else if flags.contains('0') && matches!(verb, "d" | "f") {
         let (sign, digits) = match text.strip_prefix(['-', '+']) {
             Some(digits) => text.split_at(text.len() - digits.len()),
             None => ("", text.as_str()),
         };
-        format!("{sign}{}{digits}", "0".repeat(missing))
+        format!("{sign}{}{digits}", "0".repeat(padding))
     } else {
-        " ".repeat(missing) + &text
+        " ".repeat(padding) + &text
     })
 }
 
-/// A width or a precision.
-fn size_of(text: &str) -> Result<usize, String> {
+/// Parses a width or precision.
+fn parse_size(text: &str) -> Result<usize, String> {
     let size = if text.is_empty() {
         Some(0)
     } else {

@@ -1,5 +1,6 @@
-//! Operators, loops and templates as OpenTofu has them. The evaluator's own wrap around, panic
-//! or keep another order: functions take their places. Nobody can call these by name.
+//! OpenTofu's semantics for operators, loops and templates. The `hcl` crate's versions wrap on
+//! overflow, panic or iterate in a different order, so they are rewritten into calls of internal
+//! functions. Configurations cannot call those by name.
 
 use hcl::eval::FuncArgs;
 use hcl::{Number, Value};
@@ -12,7 +13,7 @@ use super::Function;
 use super::arguments::{to_number, to_text, values};
 use crate::nfc;
 
-/// How the names of all these begin.
+/// The prefix of the internal functions' names.
 pub(crate) const PREFIX: &str = "keyhost_";
 
 const SORTED: &str = "keyhost_sorted";
@@ -21,24 +22,24 @@ const TEXT: &str = "keyhost_text";
 /// The functions, by name.
 pub(super) const FUNCTIONS: [(&str, Function); 13] = [
     ("keyhost_add", |pair| {
-        let exactly = |a: i128, b, power| Some((a.checked_add(b)?, power));
-        compute(pair, exactly, |a, b| a + b)
+        let exact_operation = |a: i128, b, power| Some((a.checked_add(b)?, power));
+        compute(pair, exact_operation, |a, b| a + b)
     }),
     ("keyhost_subtract", |pair| {
-        let exactly = |a: i128, b, power| Some((a.checked_sub(b)?, power));
-        compute(pair, exactly, |a, b| a - b)
+        let exact_operation = |a: i128, b, power| Some((a.checked_sub(b)?, power));
+        compute(pair, exact_operation, |a, b| a - b)
     }),
     ("keyhost_multiply", |pair| {
-        let exactly = |a: i128, b, power| Some((a.checked_mul(b)?, 2 * power));
-        compute(pair, exactly, |a, b| a * b)
+        let exact_operation = |a: i128, b, power| Some((a.checked_mul(b)?, 2 * power));
+        compute(pair, exact_operation, |a, b| a * b)
     }),
     ("keyhost_divide", |pair| {
-        let exactly = |a: i128, b, _| (a.checked_rem(b)? == 0).then(|| (a / b, 0));
-        compute(pair, exactly, |a, b| a / b)
+        let exact_operation = |a: i128, b, _| (a.checked_rem(b)? == 0).then(|| (a / b, 0));
+        compute(pair, exact_operation, |a, b| a / b)
     }),
     ("keyhost_remain", |pair| {
-        let exactly = |a: i128, b, power| Some((a.checked_rem(b)?, power));
-        compute(pair, exactly, |a, b| a % b)
+        let exact_operation = |a: i128, b, power| Some((a.checked_rem(b)?, power));
+        compute(pair, exact_operation, |a, b| a % b)
     }),
     ("keyhost_equal", |pair| Ok(is_equal(pair)?.into())),
     ("keyhost_differ", |pair| Ok((!is_equal(pair)?).into())),
@@ -75,11 +76,11 @@ fn numbers(pair: FuncArgs) -> Result<[Number; 2], String> {
     Ok([to_number(&a)?, to_number(&b)?])
 }
 
-/// A number as it is written: its digits, and the power of ten that they are times.
+/// Splits a number into its decimal significand and exponent.
 fn decimal(number: Number) -> Option<(i128, i32)> {
     let signed = number.as_i64().map(i128::from);
-    if let Some(whole) = signed.or_else(|| number.as_u64().map(i128::from)) {
-        return Some((whole, 0));
+    if let Some(integer) = signed.or_else(|| number.as_u64().map(i128::from)) {
+        return Some((integer, 0));
     }
     let text = format!("{:e}", number.as_f64()?);
     let (digits, power) = text.split_once('e')?;
@@ -88,7 +89,7 @@ fn decimal(number: Number) -> Option<(i128, i32)> {
     Some((digits.replace('.', "").parse().ok()?, power))
 }
 
-/// Two numbers as whole ones, times the same power of ten.
+/// Scales two numbers to integer significands with a common decimal exponent.
 fn aligned(a: Number, b: Number) -> Option<(i128, i128, i32)> {
     let ((a, a_power), (b, b_power)) = (decimal(a)?, decimal(b)?);
     let power = a_power.min(b_power);
@@ -99,14 +100,15 @@ fn aligned(a: Number, b: Number) -> Option<(i128, i128, i32)> {
     Some((align(a, a_power)?, align(b, b_power)?, power))
 }
 
-/// In decimal, as long as it is exact: OpenTofu has so many digits that 0.1 * 3 is 0.3.
+/// Computes in decimal if the result is exact, and otherwise in floating point. OpenTofu has enough
+/// precision that 0.1 * 3 is 0.3.
 fn compute(
     pair: FuncArgs,
-    exactly: fn(i128, i128, i32) -> Option<(i128, i32)>,
-    roughly: fn(f64, f64) -> f64,
+    exact_operation: fn(i128, i128, i32) -> Option<(i128, i32)>,
+    float_operation: fn(f64, f64) -> f64,
 ) -> Result<Value, String> {
     let [a, b] = numbers(pair)?;
-    let exact = aligned(a, b).and_then(|(a, b, power)| exactly(a, b, power));
+    let exact = aligned(a, b).and_then(|(a, b, power)| exact_operation(a, b, power));
     let exact = exact.map(|(mut digits, mut power)| {
         while power < 0 && digits % 10 == 0 {
             (digits, power) = (digits / 10, power + 1);
@@ -124,7 +126,7 @@ fn compute(
         Some((digits, power)) => format!("{digits}e{power}").parse().unwrap_or(f64::NAN),
         None => {
             let [a, b] = [a, b].map(|number| number.as_f64().unwrap_or(f64::NAN));
-            roughly(a, b)
+            float_operation(a, b)
         }
     };
     Number::from_f64(result)
@@ -142,7 +144,7 @@ fn compare(pair: FuncArgs, holds: fn(&Number, &Number) -> bool) -> Result<Value,
     Ok(holds(&a, &b).into())
 }
 
-/// Objects are gone through in the order of their names.
+/// Sorts an object, so that loops visit it in key order.
 fn sorted(value: FuncArgs) -> Result<Value, String> {
     let [mut value] = values(value)?;
     if let Value::Object(fields) = &mut value {
@@ -151,7 +153,7 @@ fn sorted(value: FuncArgs) -> Result<Value, String> {
     Ok(value)
 }
 
-/// Puts the functions into an expression.
+/// Rewrites an expression to use the internal functions.
 pub(crate) fn replace(expression: &Expression) -> Expression {
     let mut expression = expression.clone();
     Operators.visit_expr_mut(&mut expression);
@@ -197,11 +199,13 @@ impl VisitMut for Operators {
     }
 
     fn visit_string_template_mut(&mut self, node: &mut StringTemplate) {
-        let is_alone = node.len() == 1;
+        let is_single_element = node.len() == 1;
         for element in node.iter_mut() {
             match element {
-                // It keeps its type.
-                Element::Interpolation(only) if is_alone => self.visit_expr_mut(&mut only.expr),
+                // A template that is a single interpolation keeps the value's type.
+                Element::Interpolation(only) if is_single_element => {
+                    self.visit_expr_mut(&mut only.expr)
+                }
                 element => self.visit_element_mut(element),
             }
         }

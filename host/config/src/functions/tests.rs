@@ -1,4 +1,4 @@
-//! The examples of OpenTofu's documentation, and what is refused.
+//! Examples from OpenTofu's documentation, and error cases.
 
 use std::path::Path;
 
@@ -132,7 +132,7 @@ fn functions_do_what_opentofu_documents() {
 }
 
 #[test]
-fn expressions_are_whole() {
+fn conditionals_loops_and_try_are_supported() {
     for (text, expected) in [
         (r#"true ? "a" : 1 + "b""#, r#""a""#),
         (
@@ -151,7 +151,7 @@ fn expressions_are_whole() {
     }
 }
 
-/// What `terraform console` answers.
+/// The expected values come from `terraform console`.
 #[test]
 fn operators_and_conversions_are_those_of_opentofu() {
     for (text, expected) in [
@@ -202,9 +202,9 @@ fn operators_and_conversions_are_those_of_opentofu() {
     }
 }
 
-/// OpenTofu keeps more digits: another text would be another passphrase.
+/// OpenTofu has more precision, so a rounded number would be a different passphrase.
 #[test]
-fn no_number_is_rounded_where_it_becomes_a_text() {
+fn inexact_or_overflowing_numbers_are_errors() {
     for text in [
         r#""a${98765432109876543210}""#,
         "jsonencode([10 / 3])",
@@ -223,7 +223,7 @@ fn no_number_is_rounded_where_it_becomes_a_text() {
 }
 
 #[test]
-fn mistakes_are_told_without_values() {
+fn errors_do_not_reveal_values() {
     for (text, expected) in [
         (
             r#"regex("a", "hunter2")"#,

@@ -1,14 +1,14 @@
-//! Texts from texts.
+//! String functions.
 
 use hcl::eval::FuncArgs;
 use hcl::{Map, Value};
 use regex_lite::{Captures, Match, Regex};
 use unicode_segmentation::UnicodeSegmentation;
 
-use super::arguments::{texts, to_list, to_text, values};
+use super::arguments::{strings, to_list, to_text, values};
 
 pub(super) fn chomp(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     Ok(text.trim_end_matches(['\r', '\n']).into())
 }
 
@@ -25,30 +25,30 @@ pub(super) fn join(arguments: FuncArgs) -> Result<Value, String> {
 }
 
 pub(super) fn lower(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     Ok(text
         .chars()
-        .filter_map(|one| one.to_lowercase().next())
+        .filter_map(|character| character.to_lowercase().next())
         .collect::<String>()
         .into())
 }
 
 pub(super) fn upper(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
-    // As Go does, each character becomes one.
-    let upper = text.chars().map(|one| {
-        let mut upper = one.to_uppercase();
+    let [text] = strings(arguments)?;
+    // As in Go, each character maps to exactly one character.
+    let upper = text.chars().map(|character| {
+        let mut upper = character.to_uppercase();
         upper
             .next()
             .filter(|_| upper.next().is_none())
-            .unwrap_or(one)
+            .unwrap_or(character)
     });
     Ok(upper.collect::<String>().into())
 }
 
-/// What a pattern matches first: a text, or where the pattern has groups, these.
+/// The first match: a string, or the capture groups if the pattern has any.
 pub(super) fn regex(arguments: FuncArgs) -> Result<Value, String> {
-    let [pattern, text] = texts(arguments)?;
+    let [pattern, text] = strings(arguments)?;
     let pattern = compile(&pattern)?;
     let found = pattern
         .captures(&text)
@@ -57,7 +57,7 @@ pub(super) fn regex(arguments: FuncArgs) -> Result<Value, String> {
 }
 
 pub(super) fn regexall(arguments: FuncArgs) -> Result<Value, String> {
-    let [pattern, text] = texts(arguments)?;
+    let [pattern, text] = strings(arguments)?;
     let pattern = compile(&pattern)?;
     let found = pattern.captures_iter(&text);
     Ok(found.map(|found| groups(&pattern, &found)).collect())
@@ -89,9 +89,9 @@ fn groups(pattern: &Regex, found: &Captures<'_>) -> Value {
     }
 }
 
-/// A text between slashes is a pattern.
+/// A search string between slashes is a regular expression.
 pub(super) fn replace(arguments: FuncArgs) -> Result<Value, String> {
-    let [text, old, new] = texts(arguments)?;
+    let [text, old, new] = strings(arguments)?;
     let pattern = old.strip_prefix('/').and_then(|old| old.strip_suffix('/'));
     Ok(match pattern {
         Some(pattern) => compile(pattern)?.replace_all(&text, new).into_owned(),
@@ -101,7 +101,7 @@ pub(super) fn replace(arguments: FuncArgs) -> Result<Value, String> {
 }
 
 pub(super) fn split(arguments: FuncArgs) -> Result<Value, String> {
-    let [separator, text] = texts(arguments)?;
+    let [separator, text] = strings(arguments)?;
     Ok(match separator.is_empty() {
         true => text
             .chars()
@@ -111,13 +111,14 @@ pub(super) fn split(arguments: FuncArgs) -> Result<Value, String> {
     })
 }
 
-/// In characters as people see them; a negative offset counts from the end, and a length of -1 means all.
+/// Counts grapheme clusters. A negative offset counts from the end, and a length of -1 takes the
+/// rest of the string.
 pub(super) fn substr(arguments: FuncArgs) -> Result<Value, String> {
     let [text, offset, length] = values(arguments)?;
     let text = to_text(text)?;
     let text: Vec<&str> = text.graphemes(true).collect();
-    let whole = |value: Value| value.as_i64().ok_or("expected integers");
-    let (offset, length) = (whole(offset)?, whole(length)?);
+    let integer = |value: Value| value.as_i64().ok_or("expected integers");
+    let (offset, length) = (integer(offset)?, integer(length)?);
     let begin = match usize::try_from(offset) {
         Ok(offset) => offset.min(text.len()),
         Err(_) => text.len().saturating_sub(clamp(offset.unsigned_abs())),
@@ -132,38 +133,38 @@ fn clamp(number: u64) -> usize {
 }
 
 pub(super) fn tostring(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     Ok(text.into())
 }
 
 pub(super) fn trim(arguments: FuncArgs) -> Result<Value, String> {
-    let [text, characters] = texts(arguments)?;
+    let [text, characters] = strings(arguments)?;
     Ok(text
         .trim_matches(|character| characters.contains(character))
         .into())
 }
 
 pub(super) fn trimprefix(arguments: FuncArgs) -> Result<Value, String> {
-    let [text, prefix] = texts(arguments)?;
+    let [text, prefix] = strings(arguments)?;
     Ok(text.strip_prefix(&prefix).unwrap_or(&text).into())
 }
 
 pub(super) fn trimspace(arguments: FuncArgs) -> Result<Value, String> {
-    let [text] = texts(arguments)?;
+    let [text] = strings(arguments)?;
     Ok(text.trim().into())
 }
 
 pub(super) fn trimsuffix(arguments: FuncArgs) -> Result<Value, String> {
-    let [text, suffix] = texts(arguments)?;
+    let [text, suffix] = strings(arguments)?;
     Ok(text.strip_suffix(&suffix).unwrap_or(&text).into())
 }
 
 pub(super) fn startswith(arguments: FuncArgs) -> Result<Value, String> {
-    let [text, start] = texts(arguments)?;
+    let [text, start] = strings(arguments)?;
     Ok(text.starts_with(&start).into())
 }
 
 pub(super) fn endswith(arguments: FuncArgs) -> Result<Value, String> {
-    let [text, end] = texts(arguments)?;
+    let [text, end] = strings(arguments)?;
     Ok(text.ends_with(&end).into())
 }

@@ -83,7 +83,7 @@ fn every_target_has_its_methods_in_order() {
 }
 
 #[test]
-fn json_says_the_same() {
+fn targets_can_be_written_in_json() {
     let text = r#"{"terraform": [{"encryption": {
         "method": {"external": {"m": [{
             "encrypt_command": ["${\"program\"}"], "decrypt_command": ["program", 1]
@@ -98,7 +98,7 @@ fn json_says_the_same() {
         let target = config.target(&TargetName::Remote(name.to_owned()));
         let target = target.expect("target");
         let Method::External(external) = &target.methods[0].method else {
-            panic!("another method");
+            panic!("expected an external method");
         };
         assert_eq!(external.encrypt_command, ["program"]);
         assert_eq!(external.decrypt_command, ["program", "1"]);
@@ -107,7 +107,7 @@ fn json_says_the_same() {
 }
 
 #[test]
-fn what_is_not_configured_is_told() {
+fn missing_and_invalid_targets_are_reported() {
     let state = "state {\n method = method.external.new\n}";
     for (name, part) in [
         (TargetName::Plan, "f has no plan block"),
@@ -144,7 +144,7 @@ fn what_is_not_configured_is_told() {
 }
 
 #[test]
-fn enforced_leaves_nothing_unencrypted() {
+fn enforced_rejects_unencrypted_methods() {
     for (method, fallback) in [
         ("unencrypted.plain", "external.old"),
         ("external.new", "unencrypted.plain"),
@@ -162,7 +162,7 @@ fn enforced_leaves_nothing_unencrypted() {
 }
 
 #[test]
-fn external_methods_name_programs() {
+fn invalid_external_methods_are_rejected() {
     let good = r#"encrypt_command = ["a"]"#;
     for (attributes, part) in [
         ("", "requires the attribute \"encrypt_command\""),
