@@ -1,4 +1,4 @@
-//! Keys wrapped by AWS KMS. Blocks and metadata are those of OpenTofu's own `aws_kms`.
+//! Keys wrapped by AWS KMS. Blocks and metadata are compatible with OpenTofu's `aws_kms`.
 
 mod account;
 mod attributes;
@@ -20,7 +20,7 @@ use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings
 use crate::remote::{self, data_key};
 use account::Account;
 use attributes::Attributes;
-use service::{Refusal, Service};
+use service::{ErrorResponse, Service};
 
 pub(crate) const NATIVE: Native = Native {
     name: "aws_kms",
@@ -29,7 +29,7 @@ pub(crate) const NATIVE: Native = Native {
     configure: |settings| Ok(Box::new(AwsKms::new(&settings)?)),
 };
 
-/// As OpenTofu writes it.
+/// The stored metadata, in OpenTofu's format.
 #[derive(Deserialize, Serialize)]
 struct Metadata {
     /// In base64.
@@ -86,9 +86,9 @@ impl AwsKms {
             .service
             .send(action, body.as_bytes(), credentials.clone())?;
         if !response.status.is_success() {
-            let refusal = Refusal::of(&response);
+            let refusal = ErrorResponse::of(&response);
             let (key, service) = (&self.key_id, &self.service);
-            let who = self.account.name(&credentials);
+            let who = self.account.describe_caller(&credentials);
             return Err(match refusal.is_denied() {
                 true => Error::AccessDenied(format!(
                     "{who} may not call kms:{action} for {key}\n  {refusal}\n\

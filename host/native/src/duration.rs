@@ -32,7 +32,7 @@ mod tests {
     use super::{Duration, parse};
 
     #[test]
-    fn reads_durations_of_go() {
+    fn parses_go_durations() {
         for (text, seconds) in [("15m", 900), ("1.5h", 5_400), ("+.5m", 30), ("2000ms", 2)] {
             assert_eq!(parse(text), Some(Duration::from_secs(seconds)), "{text}");
         }

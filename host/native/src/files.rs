@@ -1,4 +1,4 @@
-//! Files of credentials and keys.
+//! Reads credential and key files.
 
 use std::mem;
 use std::path::Path;
@@ -9,13 +9,13 @@ use keyhost_secrets::shown_text;
 
 use crate::provider::{Error, Result};
 
-/// The most that is read of one file, in bytes.
+/// The maximum size of a file, in bytes.
 const MAXIMUM_SIZE: usize = 1 << 20;
 
 /// Reads a whole file.
 ///
 /// # Errors
-/// [`Error::Failed`] with its path.
+/// [`Error::Failed`] that names the path.
 pub(crate) fn read(path: &Path) -> Result<Secret> {
     let mut bytes = file::read(path, MAXIMUM_SIZE).map_err(|error| {
         Error::Failed(format!(

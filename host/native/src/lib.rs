@@ -1,5 +1,5 @@
-//! Key providers that need what components do not get: credentials, files or the network.
-//! Each is a feature, and a module of its own.
+//! Native key providers, which need access that components do not get: credentials, files or the
+//! network. Each has its own module and Cargo feature.
 
 // Each feature uses only some of the shared helpers.
 #![cfg_attr(
@@ -26,7 +26,7 @@ mod remote;
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 pub use recipient::Recipient;
 
-/// All of them, by name.
+/// The native key providers in this build, sorted by name.
 pub static ALL: &[Native] = &[
     #[cfg(feature = "age")]
     age::NATIVE,
@@ -36,7 +36,7 @@ pub static ALL: &[Native] = &[
     openbao::NATIVE,
 ];
 
-/// The key provider of a type.
+/// Looks up a native key provider by its type.
 pub fn named(name: &str) -> Option<&'static Native> {
     ALL.iter().find(|native| native.name == name)
 }
@@ -44,7 +44,7 @@ pub fn named(name: &str) -> Option<&'static Native> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn all_describe_themselves_as_components_do() {
+    fn every_provider_has_a_valid_descriptor() {
         for native in super::ALL {
             assert_eq!(native.describe().check(), Ok(()), "{}", native.name);
         }

@@ -1,5 +1,5 @@
-//! Keys wrapped by the transit engine of [OpenBao](https://openbao.org) or HashiCorp Vault.
-//! Blocks and metadata are those of OpenTofu's own `openbao`.
+//! Keys wrapped by the transit engine of [OpenBao](https://openbao.org) or HashiCorp Vault. Blocks
+//! and metadata are compatible with OpenTofu's `openbao`.
 
 mod environment;
 mod login;
@@ -100,10 +100,10 @@ struct Body<T> {
     warnings: Option<Vec<String>>,
 }
 
-/// As OpenTofu writes it.
+/// The stored metadata, in OpenTofu's format.
 #[derive(Deserialize, Serialize)]
 struct Metadata {
-    /// `vault:v1:…`, in base64 once more.
+    /// The server's `vault:v1:…` string, encoded again in base64.
     ciphertext: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     associated_data: String,

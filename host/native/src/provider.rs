@@ -1,5 +1,5 @@
-//! What a native key provider is asked: the same as a component. It describes itself,
-//! checks its block, and provides keys.
+//! The interface of a native key provider. Like a component, it describes itself, validates its
+//! block and provides keys.
 
 use std::env;
 use std::path::PathBuf;
@@ -9,20 +9,20 @@ use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-/// The result of what a native key provider does.
+/// The result of a native key provider's operation.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why a native key provider has no key. No message has a credential in it.
+/// An error from a native key provider. Messages never contain a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// Its block is wrong.
+    /// The provider's block is invalid.
     #[error("{0}")]
     Configuration(String),
-    /// The stored metadata is not its own.
+    /// The stored metadata is damaged or belongs to another provider.
     #[error("invalid metadata: {0}")]
     Metadata(String),
-    /// A key cannot be made, or not be had back.
+    /// A key could not be generated or decrypted.
     #[error("{0}")]
     Failed(String),
     /// This user may not decrypt the key, although others may. When a new key is checked,
@@ -31,21 +31,21 @@ pub enum Error {
     AccessDenied(String),
 }
 
-/// A native key provider that can be configured.
+/// A type of native key provider.
 #[derive(Debug)]
 pub struct Native {
-    /// Its type: the first label of the blocks that use it.
+    /// The type's name: the first label of the blocks that use it.
     pub name: &'static str,
-    /// Whether anybody who knows what is public can make a key and metadata that it opens.
+    /// Whether public data suffices to create a key and metadata that this provider accepts.
     pub has_public_keys: bool,
-    /// The attributes that users write.
+    /// The attributes of the provider's block.
     pub(crate) attributes: fn() -> Vec<Attribute>,
-    /// Reads a block. Nothing is connected yet.
+    /// Creates a provider from a block, without contacting its service.
     pub(crate) configure: fn(Settings) -> Result<Box<dyn KeyProvider>>,
 }
 
 impl Native {
-    /// What it says of itself.
+    /// The provider's descriptor.
     pub fn describe(&self) -> Descriptor {
         Descriptor {
             id: self.name.to_owned(),
@@ -55,31 +55,31 @@ impl Native {
         }
     }
 
-    /// Checks a block.
+    /// Validates a block, and creates a provider from it.
     ///
     /// # Errors
-    /// [`Error::Configuration`].
+    /// [`Error::Configuration`] if the block is invalid.
     pub fn configure(&self, settings: Settings) -> Result<Box<dyn KeyProvider>> {
         (self.configure)(settings)
     }
 }
 
-/// A configured native key provider, for any number of threads.
+/// A configured native key provider, which threads can share.
 pub trait KeyProvider: Send + Sync {
-    /// A new key, and the metadata that leads back to it.
+    /// Generates a key, and the metadata from which it can be recovered.
     ///
     /// # Errors
-    /// [`Error`].
+    /// [`Error`] if the key cannot be generated or wrapped.
     fn new_key(&self) -> Result<NewKey>;
 
-    /// The key of some metadata. No new key is made for that: whoever may only decrypt can
-    /// read.
+    /// Recovers the key for stored metadata. This generates no new key, so permission to decrypt is
+    /// enough to read.
     ///
     /// # Errors
-    /// [`Error`].
+    /// [`Error`] if the metadata is invalid or the key cannot be decrypted.
     fn stored_key(&self, metadata: &str) -> Result<Secret>;
 
-    /// How new keys are made, for people.
+    /// Describes to the user how new keys are generated.
     fn explain(&self) -> String;
 
     /// Whether public data suffices to create metadata that this provider accepts. Such a
@@ -117,38 +117,38 @@ pub struct NewKey {
     pub metadata: String,
 }
 
-/// The longest ciphertext of a key, in bytes. It has to fit into metadata.
-const LONGEST_CIPHERTEXT: usize = 32 << 10;
+/// The maximum length of a wrapped key, in bytes. It has to fit in the metadata.
+const MAXIMUM_CIPHERTEXT_LENGTH: usize = 32 << 10;
 
-/// Refuses a ciphertext that no key comes back from.
+/// Rejects an empty or oversized ciphertext, from which the key could not be recovered later.
 pub(crate) fn check_ciphertext(ciphertext: &str) -> Result<()> {
     let problem = match ciphertext.len() {
         0 => "an empty ciphertext",
-        1..=LONGEST_CIPHERTEXT => return Ok(()),
+        1..=MAXIMUM_CIPHERTEXT_LENGTH => return Ok(()),
         _ => "a ciphertext that is too long",
     };
     Err(Error::Failed(format!("the service sent {problem}")))
 }
 
-/// A configuration block, decoded.
+/// A decoded configuration block.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// The plain attributes, with defaults.
     pub attributes: Map<String, Value>,
     /// The secret attributes.
     pub secrets: Vec<(String, Secret)>,
-    /// What paths are relative to.
+    /// The base directory for relative paths.
     pub directory: PathBuf,
 }
 
 impl Settings {
-    /// The plain attributes, as a type of the provider's.
+    /// Deserializes the plain attributes.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T> {
         let attributes = Value::Object(self.attributes.clone());
         serde_json::from_value(attributes).map_err(|error| Error::Configuration(error.to_string()))
     }
 
-    /// A secret attribute. An empty one, such as that of a variable that is not set, is none.
+    /// Returns a secret attribute. An empty one, such as from an unset variable, counts as absent.
     pub fn secret(&self, name: &str) -> Option<Secret> {
         let secret = self.secrets.iter().find(|(other, _)| other == name);
         secret
@@ -156,18 +156,18 @@ impl Settings {
             .filter(|secret| !secret.is_empty())
     }
 
-    /// A path that the operator wrote: `~/` is the home directory.
-    pub fn path(&self, written: &str) -> PathBuf {
-        match (written.strip_prefix("~/"), home()) {
+    /// Resolves a path from the configuration. `~/` is the home directory.
+    pub fn path(&self, path: &str) -> PathBuf {
+        match (path.strip_prefix("~/"), home()) {
             (Some(rest), Some(home)) => home.join(rest),
-            _ => self.directory.join(written),
+            _ => self.directory.join(path),
         }
     }
 
-    /// Reads the credential file at a path that the operator wrote.
+    /// Reads the credential file at a path from the configuration.
     #[doc(hidden)]
-    pub fn read_credential(&self, written: &str) -> Result<Secret> {
-        crate::files::read_credential(&self.path(written))
+    pub fn read_credential(&self, path: &str) -> Result<Secret> {
+        crate::files::read_credential(&self.path(path))
     }
 }
 
@@ -177,7 +177,7 @@ pub(crate) fn home() -> Option<PathBuf> {
     home.is_absolute().then_some(home)
 }
 
-/// An attribute that can be left out.
+/// Declares an optional attribute.
 pub(crate) fn optional(name: &str, kind: AttributeType, description: &str) -> Attribute {
     Attribute {
         name: name.to_owned(),

@@ -1,4 +1,4 @@
-//! What the clients of remote services share.
+//! Helpers shared by the clients of remote services.
 
 use std::env;
 use std::iter::successors;
@@ -21,7 +21,7 @@ impl From<keyhost_http::Error> for Error {
     }
 }
 
-/// Reads an environment variable. An empty one is unset.
+/// Reads an environment variable. An empty value counts as unset.
 pub(crate) fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }

@@ -39,11 +39,12 @@ const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 pub struct Identities {
     /// The lock also serializes passphrase prompts and access to hardware keys.
     sources: Mutex<Vec<(Source, Option<KeyFile>)>>,
-    /// Ends the error for keys that do not match.
+    /// Appended to the error if no key matches.
     advice: &'static str,
 }
 
-/// The outer error says why one private key is of no use. The inner result is final.
+/// The outer error says why one private key failed, and the search continues. The inner result ends
+/// the search.
 pub(super) type Attempt<T> = std::result::Result<Result<T>, DecryptError>;
 
 enum Source {
@@ -52,7 +53,7 @@ enum Source {
 }
 
 impl Identities {
-    /// Only the keys in one file, which may be a pipe.
+    /// Uses only the keys in one file, which may be a pipe.
     pub fn from_file(path: PathBuf) -> Self {
         Self::new(vec![Source::File(path)], "")
     }
@@ -119,7 +120,7 @@ impl Identities {
         }
     }
 
-    /// Replaces the end of the error for keys that do not match.
+    /// Replaces the advice that is appended to the error if no key matches.
     pub(super) fn with_advice(self, advice: &'static str) -> Self {
         Self { advice, ..self }
     }

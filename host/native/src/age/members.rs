@@ -73,7 +73,7 @@ impl Key {
         &self.0.encoded
     }
 
-    /// Its type, fingerprint and comment.
+    /// The key's type, fingerprint and comment.
     pub fn description(&self) -> &Recipient {
         &self.0.description
     }
@@ -119,7 +119,7 @@ impl PrivateKeys {
     /// Decrypts the secret in one of the members' files.
     ///
     /// # Errors
-    /// [`Error::AccessDenied`] if no key fits, or [`Error::Metadata`] for a damaged file.
+    /// [`Error::AccessDenied`] if no key matches, or [`Error::Metadata`] for a damaged file.
     pub fn unwrap_secret(&self, files: &[&[u8]], may_prompt: bool) -> Result<Secret> {
         let files = Files::parse(files)?;
         self.0.find(may_prompt, |key| {
@@ -158,7 +158,7 @@ impl Files {
             if file.stanzas().count() > MAXIMUM_STANZAS {
                 return Err(damaged("a member's secret has several recipients"));
             }
-            // It matches nothing.
+            // This always fails. The collector only records the stanzas.
             let _ = decrypt(&file, &collector);
             files.push(file);
         }
@@ -198,7 +198,8 @@ impl age::Identity for Collector {
     }
 }
 
-/// An identity that offers one file key for every file. The header's MAC tells whether it fits.
+/// An identity that offers one file key for every file. The header's MAC shows whether it is the
+/// right one.
 struct KnownKey(FileKey);
 
 impl age::Identity for KnownKey {

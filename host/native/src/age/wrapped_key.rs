@@ -14,7 +14,7 @@ use crate::recipient::{ELLIPSIS, Recipient};
 /// Bounds the work that untrusted metadata can cause.
 pub(super) const MAXIMUM_RECIPIENTS: usize = 200;
 
-/// The same for the recovery entry of a team key, which lists members and recovery keys.
+/// The limit for the recovery entry of a team key, which lists members and recovery keys.
 const MAXIMUM_TEAM_RECIPIENTS: usize = 520;
 
 #[derive(Deserialize, Serialize)]
@@ -187,7 +187,7 @@ mod tests {
     use super::{Error, WrappedKey};
 
     #[test]
-    fn a_file_of_many_recipients_is_refused_at_once() {
+    fn a_file_with_too_many_recipients_is_rejected() {
         let header = format!("age-encryption.org/v1\n{}--- ", "-> a\n\n".repeat(7_000));
         let metadata = serde_json::json!({ "encrypted_key": header }).to_string();
         let refused = WrappedKey::parse(&metadata);

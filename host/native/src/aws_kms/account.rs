@@ -1,4 +1,4 @@
-//! Who keyhost is for AWS: as the vendor's crate finds it, and then in the roles of the block.
+//! AWS credentials: resolved by the AWS SDK, and then exchanged for the block's roles.
 
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
@@ -24,20 +24,20 @@ use crate::files::read_credential;
 use crate::provider::{Error, Result, Settings};
 use crate::remote::{exposed, variable};
 
-/// The longest time before credentials are asked for again.
-const KEPT: Duration = Duration::from_secs(600);
+/// How long credentials are cached at most.
+const CACHE_LIFETIME: Duration = Duration::from_secs(600);
 
-/// Credentials are not used in the last part of their life.
-const MARGIN: Duration = Duration::from_secs(60);
+/// Credentials are refreshed this long before they expire.
+const EXPIRY_MARGIN: Duration = Duration::from_secs(60);
 
-/// Whose credentials a block uses.
+/// The AWS identity and SDK configuration of a block.
 pub(super) struct Account {
     runtime: Runtime,
     pub(super) config: SdkConfig,
     pub(super) region: String,
     pub(super) client: Client,
     roles: Roles,
-    known: Mutex<Option<(SystemTime, Credentials)>>,
+    cached: Mutex<Option<(SystemTime, Credentials)>>,
 }
 
 impl Account {
@@ -72,9 +72,9 @@ impl Account {
             Error::Configuration(message.to_owned())
         })?;
         let name = region.to_string();
-        // What the block says comes before the environment, as in OpenTofu.
+        // As in OpenTofu, the block takes precedence over the environment.
         let provider = match (static_credentials(settings)?, &attributes.profile) {
-            (Some(own), _) => Some(SharedCredentialsProvider::new(own)),
+            (Some(credentials), _) => Some(SharedCredentialsProvider::new(credentials)),
             (None, Some(profile)) => {
                 let base = ProviderConfig::without_region()
                     .with_region(Some(region))
@@ -99,31 +99,32 @@ impl Account {
                 web_identity: Role::web_identity(settings)?,
                 role: Role::assumed(settings)?,
             },
-            known: Mutex::default(),
+            cached: Mutex::default(),
         })
     }
 
-    /// The credentials, asked for once in a while.
+    /// Returns the cached credentials, or fetches new ones if they are stale.
     pub(super) fn credentials(&self) -> Result<Credentials> {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         let now = SystemTime::now();
-        if let Some((end, credentials)) = &*known
-            && now < *end
+        if let Some((refresh_at, credentials)) = &*cached
+            && now < *refresh_at
         {
             return Ok(credentials.clone());
         }
         let credentials = self.runtime.block_on(self.roles.assume(&self.config))?;
-        let end = credentials.expiry().map(|expiry| expiry - MARGIN);
-        let end = end.map_or(now + KEPT, |end| end.min(now + KEPT));
-        *known = Some((end, credentials.clone()));
+        let refresh_at = credentials.expiry().map(|expiry| expiry - EXPIRY_MARGIN);
+        let refresh_at =
+            refresh_at.map_or(now + CACHE_LIFETIME, |time| time.min(now + CACHE_LIFETIME));
+        *cached = Some((refresh_at, credentials.clone()));
         Ok(credentials)
     }
 
-    /// Who somebody is, for errors.
-    pub(super) fn name(&self, credentials: &Credentials) -> String {
-        let asked = self.roles.client(&self.config, Some(credentials.clone()));
-        let asked = self.runtime.block_on(asked.get_caller_identity().send());
-        match asked.ok().and_then(|caller| caller.arn) {
+    /// Names the owner of `credentials` for errors: by ARN, or by access key ID if STS fails.
+    pub(super) fn describe_caller(&self, credentials: &Credentials) -> String {
+        let client = self.roles.client(&self.config, Some(credentials.clone()));
+        let response = self.runtime.block_on(client.get_caller_identity().send());
+        match response.ok().and_then(|caller| caller.arn) {
             Some(arn) => shown_text::fit(&arn),
             None => format!("the access key {}", credentials.access_key_id()),
         }

@@ -1,5 +1,4 @@
-//! What users write: the attributes of OpenTofu's own `aws_kms`, so that its blocks work as
-//! they are.
+//! The block's attributes. They match OpenTofu's `aws_kms`, so that its blocks work unchanged.
 
 use std::collections::BTreeMap;
 
@@ -89,14 +88,14 @@ impl Attributes {
     }
 
     /// # Errors
-    /// [`Error::Configuration`] with the attribute.
+    /// [`Error::Configuration`] that names the invalid attribute.
     pub(super) fn check(&self) -> Result<()> {
-        let wrong = |message: &str| Err(Error::Configuration(message.to_owned()));
+        let invalid = |message: &str| Err(Error::Configuration(message.to_owned()));
         if self.kms_key_id.is_empty() {
-            return wrong("kms_key_id is empty");
+            return invalid("kms_key_id is empty");
         }
         if !["AES_256", "AES_128"].contains(&self.key_spec.as_str()) {
-            return wrong("key_spec must be AES_256 or AES_128");
+            return invalid("key_spec must be AES_256 or AES_128");
         }
         let instance = [
             ("endpoint", &self.ec2_metadata_service_endpoint),
@@ -106,7 +105,7 @@ impl Attributes {
             if value.is_some() {
                 let attribute = format!("ec2_metadata_service_{name}");
                 let variable = attribute.to_uppercase();
-                return wrong(&format!("set AWS_{variable} instead of {attribute}"));
+                return invalid(&format!("set AWS_{variable} instead of {attribute}"));
             }
         }
         Ok(())
@@ -119,7 +118,7 @@ pub(super) fn all() -> Vec<Attribute> {
         required: true,
         ..optional(name, String, description)
     };
-    let without_effect = "Accepted for compatibility, and ignored.";
+    let ignored = "Accepted for compatibility, and ignored.";
     let mut attributes = vec![
         required("kms_key_id", "The ID, ARN or alias of the KMS key."),
         required("key_spec", "AES_256 or AES_128."),
@@ -202,12 +201,12 @@ pub(super) fn all() -> Vec<Attribute> {
             Number,
             "Attempts per request. Defaults to 5.",
         ),
-        ("retry_mode", String, without_effect),
-        ("skip_credentials_validation", Bool, without_effect),
-        ("skip_requesting_account_id", Bool, without_effect),
-        ("skip_metadata_api_check", Bool, without_effect),
-        ("allowed_account_ids", ListOfString, without_effect),
-        ("forbidden_account_ids", ListOfString, without_effect),
+        ("retry_mode", String, ignored),
+        ("skip_credentials_validation", Bool, ignored),
+        ("skip_requesting_account_id", Bool, ignored),
+        ("skip_metadata_api_check", Bool, ignored),
+        ("allowed_account_ids", ListOfString, ignored),
+        ("forbidden_account_ids", ListOfString, ignored),
     ] {
         attributes.push(optional(name, kind, description));
     }

@@ -27,11 +27,11 @@ const PARTITIONS: [(&str, &str, &str); 6] = [
     ("us-isof-", "csp.hci.ic.gov", "api.aws.hci.ic.gov"),
 ];
 
-/// KMS in a region.
+/// A client for KMS in one region.
 pub(super) struct Service {
     client: Client,
     region: String,
-    /// As in `https://kms.eu-west-1.amazonaws.com/`.
+    /// The base URL, such as `https://kms.eu-west-1.amazonaws.com/`.
     endpoint: String,
 }
 
@@ -53,15 +53,15 @@ impl Service {
                 shown_text::fit(region)
             )));
         }
-        let own = ServiceConfigKey::builder()
+        let custom = ServiceConfigKey::builder()
             .service_id("KMS")
             .env("AWS_ENDPOINT_URL")
             .profile("endpoint_url")
             .build();
-        let own = config.service_config().zip(own.ok());
-        let own = own.and_then(|(config, key)| config.load_config(key));
-        let own = own.or_else(|| config.endpoint_url().map(ToOwned::to_owned));
-        let endpoint = own.unwrap_or_else(|| endpoint_of(config, region));
+        let custom = config.service_config().zip(custom.ok());
+        let custom = custom.and_then(|(config, key)| config.load_config(key));
+        let custom = custom.or_else(|| config.endpoint_url().map(ToOwned::to_owned));
+        let endpoint = custom.unwrap_or_else(|| endpoint_of(config, region));
         Ok(Self {
             client: client.clone(),
             region: region.to_owned(),
@@ -69,9 +69,14 @@ impl Service {
         })
     }
 
-    /// Has the service do something, such as `Decrypt`.
-    pub(super) fn send(&self, action: &str, body: &[u8], who: Credentials) -> Result<Response> {
-        let wrong = |error: &dyn fmt::Display| {
+    /// Signs and sends a request for an action such as `Decrypt`.
+    pub(super) fn send(
+        &self,
+        action: &str,
+        body: &[u8],
+        credentials: Credentials,
+    ) -> Result<Response> {
+        let unusable = |error: &dyn fmt::Display| {
             Error::Failed(format!("the credentials for {self} are unusable: {error}"))
         };
         let target = format!("TrentService.{action}");
@@ -79,7 +84,7 @@ impl Service {
             ("content-type", "application/x-amz-json-1.1"),
             ("x-amz-target", &target),
         ];
-        let identity = who.into();
+        let identity = credentials.into();
         let signing = SigningParams::builder()
             .identity(&identity)
             .region(&self.region)
@@ -87,7 +92,7 @@ impl Service {
             .time(SystemTime::now())
             .settings(SigningSettings::default())
             .build()
-            .map_err(|error| wrong(&error))?;
+            .map_err(|error| unusable(&error))?;
         let signable = SignableRequest::new(
             "POST",
             &self.endpoint,
@@ -95,7 +100,7 @@ impl Service {
             SignableBody::Bytes(body),
         );
         let signature = signable.and_then(|signable| sign(signable, &signing.into()));
-        let (signature, _) = signature.map_err(|error| wrong(&error))?.into_parts();
+        let (signature, _) = signature.map_err(|error| unusable(&error))?.into_parts();
         let mut request = http::Request::post(&self.endpoint);
         for (name, value) in headers {
             request = request.header(name, value);
@@ -103,8 +108,10 @@ impl Service {
         for (name, value) in signature.headers() {
             request = request.header(name, value);
         }
-        let request = request.body(body.to_vec()).map_err(|error| wrong(&error))?;
-        Ok(self.client.send(&transport::adopt(request)?)?)
+        let request = request
+            .body(body.to_vec())
+            .map_err(|error| unusable(&error))?;
+        Ok(self.client.send(&transport::convert_request(request)?)?)
     }
 }
 
@@ -132,19 +139,19 @@ fn endpoint_of(config: &SdkConfig, region: &str) -> String {
 
 /// KMS throttles with status 400, not 429.
 pub(super) fn is_throttled(response: &Response) -> bool {
-    response.status.is_client_error() && Refusal::of(response).kind.contains("Throttling")
+    response.status.is_client_error() && ErrorResponse::of(response).kind.contains("Throttling")
 }
 
 /// An error response.
 #[derive(Deserialize)]
-pub(super) struct Refusal {
+pub(super) struct ErrorResponse {
     #[serde(rename = "__type")]
     kind: String,
     #[serde(alias = "Message", default)]
     message: String,
 }
 
-impl Refusal {
+impl ErrorResponse {
     pub(super) fn of(response: &Response) -> Self {
         let read = serde_json::from_slice(response.body.expose());
         read.unwrap_or_else(|_| Self {
@@ -158,7 +165,7 @@ impl Refusal {
     }
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for ErrorResponse {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.split('#').next_back().unwrap_or_default();
         let text = match self.message.is_empty() {

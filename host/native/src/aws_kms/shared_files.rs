@@ -52,7 +52,8 @@ pub(super) fn select(
     files.build()
 }
 
-/// Expands `$NAME`, `${NAME}` and a leading `~/`, as OpenTofu does. Unset variables stay as written.
+/// Expands `$NAME`, `${NAME}` and a leading `~/`, as OpenTofu does. Unset variables stay as
+/// written.
 pub(super) fn expand(settings: &Settings, path: &str) -> PathBuf {
     let mut parts = path.split('$');
     let mut expanded = parts.next().unwrap_or_default().to_owned();

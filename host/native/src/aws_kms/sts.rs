@@ -1,4 +1,4 @@
-//! The roles of a block, from the security token service.
+//! Assumes a block's roles through the AWS Security Token Service.
 //! <https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html>
 
 use aws_config::{Region, SdkConfig};
@@ -16,41 +16,45 @@ use crate::files::read_credential;
 use crate::provider::{Error, Result};
 use crate::remote::{causes, exposed, variable};
 
-const SESSION: &str = "keyhost";
+const DEFAULT_SESSION_NAME: &str = "keyhost";
 
 pub(super) struct Roles {
-    /// Where the service is asked, if not in the region of the key.
+    /// The STS region, if it differs from the key's.
     pub(super) region: Option<String>,
     pub(super) web_identity: Option<(Role, WebToken)>,
     pub(super) role: Option<Role>,
 }
 
 impl Roles {
-    pub(super) fn client(&self, config: &SdkConfig, who: Option<Credentials>) -> Client {
+    pub(super) fn client(&self, config: &SdkConfig, credentials: Option<Credentials>) -> Client {
         let mut config = Builder::from(config);
         if let Some(region) = &self.region {
             config = config.region(Region::new(region.clone()));
         }
-        if let Some(who) = who {
-            config = config.credentials_provider(SharedCredentialsProvider::new(who));
+        if let Some(credentials) = credentials {
+            config = config.credentials_provider(SharedCredentialsProvider::new(credentials));
         }
         Client::from_conf(config.build())
     }
 
-    /// Assumes the roles, from what the configuration has.
+    /// Gets credentials from the web identity or else from `config`, and then applies
+    /// `assume_role`.
     pub(super) async fn assume(&self, config: &SdkConfig) -> Result<Credentials> {
         let credentials = match &self.web_identity {
-            Some((role, token)) => self.by_token(config, role, token).await?,
-            None => found(config).await?,
+            Some((role, token)) => self.assume_with_web_identity(config, role, token).await?,
+            None => base_credentials(config).await?,
         };
         match &self.role {
-            Some(role) => self.by_credentials(config, role, credentials).await,
+            Some(role) => {
+                self.assume_with_credentials(config, role, credentials)
+                    .await
+            }
             None => Ok(credentials),
         }
     }
 
-    /// With the token of a CI job or pod.
-    async fn by_token(
+    /// Assumes a role with the OIDC token of a CI job or pod.
+    async fn assume_with_web_identity(
         &self,
         config: &SdkConfig,
         role: &Role,
@@ -66,34 +70,34 @@ impl Roles {
             .assume_role_with_web_identity()
             .web_identity_token(token)
             .role_arn(arn)
-            .role_session_name(session(role))
+            .role_session_name(session_name(role))
             .set_duration_seconds(role.seconds)
             .set_policy(role.policy.clone())
             .set_policy_arns(policies(role));
         match request.send().await {
             Ok(response) => credentials(response.credentials),
-            Err(error) => Err(refused("the web identity", arn, &error)),
+            Err(error) => Err(assume_role_error("the web identity", arn, &error)),
         }
     }
 
-    async fn by_credentials(
+    async fn assume_with_credentials(
         &self,
         config: &SdkConfig,
         role: &Role,
-        who: Credentials,
+        source: Credentials,
     ) -> Result<Credentials> {
         let arn = &role.role_arn;
-        let name = format!("the access key {}", who.access_key_id());
+        let name = format!("the access key {}", source.access_key_id());
         let tags = role.tags.iter().map(|(key, value)| {
             let tag = Tag::builder().key(key).value(value).build();
             tag.map_err(|error| Error::Configuration(error.to_string()))
         });
         let tags = tags.collect::<Result<Vec<_>>>()?;
         let request = self
-            .client(config, Some(who))
+            .client(config, Some(source))
             .assume_role()
             .role_arn(arn)
-            .role_session_name(session(role))
+            .role_session_name(session_name(role))
             .set_duration_seconds(role.seconds)
             .set_external_id(role.external_id.clone())
             .set_policy(role.policy.clone())
@@ -102,13 +106,13 @@ impl Roles {
             .set_transitive_tag_keys(role.transitive_tag_keys.clone());
         match request.send().await {
             Ok(response) => credentials(response.credentials),
-            Err(error) => Err(refused(&name, arn, &error)),
+            Err(error) => Err(assume_role_error(&name, arn, &error)),
         }
     }
 }
 
-/// The credentials of a configuration.
-async fn found(config: &SdkConfig) -> Result<Credentials> {
+/// Resolves credentials through the SDK configuration's provider.
+async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
     let provider = config.credentials_provider();
     let provider = provider.ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
     provider.provide_credentials().await.map_err(|error| {
@@ -121,11 +125,11 @@ async fn found(config: &SdkConfig) -> Result<Credentials> {
     })
 }
 
-fn session(role: &Role) -> String {
+fn session_name(role: &Role) -> String {
     role.session_name
         .clone()
         .or_else(|| variable("AWS_ROLE_SESSION_NAME"))
-        .unwrap_or_else(|| SESSION.to_owned())
+        .unwrap_or_else(|| DEFAULT_SESSION_NAME.to_owned())
 }
 
 fn policies(role: &Role) -> Option<Vec<PolicyDescriptorType>> {
@@ -134,16 +138,16 @@ fn policies(role: &Role) -> Option<Vec<PolicyDescriptorType>> {
     Some(policies.iter().map(policy).collect())
 }
 
-fn credentials(given: Option<types::Credentials>) -> Result<Credentials> {
+fn credentials(issued: Option<types::Credentials>) -> Result<Credentials> {
     let missing = || Error::Failed("AWS STS returned no credentials".to_owned());
-    let given = given.ok_or_else(missing)?;
-    let end = given.expiration.try_into().ok();
-    let token = Some(given.session_token);
-    let (id, secret) = (given.access_key_id, given.secret_access_key);
-    Ok(Credentials::new(id, secret, token, end, "role"))
+    let issued = issued.ok_or_else(missing)?;
+    let expiry = issued.expiration.try_into().ok();
+    let token = Some(issued.session_token);
+    let (id, secret) = (issued.access_key_id, issued.secret_access_key);
+    Ok(Credentials::new(id, secret, token, expiry, "role"))
 }
 
-fn refused<E>(who: &str, arn: &str, error: &SdkError<E>) -> Error
+fn assume_role_error<E>(who: &str, arn: &str, error: &SdkError<E>) -> Error
 where
     E: ProvideErrorMetadata + std::error::Error + 'static,
 {

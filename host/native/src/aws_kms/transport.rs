@@ -14,7 +14,7 @@ use keyhost_secrets::secret::Secret;
 use serde_json::Value;
 use url::form_urlencoded;
 
-/// For one attempt; the SDK retries.
+/// The timeout for one attempt. The SDK does the retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The SDK hands over plain bytes, so its credentials are identified by their names in the APIs
@@ -27,8 +27,8 @@ const SECRET_HEADERS: [&str; 4] = [
 ];
 const SECRET_FIELDS: [&str; 3] = ["WebIdentityToken", "clientSecret", "refreshToken"];
 
-/// Converts a request of the SDK, and declares its secrets.
-pub(super) fn adopt(request: http::Request<Vec<u8>>) -> keyhost_http::Result<Request> {
+/// Converts an SDK request, and marks its secrets for redaction.
+pub(super) fn convert_request(request: http::Request<Vec<u8>>) -> keyhost_http::Result<Request> {
     let headers = SECRET_HEADERS
         .iter()
         .filter_map(|name| request.headers().get(*name)?.to_str().ok());
@@ -63,7 +63,7 @@ struct Transport {
 }
 
 impl HttpConnector for Transport {
-    /// Blocks: nothing else waits on the account's runtime.
+    /// Blocks, which is harmless: the account's runtime has no other task.
     fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
         HttpConnectorFuture::ready(self.send(request))
     }
@@ -74,8 +74,9 @@ impl Transport {
         let request = request
             .try_into_http1x()
             .map_err(|error| ConnectorError::user(error.into()))?;
-        let request = adopt(request.map(|body| body.bytes().unwrap_or_default().to_vec()))
-            .map_err(|error| ConnectorError::user(error.into()))?;
+        let request =
+            convert_request(request.map(|body| body.bytes().unwrap_or_default().to_vec()))
+                .map_err(|error| ConnectorError::user(error.into()))?;
         let (connect, read) = (
             self.settings.connect_timeout(),
             self.settings.read_timeout(),

@@ -28,11 +28,11 @@ pub(in crate::age) struct PrivateKey {
     pub(in crate::age) prompt: Prompt,
 }
 
-/// When a private key needs the user.
+/// When a private key prompts the user.
 #[derive(PartialEq, Eq)]
 pub(in crate::age) enum Prompt {
     Never,
-    /// For the SSH stanzas with this tag.
+    /// Only for SSH stanzas with this tag.
     ForTag(String),
     /// A plugin decides.
     Unknown,

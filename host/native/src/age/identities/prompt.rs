@@ -18,15 +18,15 @@ use pinentry::{ConfirmationDialog, PassphraseInput};
 /// Why a key is unusable after the user has declined to unlock it.
 pub(super) const CANCELLED: &str = "the passphrase prompt was cancelled";
 
-/// Ends the reason why a key is unusable after the process has released its terminal.
+/// The suffix of the reason why a key is unusable after the process has released its terminal.
 pub(super) const NEEDS_PROMPT: &str = "it needs a passphrase";
 
-const WRONG: &str = "wrong passphrase";
+const WRONG_PASSPHRASE: &str = "wrong passphrase";
 
 /// As in OpenSSH.
 const MAXIMUM_ATTEMPTS: usize = 3;
 
-/// How long a failed prompt is not repeated. A long-running process must be able to ask again.
+/// How long a failed prompt is remembered. A long-running process must be able to ask again.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
 
 /// In seconds, as in age's own prompts.
@@ -74,7 +74,7 @@ impl<T: Clone> Decrypted<T> {
             return Err(reason.clone());
         }
         let key = ask(name, decrypt).inspect_err(|reason| {
-            if [CANCELLED, WRONG].contains(&reason.as_str()) {
+            if [CANCELLED, WRONG_PASSPHRASE].contains(&reason.as_str()) {
                 failures().insert(encrypted, (Instant::now(), reason.clone()));
             }
         })?;
@@ -93,7 +93,7 @@ fn ask<T>(
         }
         notice = "Wrong passphrase. ";
     }
-    Err(WRONG.to_owned())
+    Err(WRONG_PASSPHRASE.to_owned())
 }
 
 /// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
@@ -164,7 +164,8 @@ fn is_cancellation(kind: ErrorKind) -> bool {
     matches!(kind, ErrorKind::Interrupted | ErrorKind::UnexpectedEof)
 }
 
-/// Tells an interrupted pinentry from a broken one. Without input, it greets and exits.
+/// Distinguishes an interrupted pinentry from a broken one. Without input, a working pinentry
+/// prints its greeting and exits.
 fn pinentry_starts() -> bool {
     let output = Command::new(pinentry_program())
         .stdin(Stdio::null())

@@ -41,7 +41,7 @@ impl<T, F: Fn(&PrivateKey) -> Attempt<T>> Search<F> {
         }
     }
 
-    /// The final result, if one of the keys gives one.
+    /// Tries each key. Returns a result if one matches, or if the wrapped key is damaged.
     pub(super) fn try_keys<'a>(
         &mut self,
         name: &str,
