@@ -1,4 +1,4 @@
-//! A generated case: a repository, and what its team does with it.
+//! A generated case: a repository, and the steps that its team performs.
 //!
 //! The first variant of each enum is the simplest, because shrinking moves towards it.
 
@@ -11,7 +11,7 @@ pub(crate) const WORKSPACES: [&str; 2] = ["default", "staging"];
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     pub(crate) repository: Repository,
-    /// The first applies, so that most steps have a state to act on.
+    /// The initial `apply` commands, so that most steps have a state to act on.
     pub(crate) setup: Vec<Apply>,
     pub(crate) steps: Vec<Step>,
 }
@@ -41,7 +41,7 @@ pub(crate) struct Config {
     pub(crate) auditor: bool,
 }
 
-/// What chooses a configuration's recipients file.
+/// How a configuration selects its recipients file.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Selector {
     Fixed,
@@ -158,7 +158,7 @@ pub(crate) enum Download {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Edit {
-    /// Updates the time of every `keyhost.hcl`.
+    /// Updates the modification time of every `keyhost.hcl`.
     Touch,
     /// Adds or removes the auditor in the module's configuration.
     Change,

@@ -5,10 +5,10 @@ use crate::files;
 use crate::model::{Model, StateId};
 use crate::plan::{Launch, Rekey};
 
-/// Where the new contents of a configuration wait, relative to `$SANDBOX`.
+/// The staging file for an edited configuration, relative to `$SANDBOX`.
 pub(crate) const EDITED: &str = "edited.hcl";
 
-/// `keyhost` with the team's variable, for a command that starts with the configurations of `zones`.
+/// `keyhost` with the team's variable, for a command that loads the configurations of `zones`.
 fn keyhost(repository: &Repository, zones: &[usize]) -> String {
     // `--var` is an error if the configuration does not declare the variable.
     let accepts_flag = zones.iter().all(|zone| repository.takes_input(*zone));

@@ -19,7 +19,7 @@ const NONCE_LENGTH: usize = 12;
 pub(crate) struct Identities {
     directory: PathBuf,
     recipients: BTreeMap<String, String>,
-    /// The plaintext that each identity gets, by age file.
+    /// Caches the result of [`Self::unwrap`] for each age file.
     unwrapped: HashMap<Vec<u8>, Vec<(String, Vec<u8>)>>,
 }
 

@@ -13,7 +13,7 @@
 //!
 //! | Variable | Effect |
 //! |---|---|
-//! | `KEYHOST_SEQUENCES` | Runs this many seeds of each suite on all cores, instead of the fixed ones |
+//! | `KEYHOST_SEQUENCES` | Runs this many seeds per suite on all cores instead of the fixed ones |
 //! | `KEYHOST_FIRST_SEED` | The first of those seeds (default 0) |
 //! | `KEYHOST_SHRINK_RUNS` | The most sequences to run while shrinking a failure |
 //! | `KEYHOST_PROGRAM` | The keyhost program to test |

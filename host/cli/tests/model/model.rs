@@ -1,4 +1,4 @@
-//! What the repository and its states should be at one moment. Nothing here runs a program.
+//! The expected repository and states after a step. Nothing here runs a program.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ pub(crate) struct State {
     pub(crate) revision: usize,
 }
 
-/// What a module's `.terraform` directory records.
+/// The backend environment and workspace recorded in a module's `.terraform` directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct DataDirectory {
     pub(crate) environment: Option<usize>,
@@ -106,7 +106,7 @@ impl Model {
         self.states.insert(id, state);
     }
 
-    /// Every place where a state can be, whether or not one exists.
+    /// Every possible state location, whether or not the state exists.
     pub(crate) fn locations(&self) -> Vec<StateId> {
         let mut locations = Vec::new();
         for (module, details) in self.repository.modules.iter().enumerate() {

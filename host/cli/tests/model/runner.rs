@@ -63,7 +63,7 @@ fn tree<S: Suite>(seed: u64) -> impl ValueTree<Value = S::Case> {
     tree.expect("no strategy rejects a value")
 }
 
-/// Prints what the sequences covered. Starts no more of them after a failure, and then panics.
+/// Runs the seeds and prints their coverage. After a failure, starts no more and then panics.
 pub(crate) fn run<S: Suite>(seeds: &[u64], threads: usize) {
     let (next, has_failed) = (AtomicUsize::new(0), AtomicBool::new(false));
     let started = Instant::now();
@@ -136,7 +136,8 @@ fn shrink<S: Suite>(
     let mut has_candidate = tree.simplify();
     while has_candidate && runs > 0 && Instant::now() < deadline {
         let stages = S::plan(&tree.current());
-        // Most simplifications change an ignored choice or a step after the failure, and need no run.
+        // Most simplifications change an ignored choice or a step after the failure, and need no
+        // run.
         let mut fails = stages.starts_with(&smallest.stages);
         if !fails && !rejected.contains(&stages) {
             runs -= 1;
@@ -152,7 +153,7 @@ fn shrink<S: Suite>(
     smallest
 }
 
-/// Shrinking keeps this, so that it does not slip to an unrelated failure.
+/// The kind of failure. Shrinking preserves it, so that it does not drift to an unrelated failure.
 fn kind<S: Suite>(
     example: &Counterexample<S::Stage>,
 ) -> (Violation, Option<Discriminant<S::Action>>) {

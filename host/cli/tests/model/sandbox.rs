@@ -63,7 +63,7 @@ impl Sandbox {
         self.root.join("identities")
     }
 
-    /// Leaves equal files alone, so that only the planned edits change a file's time.
+    /// Skips unchanged files, so that only the planned edits change a modification time.
     pub(crate) fn write(&self, files: &Files) {
         for (path, contents) in files {
             let path = self.checkout.join(path);

@@ -1,7 +1,7 @@
 //! The suite for repositories with team keys, whose checkouts share one backend.
 //!
-//! People change the key file, apply, merge and fall behind, and attackers plant states. Besides the
-//! invariants of the crate, the suite checks that:
+//! People change the key file, apply, merge and fall behind, and attackers plant states. Besides
+//! the invariants of the crate, the suite checks that:
 //!
 //! 4. A state of a newer, forked or retired generation is refused, and its bytes are unchanged.
 //! 5. Once a state has been written after a removal, the removed person never reads it again.

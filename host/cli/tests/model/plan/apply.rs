@@ -83,7 +83,7 @@ impl Planner {
             &self.model.repository.modules[index],
             self.model.data[index],
         );
-        let wanted = StateId {
+        let requested = StateId {
             module: index,
             environment: apply.environment % module.environments(),
             workspace: apply.workspace % module.workspaces(),
@@ -91,10 +91,10 @@ impl Planner {
         // `init` may read another workspace, so only an apply to the refused state itself has a
         // certain outcome.
         let refused = self.model.states.keys().copied().find(|id| {
-            (id.module, id.environment) == (index, wanted.environment)
+            (id.module, id.environment) == (index, requested.environment)
                 && self.model.needs_migration(*id)
         });
-        let state = refused.unwrap_or(wanted);
+        let state = refused.unwrap_or(requested);
         let plain = apply.plain && module.has_block();
         // `init` fails if the selected workspace does not exist in the next environment.
         let selects = apply.selects && module.kind != Kind::PartialBackend;

@@ -1,4 +1,4 @@
-//! A generated case: a repository with team keys, and what people do in its checkouts.
+//! A generated case: a repository with team keys, and the steps that run in its checkouts.
 //!
 //! The first variant of each enum is the simplest, because shrinking moves towards it. Choices that
 //! do not fit the repository wrap around or are ignored.
@@ -129,7 +129,7 @@ pub(crate) enum Forgery {
     FormerMember,
 }
 
-/// A further command that meets a planted state.
+/// An additional command to run against a planted state.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Probe {
     None,

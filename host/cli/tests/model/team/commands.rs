@@ -15,7 +15,7 @@ pub(crate) fn as_person(person: Name, command: &str) -> String {
     format!("export KEYHOST_AGE_IDENTITY_FILE=$SANDBOX/identities/{person}; {command}")
 }
 
-/// The copy that the test keeps of every key file.
+/// The path of the test's copy of a key file version.
 pub(crate) fn archived(version: Version) -> String {
     format!("$SANDBOX/versions/{version}")
 }
@@ -77,7 +77,7 @@ pub(crate) fn tofu(model: &Model, launch: &Launch) -> String {
             WORKSPACES[launch.state.workspace]
         ));
     }
-    let command = started(model, launch);
+    let command = launch_command(model, launch);
     match variables.is_empty() {
         true => command,
         false => format!("export {}; {command}", variables.join(" ")),
@@ -85,7 +85,7 @@ pub(crate) fn tofu(model: &Model, launch: &Launch) -> String {
 }
 
 /// Starts the launch's commands in the way that it prescribes.
-fn started(model: &Model, launch: &Launch) -> String {
+fn launch_command(model: &Model, launch: &Launch) -> String {
     let directory = model.repository.directory(launch.state.module);
     let joined = |prefix: &str| {
         let commands = invocations(&model.repository, launch).into_iter();

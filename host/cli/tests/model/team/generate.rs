@@ -60,7 +60,7 @@ fn module(slot: usize) -> impl Strategy<Value = Module> {
     })
 }
 
-/// The first applies, so that most steps have a state to act on.
+/// The initial `apply` commands, so that most steps have a state to act on.
 fn setup() -> impl Strategy<Value = Vec<Step>> {
     steps([0, 1, 2].map(|slot| (0.85, step(0, Just(slot), apply()))))
 }

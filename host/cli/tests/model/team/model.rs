@@ -1,4 +1,4 @@
-//! What the key files and the states should be at one moment. Nothing here runs a program.
+//! The expected key files and states after a step. Nothing here runs a program.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ pub(crate) struct State {
     pub(crate) revision: usize,
     /// The time of the last write. The file's bytes must not change unless this does.
     pub(crate) written: usize,
-    /// Who was removed before any write of the state, and was not added again.
+    /// The people who were removed before some write of the state, and were not added again.
     pub(crate) excluded: Names,
 }
 
@@ -37,7 +37,7 @@ pub(crate) enum Refusal {
     Forged,
     /// The plan, or for `status` and `retire` a state, has an accepted but earlier generation.
     Earlier,
-    /// For `status`, `rekey` and `retire`: the state lists a member whom only another checkout added.
+    /// For `status`, `rekey` and `retire`: the state lists a member added only in another checkout.
     UnlistedReader,
     /// The key file does not extend the base of `team verify`.
     Diverged,
@@ -84,7 +84,7 @@ impl Model {
             .contains(actor.person)
     }
 
-    /// Every place where a state can be, whether or not one exists.
+    /// Every possible state location, whether or not the state exists.
     pub(crate) fn locations(&self) -> Vec<StateId> {
         let mut locations = Vec::new();
         for (module, details) in self.repository.modules.iter().enumerate() {

@@ -17,18 +17,19 @@ const ID_LENGTH: usize = 16;
 
 pub(crate) struct Oracle {
     pub(crate) identities: Identities,
-    /// Who has learned each secret from any key file. People keep old files.
+    /// The people who obtained each secret from any version of a key file, since they can keep old
+    /// versions.
     holders: BTreeMap<Vec<u8>, Readers>,
 }
 
-/// What a key file says, and what its members get out of it.
+/// The entries of a key file, and the identities that can unlock it.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Contents {
     pub(crate) members: Readers,
     pub(crate) recovery: Readers,
     /// The status of each generation, by ID.
     pub(crate) generations: BTreeMap<String, String>,
-    /// Who obtains the secrets of all those generations, and a valid MAC.
+    /// The identities that obtain the secrets of all those generations, and verify the MAC.
     pub(crate) unlocked_by: Readers,
 }
 
@@ -40,7 +41,7 @@ impl Oracle {
         }
     }
 
-    /// Tries every identity on every `secret` of the file, and remembers what each one learns.
+    /// Tries every identity on every `secret` of the file, and records the secrets obtained.
     pub(crate) fn read_key_file(&mut self, text: &str) -> Contents {
         let mut contents = Contents::default();
         let (mut ids, mut wrapped, mut history) = (Vec::new(), Vec::new(), Vec::new());

@@ -111,7 +111,8 @@ impl Planner {
         }
     }
 
-    /// Moves every state that the actor can read and that has no unlisted reader. Any other fails.
+    /// Re-encrypts every state that the actor can read and that has no unlisted reader. Any other
+    /// state makes the command fail.
     fn rekey(&mut self, mut actor: Actor) {
         let model = &mut self.model;
         // It is not specified whether a module without a state needs its key.

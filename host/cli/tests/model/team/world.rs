@@ -92,7 +92,7 @@ impl World {
             Action::Verify { team, base } => {
                 let arguments = format!("verify --base - <{}", commands::archived(*base));
                 self.expect(stage, &team_command(team, &arguments))?;
-                // A check that passes is not part of the story.
+                // Omit passing checks from the failure report.
                 self.transcript.lines.pop();
             }
             Action::Pull { from, conflicts } => self.pull(stage, *from, conflicts)?,

@@ -1,4 +1,4 @@
-//! The second invariant: what `status` and `rekey` say, and what they leave out.
+//! The second invariant: the reports of `status` and `rekey` are correct and complete.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -85,7 +85,7 @@ fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked
             ensure!(
                 !(matches && model.is_stale(id)),
                 WrongReport,
-                "{name} is said to match"
+                "{name} is reported as matching"
             );
             continue;
         }
@@ -134,7 +134,7 @@ fn check_directories(
     let unknown = model.unknown();
     for (index, module) in repository.modules.iter().enumerate() {
         let directory = module.directory();
-        // Until its first apply, it cannot be told from a child module.
+        // Until its first apply, it cannot be distinguished from a child module.
         let may_skip =
             module.kind == Kind::NoBackend && model.states.keys().all(|id| id.module != index);
         ensure!(

@@ -76,7 +76,7 @@ impl World {
         Ok(())
     }
 
-    /// Checks that plain `tofu` reads those of the states whose module has a committed block.
+    /// Checks that plain `tofu` can read each of `states` whose module has a committed block.
     pub(super) fn check_blocks(&mut self, model: &Model, states: &[StateId]) -> Checked {
         let repository = &model.repository;
         for id in states
@@ -90,7 +90,7 @@ impl World {
                 "the committed block cannot read {}",
                 describe::state(repository, *id)
             );
-            // A check that passes is not part of the story.
+            // Omit passing checks from the failure report.
             self.transcript.lines.pop();
         }
         Ok(())

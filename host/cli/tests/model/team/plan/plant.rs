@@ -1,4 +1,4 @@
-//! Plans a forgery, and the commands that meet it.
+//! Plans a forgery, and the commands that run against it.
 
 use super::{Action, Planner, operator};
 use crate::model::OPERATOR;
@@ -25,7 +25,7 @@ impl Planner {
     ) {
         let (victim, id) = (operator(checkout), self.state_of(module, apply));
         let fallback = (Forgery::OwnTeam, OUTSIDER, None);
-        let (forgery, person, version) = self.means(victim, id, forgery).unwrap_or(fallback);
+        let (forgery, person, version) = self.forger(victim, id, forgery).unwrap_or(fallback);
         let forged = State {
             version: version.filter(|_| forgery == Forgery::FormerMember),
             forgery: Some(forgery),
@@ -55,8 +55,8 @@ impl Planner {
         }
     }
 
-    /// Who makes the forgery, and with which key file. Returns `None` if nobody can.
-    fn means(
+    /// Chooses the forger and their key file. Returns `None` if this forgery is not possible.
+    fn forger(
         &self,
         victim: Actor,
         id: StateId,

@@ -11,7 +11,7 @@ impl Planner {
             self.model.file(actor.checkout, team),
             self.model.versions.len(),
         );
-        let change = fitted(file, change).unwrap_or(Change::Rotate);
+        let change = with_valid_name(file, change).unwrap_or(Change::Rotate);
         let is_self_removal = change == Change::Remove(actor.person);
         let refusal = self
             .membership(actor, team)
@@ -77,7 +77,7 @@ impl Planner {
             .flatten()
             .any(|side| !side.members.contains(person))
         {
-            // Whether someone whom only one side added can merge depends on the secrets they have.
+            // Whether a member added by only one side can merge depends on their secrets.
             let is_removed = |[ours, theirs]: &[KeyFile; 2]| {
                 has_left(ours, theirs, person) || has_left(theirs, ours, person)
             };
@@ -112,7 +112,7 @@ impl Planner {
 }
 
 /// Replaces the name if it cannot be added or removed. Returns `None` if no name can.
-fn fitted(file: &KeyFile, change: Change) -> Option<Change> {
+fn with_valid_name(file: &KeyFile, change: Change) -> Option<Change> {
     let choose = |preferred: Name, others: &[Name], is_listed: bool| {
         let mut names = [preferred].into_iter().chain(others.iter().copied());
         names.find(|name| file.names().contains(name) == is_listed)

@@ -1,4 +1,4 @@
-//! Compares the files in the backend, and what `status` says about them, with the model.
+//! Compares the files in the backend, and their `status` entries, with the model.
 
 use std::fs;
 use std::path::PathBuf;
@@ -20,7 +20,7 @@ impl World {
         files::state_path(&model.repository, &self.sandbox.backend(), id)
     }
 
-    /// Returns no bytes for a missing state, like the file that the local backend creates to lock it.
+    /// A missing state reads as empty, like the file that the local backend creates for locking.
     pub(super) fn state_file(&self, model: &Model, id: StateId) -> Vec<u8> {
         fs::read(self.state_path(model, id)).unwrap_or_default()
     }
@@ -68,7 +68,7 @@ impl World {
             "{name} can be read by {:?}, instead of {expected:?}",
             actual.readers
         );
-        // These people must not depend on the key file.
+        // Members and recovery keys must be able to decrypt the state without the key file.
         let entry = self.oracle.identities.decrypt(bytes).unwrap_or_default();
         let expected = owned(&model.versions[version].names());
         ensure!(
@@ -87,7 +87,8 @@ impl World {
         Ok(())
     }
 
-    /// Checks that plain `tofu` reads the states just written, if their module has a committed block.
+    /// Checks that plain `tofu` can read each newly written state of a module with a committed
+    /// block.
     pub(super) fn check_blocks(&mut self, model: &Model) -> Checked {
         for (id, state) in &model.states {
             let has_block = model.repository.modules[id.module].kind == Kind::Block;
@@ -102,7 +103,7 @@ impl World {
                 "the committed block cannot read {}",
                 model.name(*id)
             );
-            // A check that passes is not part of the story.
+            // Omit passing checks from the failure report.
             self.transcript.lines.pop();
         }
         Ok(())
