@@ -1,62 +1,62 @@
-//! A helper that cannot do its work.
+//! Failures of the helper, and how the client reports them.
 
 use std::fs;
 
+use crate::fixture::{Fixture, HOST, TOKEN};
 use crate::helper::Helper;
 use crate::registry::module_at;
-use crate::scene::{HOST, Scene, TOKEN};
 
-fn reason(scene: &Scene) -> String {
-    let missing = Helper::missing_configuration(scene.client.home());
+fn reason(fixture: &Fixture) -> String {
+    let missing = Helper::missing_configuration(fixture.client.home());
     missing.display().to_string()
 }
 
-fn log(scene: &Scene) -> String {
-    fs::read_to_string(Helper::log_file(scene.client.home())).expect("a log")
+fn log(fixture: &Fixture) -> String {
+    fs::read_to_string(Helper::log_file(fixture.client.home())).expect("a log")
 }
 
 #[test]
 fn init_fails_and_the_log_has_the_reason() {
-    let scene = Scene::with_failing_helper(TOKEN);
-    scene.init(&module_at(HOST)).expect_failure();
-    assert!(scene.registry.anonymous_since(0));
+    let fixture = Fixture::with_failing_helper(TOKEN);
+    fixture.init(&module_at(HOST)).expect_failure();
+    assert!(fixture.registry.anonymous_since(0));
 
-    // terraform shows nothing of what a failing `get` says.
-    let log = log(&scene);
-    assert!(log.contains(&reason(&scene)), "{log}");
+    // terraform does not show the error message of a failed `get`.
+    let log = log(&fixture);
+    assert!(log.contains(&reason(&fixture)), "{log}");
 }
 
-/// An empty object would mean that there surely is no token.
+/// Printing an empty object would assert that no token exists.
 #[test]
-fn a_failing_get_is_no_answer() {
-    let scene = Scene::with_failing_helper(TOKEN);
-    let get = scene.helper("get", HOST, "").expect_failure();
+fn a_failing_get_prints_no_object() {
+    let fixture = Fixture::with_failing_helper(TOKEN);
+    let get = fixture.helper("get", HOST, "").expect_failure();
     assert_eq!(get.stdout, "");
-    assert!(get.stderr.contains(&reason(&scene)), "{get:?}");
+    assert!(get.stderr.contains(&reason(&fixture)), "{get:?}");
 }
 
 #[test]
 fn login_and_logout_show_the_reason() {
-    let scene = Scene::with_failing_helper(TOKEN);
-    for run in [scene.login(HOST, TOKEN), scene.logout(HOST)] {
+    let fixture = Fixture::with_failing_helper(TOKEN);
+    for run in [fixture.login(HOST, TOKEN), fixture.logout(HOST)] {
         let run = run.expect_failure();
-        assert!(run.stderr.contains(&reason(&scene)), "{run:?}");
+        assert!(run.stderr.contains(&reason(&fixture)), "{run:?}");
     }
 }
 
 #[test]
-fn a_failing_store_shows_no_token() {
-    let scene = Scene::with_failing_helper(TOKEN);
-    let login = scene.login(HOST, TOKEN).expect_failure();
-    for text in [&login.stdout, &login.stderr, &log(&scene)] {
+fn a_failing_store_does_not_leak_the_token() {
+    let fixture = Fixture::with_failing_helper(TOKEN);
+    let login = fixture.login(HOST, TOKEN).expect_failure();
+    for text in [&login.stdout, &login.stderr, &log(&fixture)] {
         assert!(!text.contains(TOKEN), "{text}");
     }
 }
 
 #[test]
 fn an_unknown_verb_fails() {
-    let scene = Scene::start(TOKEN);
-    let run = scene.helper("list", HOST, "").expect_failure();
+    let fixture = Fixture::start(TOKEN);
+    let run = fixture.helper("list", HOST, "").expect_failure();
     assert_eq!(run.stdout, "");
     assert_ne!(run.stderr, "");
 }

@@ -1,4 +1,4 @@
-//! The one place that knows the credentials helper's program and configuration.
+//! The credentials helper's program and configuration.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,10 +19,10 @@ pub(crate) struct Helper {
 }
 
 impl Helper {
-    /// What stands after `terraform-credentials-`.
+    /// The suffix of the program name `terraform-credentials-NAME`.
     pub(crate) const NAME: &str = "keyhost";
 
-    /// A helper that knows no token yet and keeps its files in `directory`.
+    /// A helper with no stored tokens, which keeps its files in `directory`.
     pub(crate) fn empty(directory: &Path) -> Self {
         let config = directory.join("keyhost.hcl");
         let text = format!(
@@ -51,7 +51,7 @@ credentials_helper "storage" {{
         Self::with_configuration(&config, directory)
     }
 
-    /// A helper that fails at every verb: its configuration does not exist.
+    /// A helper that fails for every verb, because its configuration does not exist.
     pub(crate) fn without_configuration(directory: &Path) -> Self {
         Self::with_configuration(&Self::missing_configuration(directory), directory)
     }

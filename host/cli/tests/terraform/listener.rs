@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-/// Ends the threads of connections that a client forgot.
-const READ_LIMIT: Duration = Duration::from_secs(30);
+/// Ends the thread of a connection that the client leaves idle.
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Accepts connections until it is dropped.
 pub(crate) struct Listener {
@@ -18,7 +18,7 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    /// Errors of a connection are the client's to notice.
+    /// Ignores connection errors, because the client notices them.
     pub(crate) fn start<F>(serve: F) -> Self
     where
         F: Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static,
@@ -35,7 +35,7 @@ impl Listener {
                 }
                 let serve = Arc::clone(&serve);
                 thread::spawn(move || {
-                    connection.set_read_timeout(Some(READ_LIMIT))?;
+                    connection.set_read_timeout(Some(READ_TIMEOUT))?;
                     serve(connection)
                 });
             }
@@ -55,7 +55,7 @@ impl Listener {
 impl Drop for Listener {
     fn drop(&mut self) {
         self.stopping.store(true, Ordering::SeqCst);
-        // The accepting thread sees the flag at its next connection: this one.
+        // Wakes the accepting thread, which checks the flag only after a connection.
         TcpStream::connect(self.address).ok();
         if let Some(accepting) = self.accepting.take() {
             accepting.join().ok();

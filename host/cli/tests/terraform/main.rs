@@ -1,9 +1,10 @@
-//! The credentials helper under `tofu` or `terraform`, which talks to a private
-//! module registry of our own. Nothing leaves the machine.
+//! Tests the credentials helper with a real `tofu` or `terraform` and a local private module
+//! registry. No traffic leaves the machine.
 
 #![allow(missing_docs)]
 
 mod failures;
+mod fixture;
 mod helper;
 mod listener;
 mod login;
@@ -11,4 +12,3 @@ mod modules;
 mod objects;
 mod proxy;
 mod registry;
-mod scene;

@@ -1,11 +1,11 @@
-//! What the helper stores comes back, and reaches the registry.
+//! Stored credentials objects round-trip, and their tokens reach the registry.
 
 use std::collections::BTreeSet;
 
 use serde_json::json;
 
+use crate::fixture::{Fixture, HOST, TOKEN};
 use crate::registry::module_at;
-use crate::scene::{HOST, Scene, TOKEN};
 
 fn header_safe_tokens() -> [String; 5] {
     [
@@ -20,40 +20,41 @@ fn header_safe_tokens() -> [String; 5] {
 #[test]
 fn unusual_tokens_reach_the_registry() {
     for token in header_safe_tokens() {
-        let scene = Scene::start(&token);
+        let fixture = Fixture::start(&token);
         let object = json!({"token": token});
-        scene.store(HOST, &object);
-        assert_eq!(scene.stored(HOST), object);
-        scene.init(&module_at(HOST)).expect_success();
-        assert_eq!(scene.registry.bearers(HOST), BTreeSet::from([token]));
+        fixture.store(HOST, &object);
+        assert_eq!(fixture.stored(HOST), object);
+        fixture.init(&module_at(HOST)).expect_success();
+        assert_eq!(fixture.registry.bearers(HOST), BTreeSet::from([token]));
     }
 }
 
 #[test]
 fn unusual_tokens_survive_a_login() {
     for token in header_safe_tokens() {
-        let scene = Scene::start(&token);
-        scene.login(HOST, &token).expect_success();
-        assert_eq!(scene.stored(HOST), json!({"token": token}));
+        let fixture = Fixture::start(&token);
+        fixture.login(HOST, &token).expect_success();
+        assert_eq!(fixture.stored(HOST), json!({"token": token}));
     }
 }
 
-/// No header can carry them, and an empty token would be sent as one.
+/// A header cannot carry control characters, and the client would send an empty token as if it were
+/// a real one.
 #[test]
 fn tokens_that_cannot_be_sent_are_refused() {
-    let scene = Scene::start(TOKEN);
+    let fixture = Fixture::start(TOKEN);
     for token in ["two\nlines\r\n", "a\ttab", "\u{1}\u{7f}\u{0}", ""] {
         let object = json!({"token": token}).to_string();
-        let run = scene.helper("store", HOST, &object);
+        let run = fixture.helper("store", HOST, &object);
         assert_eq!(run.code, Some(1), "{token:?}");
         assert!(run.stderr.contains("the token "), "{}", run.stderr);
-        assert_eq!(scene.stored(HOST), json!({}));
+        assert_eq!(fixture.stored(HOST), json!({}));
     }
 }
 
 #[test]
-fn unknown_properties_come_back_unchanged() {
-    let scene = Scene::start(TOKEN);
+fn unknown_properties_round_trip() {
+    let fixture = Fixture::start(TOKEN);
     let object = json!({
         "expires": null,
         "token": TOKEN,
@@ -63,17 +64,17 @@ fn unknown_properties_come_back_unchanged() {
             "serial": 9_007_199_254_740_993_u64,
         },
     });
-    scene.store(HOST, &object);
-    assert_eq!(scene.stored(HOST), object);
-    scene.init(&module_at(HOST)).expect_success();
+    fixture.store(HOST, &object);
+    assert_eq!(fixture.stored(HOST), object);
+    fixture.init(&module_at(HOST)).expect_success();
 }
 
 #[test]
 fn a_stored_object_replaces_all_of_the_earlier_one() {
-    let scene = Scene::start(TOKEN);
+    let fixture = Fixture::start(TOKEN);
     let earlier = json!({"token": "an-old-token", "future": "kept with its token"});
-    scene.store(HOST, &earlier);
+    fixture.store(HOST, &earlier);
     let object = json!({"token": TOKEN});
-    scene.store(HOST, &object);
-    assert_eq!(scene.stored(HOST), object);
+    fixture.store(HOST, &object);
+    assert_eq!(fixture.stored(HOST), object);
 }

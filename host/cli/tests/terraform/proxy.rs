@@ -1,5 +1,5 @@
-//! A proxy that leads every host and port to one address, so that hosts need no
-//! name resolution and nothing reaches the network.
+//! A proxy that forwards every host and port to one address, so that hosts need no name resolution
+//! and nothing reaches the network.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -33,7 +33,7 @@ fn tunnel(mut client: TcpStream, target: SocketAddr) -> io::Result<()> {
     forward(server, client)
 }
 
-/// The client is silent until it is answered: no byte after the head is lost.
+/// The client sends nothing more until it gets a response, so buffering loses no bytes.
 fn skip_request_head(client: &TcpStream) -> io::Result<()> {
     for line in BufReader::new(client).lines() {
         if line?.is_empty() {

@@ -1,4 +1,4 @@
-//! A private module registry over TLS, which records what it is asked.
+//! A private module registry over TLS, which records its requests.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -17,12 +17,12 @@ const HEAD_LIMIT: u64 = 64 * 1024;
 
 const ARCHIVE: &str = "/archive/example.tar.gz";
 
-/// The address of the one module, at a host.
+/// The source address of the registry's only module on `host`.
 pub(crate) fn module_at(host: &str) -> String {
     format!("{host}/team/network/example")
 }
 
-/// One request, as it came.
+/// A received request.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
     /// With the port, unless it is 443.
@@ -31,7 +31,7 @@ pub(crate) struct Request {
     pub(crate) bearer: Option<String>,
 }
 
-/// Answers under every name below `example.test`, and demands one token.
+/// Serves every subdomain of `example.test`, and accepts a single token.
 pub(crate) struct Registry {
     listener: Listener,
     certificate: String,
@@ -70,7 +70,7 @@ impl Registry {
         self.listener.address()
     }
 
-    /// What a client has to trust, in PEM.
+    /// The PEM certificate that a client must trust.
     pub(crate) fn certificate(&self) -> &str {
         &self.certificate
     }
@@ -79,7 +79,7 @@ impl Registry {
         self.requests.lock().expect("requests").clone()
     }
 
-    /// Whether requests came, and none of the last ones, from `first` on, had a token.
+    /// Whether there are requests from index `first` on, and none of them had a token.
     pub(crate) fn anonymous_since(&self, first: usize) -> bool {
         let requests = self.requests().split_off(first);
         !requests.is_empty() && requests.iter().all(|request| request.bearer.is_none())
@@ -101,9 +101,9 @@ fn serve(
     seen: &Mutex<Vec<Request>>,
 ) -> io::Result<()> {
     let request = Request::read(&mut stream)?;
-    let answer = Answer::to(&request, token);
+    let response = Response::to(&request, token);
     seen.lock().expect("requests").push(request);
-    answer.write(&mut stream)?;
+    response.write(&mut stream)?;
     stream.conn.send_close_notify();
     stream.flush()
 }
@@ -134,13 +134,13 @@ impl Request {
     }
 }
 
-struct Answer {
+struct Response {
     status: &'static str,
     header: String,
     body: Vec<u8>,
 }
 
-impl Answer {
+impl Response {
     fn to(request: &Request, token: &str) -> Self {
         let private = ["/modules/v1/", "/api/v2/"]
             .iter()
@@ -160,7 +160,7 @@ impl Answer {
                 Self::new("204 No Content", &header, "")
             }
             ARCHIVE => Self::new("200 OK", "Content-Type: application/gzip\r\n", archive()),
-            // Where `terraform login` tries a pasted token.
+            // `terraform login` validates a pasted token here.
             "/api/v2/account/details" => Self::json(
                 r#"{"data": {"id": "user-1", "type": "users", "attributes": {"username": "u"}}}"#,
             ),
@@ -181,7 +181,7 @@ impl Answer {
         }
     }
 
-    /// One request for each connection keeps the server simple.
+    /// Allows only one request per connection, which keeps the server simple.
     fn write(&self, stream: &mut impl Write) -> io::Result<()> {
         let Self {
             status,
@@ -197,7 +197,7 @@ impl Answer {
     }
 }
 
-/// A module that is one empty `main.tf`.
+/// A module archive that contains only an empty `main.tf`.
 fn archive() -> Vec<u8> {
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
     let mut header = tar::Header::new_gnu();

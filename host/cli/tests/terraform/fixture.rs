@@ -17,7 +17,7 @@ pub(crate) const TOKEN: &str = "the-right-token";
 pub(crate) const HOST: &str = "reg.example.test";
 pub(crate) const HOST_WITH_PORT: &str = "reg.example.test:8443";
 
-pub(crate) struct Scene {
+pub(crate) struct Fixture {
     pub(crate) client: Client,
     pub(crate) registry: Registry,
     helper: PathBuf,
@@ -25,7 +25,7 @@ pub(crate) struct Scene {
     _proxy: Proxy,
 }
 
-impl Scene {
+impl Fixture {
     /// A registry that requires `token`, and a helper with no tokens.
     pub(crate) fn start(token: &str) -> Self {
         Self::new(token, Helper::empty)
