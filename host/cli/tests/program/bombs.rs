@@ -1,4 +1,5 @@
-//! Small files that describe much: none takes much memory or time.
+//! Compilation bombs: small files that describe large components. None may take much memory or
+//! time.
 
 mod kinds;
 
@@ -14,21 +15,21 @@ use wasm_encoder::{
     ComponentExportKind, ComponentInstanceSection, ComponentSection, ComponentSectionId, RawSection,
 };
 
-use crate::support::{guest, peak, program};
+use crate::support::{guest, peak_memory, program};
 use kinds::{KINDS, Kind};
 
 const MEBIBYTE: usize = 1 << 20;
 
-/// The most memory that `keyhost inspect` may take, in bytes.
-const MEMORY: usize = 200 * MEBIBYTE;
+/// The memory limit for `keyhost inspect`, in bytes.
+const MAX_MEMORY: usize = 200 * MEBIBYTE;
 
-/// The most processor time that it may take: 15 seconds on two processors.
-const TIME: Duration = Duration::from_secs(30);
+/// The CPU time limit for `keyhost inspect`: 15 seconds on two cores.
+const MAX_CPU_TIME: Duration = Duration::from_secs(30);
 
-/// How many times more than what is accepted is tried, too, and how many more at most.
-const FAR_MORE: (usize, usize) = (3, 50_000);
+/// How far an oversized component exceeds the accepted count: the factor, and the maximum increase.
+const EXCESS: (usize, usize) = (3, 50_000);
 
-/// What a text describes. The tool is optimised, which the crate behind it is not in tests.
+/// Assembles WAT with `wasm-tools`, which is optimised, unlike the `wat` crate in a test build.
 fn component(name: &str, text: &str) -> Vec<u8> {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("bomb {name}.wat"));
     fs::write(&path, text).expect("write");
@@ -39,11 +40,11 @@ fn component(name: &str, text: &str) -> Vec<u8> {
     parsed.stdout
 }
 
-/// Writes a guest that works, with another component in it.
+/// Writes a working guest that embeds and instantiates `component`.
 fn guest_with(name: &str, component: &[u8]) -> PathBuf {
     let mut wasm = fs::read(guest("static")).expect("guest");
     let types = wasmparser::validate(&wasm).expect("guest");
-    let index = u32::try_from(types.component_count()).expect("few");
+    let index = u32::try_from(types.component_count()).expect("the count fits in u32");
     let section = RawSection {
         id: ComponentSectionId::Component.into(),
         data: component,
@@ -58,8 +59,8 @@ fn guest_with(name: &str, component: &[u8]) -> PathBuf {
     path
 }
 
-/// Runs `keyhost inspect` within the bounds, without a cache. Returns its error,
-/// where it has one.
+/// Runs `keyhost inspect` without a cache, and panics if it exceeds a limit. Returns its error
+/// message, if it fails.
 fn inspect(path: &Path) -> Option<String> {
     let mut child = program()
         .env_remove("KEYHOST_CACHE_DIR")
@@ -70,11 +71,11 @@ fn inspect(path: &Path) -> Option<String> {
         .spawn()
         .expect("the program starts");
     let status = loop {
-        let memory = peak(&child).unwrap_or(0);
-        let time = processor_time(&child);
-        if memory > MEMORY || time > TIME {
-            child.kill().expect("it can be stopped");
-            child.wait().expect("it ends");
+        let memory = peak_memory(&child).unwrap_or(0);
+        let time = cpu_time(&child);
+        if memory > MAX_MEMORY || time > MAX_CPU_TIME {
+            child.kill().expect("kill");
+            child.wait().expect("wait");
             let memory = memory / MEBIBYTE;
             panic!("{}: {memory} MiB, {time:?}", path.display());
         }
@@ -89,8 +90,8 @@ fn inspect(path: &Path) -> Option<String> {
     (!status.success()).then_some(error)
 }
 
-/// What a running process has taken, as Linux counts it, in hundredths of a second.
-fn processor_time(child: &Child) -> Duration {
+/// The CPU time of a running process, which Linux counts in hundredths of a second.
+fn cpu_time(child: &Child) -> Duration {
     let stat = fs::read_to_string(format!("/proc/{}/stat", child.id()));
     let stat = stat.expect("the bounds cannot be measured without /proc");
     let fields = stat.rsplit(')').next().unwrap_or_default();
@@ -99,9 +100,8 @@ fn processor_time(child: &Child) -> Duration {
     Duration::from_millis(hundredths * 10)
 }
 
-/// Inspects a component of each kind, with as many things as `count` says, and tells
-/// `judge` of it.
-fn each_kind(count: fn(&Kind) -> usize, judge: fn(&str, Option<String>)) {
+/// Inspects a component of each kind with `count` repetitions, and passes the result to `check`.
+fn each_kind(count: fn(&Kind) -> usize, check: fn(&str, Option<String>)) {
     let kinds = Mutex::new(KINDS.iter());
     let inspect_kinds = || {
         while let Some(kind) = { kinds.lock().expect("kinds").next() } {
@@ -110,7 +110,7 @@ fn each_kind(count: fn(&Kind) -> usize, judge: fn(&str, Option<String>)) {
                 &format!("{name} {count}"),
                 &component(name, &kind.text(count)),
             );
-            judge(name, inspect(&path));
+            check(name, inspect(&path));
             fs::remove_file(path).expect("remove");
         }
     };
@@ -124,10 +124,10 @@ fn each_kind(count: fn(&Kind) -> usize, judge: fn(&str, Option<String>)) {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn no_small_file_takes_much_memory_or_time() {
     each_kind(
-        |kind| (kind.accepted.max(2) * FAR_MORE.0).min(kind.accepted + FAR_MORE.1),
+        |kind| (kind.accepted.max(2) * EXCESS.0).min(kind.accepted + EXCESS.1),
         |name, error| {
-            let told = error.is_none_or(|error| error.contains("cannot be used"));
-            assert!(told, "{name}");
+            let is_accepted_or_refused = error.is_none_or(|error| error.contains("cannot be used"));
+            assert!(is_accepted_or_refused, "{name}");
         },
     );
 }
@@ -149,10 +149,10 @@ fn allocations_are_counted_for_every_instance() {
     }
 }
 
-/// What may just be compiled takes the most.
+/// Components just under the limits are the most expensive, because they are compiled.
 #[test]
-#[ignore = "takes minutes, and changes with wasmtime alone: `make endurance`"]
-fn what_is_accepted_takes_little_memory_and_time() {
+#[ignore = "takes minutes, and changes only with wasmtime: `make endurance`"]
+fn accepted_components_take_little_memory_and_time() {
     each_kind(
         |kind| kind.accepted,
         |name, error| assert_eq!(error, None, "{name}"),

@@ -1,4 +1,4 @@
-//! What the program does with its process and beside others of its kind.
+//! Process hardening, and concurrent keyhost processes.
 
 use std::fs;
 use std::io::Read;
@@ -31,7 +31,7 @@ fn the_process_leaves_no_core_file() {
         .stderr(Stdio::null())
         .spawn()
         .expect("start");
-    // The header says that the process has begun; it waits for its input then.
+    // The header shows that the process has started. It then waits for its input.
     let mut header = [0; 1];
     let stdout = child.stdout.as_mut().expect("stdout");
     stdout.read_exact(&mut header).expect("header");

@@ -1,5 +1,5 @@
-//! The compliance suite over guests that hold it, and over one for each check
-//! that fails exactly this check.
+//! Runs the compliance suite on conforming guests, and for each check on a guest that fails only
+//! that check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::support::{Run, guest, program, run};
 
-fn judge(arguments: &[&str]) -> Run {
+fn run_compliance(arguments: &[&str]) -> Run {
     let mut command = program();
     run(
         command
@@ -31,17 +31,17 @@ fn manifest(path: &str) -> String {
         .to_string()
 }
 
-/// The checks that a report says failed or warned, of each component.
-fn found(report: &str) -> BTreeMap<String, BTreeSet<String>> {
+/// The checks that failed or warned in a JSON report, by component.
+fn failed_checks(report: &str) -> BTreeMap<String, BTreeSet<String>> {
     let report: Value = serde_json::from_str(report).expect("JSON");
     let components = report["components"].as_array().expect("components").iter();
     let name = |component: &Value| component["component"].as_str().expect("name").to_owned();
     components
-        .map(|component| (name(component), found_in(component)))
+        .map(|component| (name(component), failed_checks_of(component)))
         .collect()
 }
 
-fn found_in(component: &Value) -> BTreeSet<String> {
+fn failed_checks_of(component: &Value) -> BTreeSet<String> {
     let checks = component["checks"].as_array().expect("checks");
     checks
         .iter()
@@ -50,19 +50,19 @@ fn found_in(component: &Value) -> BTreeSet<String> {
         .collect()
 }
 
-/// The cases of the samples that faulty guests are spoiled from.
+/// The case files of the sample guests on which the faulty guests are based.
 const SAMPLE: &str = "tests/data/sample.compliance.toml";
 const SAMPLE_HELPER: &str = "tests/data/sample_helper.compliance.toml";
 const SAMPLE_EPHEMERAL: &str = "tests/data/sample_ephemeral.compliance.toml";
 
-/// Guest, change of its cases, and the one check that it fails.
+/// A guest, an optional replacement in its case file, and the only check that it fails, if any.
 type Row = (
     &'static str,
     Option<(&'static str, &'static str)>,
     &'static str,
 );
 
-/// What of the cases is left out where something is to be missing.
+/// Parts of the case file that the rows remove or replace.
 const VALID_HCL: &str =
     "{ key = \"correct horse battery staple\" }'\nvalid = true\nvalid_build = true\n\n[[hcl]]";
 const SHORT_HCL: &str = "name = \"short key\"\ntext = 'key_provider \"sample\" \"foo\" { key = \"short\" }'\nvalid = true\n";
@@ -237,21 +237,21 @@ fn every_check_has_a_guest_that_fails_it() {
     // No guest can fail this check: it never sees a failing response.
     let tests_the_host = "kms/failing-responses";
     let checks = keyhost_compliance::runner::checks();
-    let unfailed: Vec<_> = checks
+    let uncovered: Vec<_> = checks
         .iter()
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
         .filter(|id| !kms.contains(&format!("FAILED {id} of")) && *id != tests_the_host)
         .collect();
-    assert!(unfailed.is_empty(), "{unfailed:?}");
+    assert!(uncovered.is_empty(), "{uncovered:?}");
 }
 
-/// Nobody has vetted the component, nor what lies beside it.
+/// The component and its case file are untrusted.
 #[test]
-fn no_report_shows_texts_as_they_are() {
+fn every_report_format_sanitizes_untrusted_text() {
     let component = path("faulty/terminal_error");
     for format in ["text", "json", "junit"] {
-        let run = judge(&[
+        let run = run_compliance(&[
             &component,
             "--cases",
             &manifest(SAMPLE),
@@ -264,15 +264,14 @@ fn no_report_shows_texts_as_they_are() {
         assert!(run.stdout.contains("error: fine"), "{}", run.stdout);
         assert!(run.stdout.len() < 100_000, "{format}");
         for text in [run.stdout, run.stderr] {
-            let odd = |character: char| character != '\n' && character.is_control();
-            assert!(!text.contains(odd), "{format}");
+            let is_control = |character: char| character != '\n' && character.is_control();
+            assert!(!text.contains(is_control), "{format}");
             assert!(!text.contains(['\u{202e}', '\u{ffff}']), "{format}");
         }
     }
 }
 
-/// The guests of every language, and the faulty ones with the cases that they are
-/// spoiled from.
+/// Runs each row's guest with the case file of the sample on which it is based.
 #[test]
 fn one_run_fails_each_faulty_guest_for_its_fault() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("directory");
@@ -298,10 +297,10 @@ fn one_run_fails_each_faulty_guest_for_its_fault() {
     let mut arguments: Vec<_> = expected.keys().map(String::as_str).collect();
     arguments.extend(["--jobs", "2", "--format", "json"]);
     arguments.extend(["--grant", "secrets", "--grant", "network"]);
-    let run = judge(&arguments);
+    let run = run_compliance(&arguments);
     assert_eq!(run.code, Some(1), "{}", run.stderr);
-    let found = found(&run.stdout);
+    let actual = failed_checks(&run.stdout);
     for (component, checks) in &expected {
-        assert_eq!(found.get(component), Some(checks), "{component}");
+        assert_eq!(actual.get(component), Some(checks), "{component}");
     }
 }

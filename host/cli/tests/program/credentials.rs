@@ -1,5 +1,4 @@
-//! Credentials helpers, driven as people and Terraform drive them: by the built
-//! program.
+//! Tests credentials helpers through the built program, as users and Terraform run them.
 
 mod drain;
 mod env;
@@ -26,36 +25,36 @@ use tempfile::TempDir;
 
 use crate::support::{Run, component, guest, program, run};
 
-/// A token that shows nowhere by chance.
+/// A token that cannot appear in any output by chance.
 const TOKEN: &str = "hvs.Qm7-tR4y_unlikely.9ZkPw2";
 
-/// Where the host keeps the tokens of the `storage` component.
+/// The bucket in which the host stores the tokens of the `storage` component.
 const RECORDS: &str = "credentials/storage";
 
-/// Where it keeps the storage's key.
+/// The bucket and name of the store's encryption key.
 const KEY: (&str, &str) = ("storage", "key");
 
-/// Of a chunk of this length of a secret is said that it shows.
-const SHOWN: usize = 8;
+/// A secret counts as leaked if this many of its consecutive bytes appear.
+const LEAK_LENGTH: usize = 8;
 
 /// An operator's directory, with a configuration and a home.
-struct Scene {
+struct Fixture {
     directory: TempDir,
 }
 
-impl Scene {
+impl Fixture {
     fn new(config: &str) -> Self {
-        let scene = Self {
+        let fixture = Self {
             directory: tempfile::tempdir().expect("directory"),
         };
-        fs::create_dir(scene.path("home")).expect("home");
-        scene.configure(config);
-        scene
+        fs::create_dir(fixture.path("home")).expect("home");
+        fixture.configure(config);
+        fixture
     }
 
-    /// With the fastest key there is.
-    fn stored() -> Self {
-        Self::new(&stored("s"))
+    /// A fixture with the `storage` helper and a static key, which is the fastest kind.
+    fn with_storage() -> Self {
+        Self::new(&storage_config("s"))
     }
 
     fn configure(&self, config: &str) {
@@ -74,12 +73,12 @@ impl Scene {
         self.path("tokens.redb")
     }
 
-    /// The same storage, past the program.
+    /// Opens the program's store directly.
     fn storage(&self) -> EmbeddedStorage {
         EmbeddedStorage::new(self.database())
     }
 
-    /// The program, in the directory.
+    /// `keyhost credentials …` in the fixture's directory.
     fn command(&self, arguments: &[&str]) -> Command {
         let mut command = program();
         command
@@ -106,9 +105,9 @@ impl Scene {
         self.run(&["forget", host])
     }
 
-    /// Keeps [`TOKEN`] for a host.
-    fn keep(&self, host: &str) {
-        done(&self.store(host, &object(TOKEN)), "");
+    /// Stores [`TOKEN`] for a host.
+    fn store_token(&self, host: &str) {
+        assert_success(&self.store(host, &object(TOKEN)), "");
     }
 }
 
@@ -117,19 +116,19 @@ fn object(token: &str) -> String {
     format!("{{\"token\":\"{token}\"}}")
 }
 
-/// The answer to `get` of [`Scene::keep`].
-fn kept() -> String {
+/// The output of `get` after [`Fixture::store_token`].
+fn token_output() -> String {
     object(TOKEN) + "\n"
 }
 
-/// Components, and methods of several keys: everything but a storage and helpers.
-fn base() -> String {
+/// The components and the `encryption` block: everything except the store and the helpers.
+fn base_config() -> String {
     let components =
         ["static", "pbkdf2", "storage", "env"].map(|name| component(name, &guest(name), ""));
     components.concat() + &encryption()
 }
 
-/// The methods, each with a provider of its name.
+/// The `encryption` block. Each method uses the key provider of the same name.
 fn encryption() -> String {
     let derived = "  key_provider \"pbkdf2\" \"main\" {\n    passphrase = \"correct-horse-battery-staple\"\n    iterations = 200000\n    hash_function = \"sha256\"\n  }\n  method \"aes_gcm\" \"main\" {\n    keys = key_provider.pbkdf2.main\n  }\n";
     let fixed = |name: &str, key: String| {
@@ -142,26 +141,26 @@ fn encryption() -> String {
     format!("encryption {{\n{derived}{first}{other}}}\n")
 }
 
-/// A configuration with the helper `storage`, whose storage this method encrypts.
-fn stored(method: &str) -> String {
+/// A configuration with the `storage` helper, whose store is encrypted with `method`.
+fn storage_config(method: &str) -> String {
     let storage = format!(
         "storage \"file\" {{\n  path = \"tokens.redb\"\n  method = method.aes_gcm.{method}\n}}\n"
     );
-    base() + &storage + "credentials_helper \"storage\" {\n}\n"
+    base_config() + &storage + "credentials_helper \"storage\" {\n}\n"
 }
 
-/// Asserts success, this output, and that nothing was said.
+/// Asserts success with exactly this standard output, and an empty standard error.
 #[track_caller]
-fn done(run: &Run, stdout: &str) {
+fn assert_success(run: &Run, stdout: &str) {
     assert_eq!(
         (run.code, run.stdout.as_str(), run.stderr.as_str()),
         (Some(0), stdout, "")
     );
 }
 
-/// Asserts a failure that is told, in these words among others, and no output.
+/// Asserts a failure with `code`, no standard output, and an error that contains each of `words`.
 #[track_caller]
-fn refused(run: &Run, code: i32, words: &[&str]) {
+fn assert_failure(run: &Run, code: i32, words: &[&str]) {
     assert_eq!(
         (run.code, run.stdout.as_str()),
         (Some(code), ""),
@@ -174,17 +173,17 @@ fn refused(run: &Run, code: i32, words: &[&str]) {
     }
 }
 
-/// Whether bytes hold a part of a secret, or all of it in base64 or hexadecimal.
-fn shows(bytes: &[u8], secret: &str) -> bool {
+/// Whether `bytes` contain part of a secret, or all of it in base64 or hexadecimal.
+fn leaks(bytes: &[u8], secret: &str) -> bool {
     let holds = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
-    secret.as_bytes().windows(SHOWN).any(holds)
+    secret.as_bytes().windows(LEAK_LENGTH).any(holds)
         || holds(hex::encode(secret).as_bytes())
         || holds(hex::encode_upper(secret).as_bytes())
         || (0..3).any(|offset| holds(in_base64(secret, offset).as_bytes()))
 }
 
-/// What of a secret's base64 is the same whatever stands around it, where it
-/// begins at such a byte of three.
+/// The part of a secret's base64 encoding that does not depend on the surrounding bytes, if the
+/// secret starts at `offset` in a three-byte group.
 fn in_base64(secret: &str, offset: usize) -> String {
     let encoded = STANDARD_NO_PAD.encode("-".repeat(offset) + secret);
     let end = if (offset + secret.len()).is_multiple_of(3) {
@@ -195,10 +194,9 @@ fn in_base64(secret: &str, offset: usize) -> String {
     encoded[(offset * 8).div_ceil(6)..end].to_owned()
 }
 
-/// Runs the program with an input that it is to read to the end, whatever
-/// becomes of it.
+/// Runs the program, and asserts that it reads all of `input`, whether or not it succeeds.
 #[track_caller]
-fn drained(command: &mut Command, input: &[u8]) -> Run {
+fn run_and_expect_drained(command: &mut Command, input: &[u8]) -> Run {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -224,8 +222,8 @@ fn drained(command: &mut Command, input: &[u8]) -> Run {
 }
 
 #[test]
-fn the_search_for_secrets_finds_them() {
-    let halves = TOKEN.split_at(SHOWN);
+fn leak_detection_finds_partial_and_encoded_secrets() {
+    let halves = TOKEN.split_at(LEAK_LENGTH);
     for text in [
         TOKEN.to_owned(),
         format!("the token {}…", halves.0),
@@ -234,7 +232,7 @@ fn the_search_for_secrets_finds_them() {
         STANDARD_NO_PAD.encode(format!("{{{TOKEN}}}")),
         STANDARD_NO_PAD.encode(format!("{{\"{TOKEN}\"}}")),
     ] {
-        assert!(shows(text.as_bytes(), TOKEN), "{text}");
+        assert!(leaks(text.as_bytes(), TOKEN), "{text}");
     }
-    assert!(!shows(b"the token is empty", TOKEN));
+    assert!(!leaks(b"the token is empty", TOKEN));
 }

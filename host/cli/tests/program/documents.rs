@@ -1,5 +1,5 @@
-//! What documents promise: the tests that they name exist, and their tables are
-//! whole.
+//! Checks the manual: the tests that it cites exist, and its table of compliance checks is
+//! complete.
 
 use std::ffi::OsStr;
 use std::fs;

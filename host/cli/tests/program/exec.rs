@@ -1,4 +1,4 @@
-//! `keyhost exec`: values in a command's hands, and no lease left behind.
+//! `keyhost exec` passes ephemeral values to a command, and leaves no lease open.
 
 use std::fs;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -26,14 +26,14 @@ use crate::support::{Recorded, Run, cache, component, guest, program, run};
 
 const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 const SESSION: &str = "ephemeral_resource.session.ci";
-/// Without a variable nothing would reach the command.
+/// Exports one output, without which no value would reach the command.
 const ENV: &str = "--env=ID=ephemeral_resource.session.ci.id";
 const BACKUP: &str = "ephemeral_resource.derived-key.backup";
 
 /// A configuration with its storage.
-struct Scene(tempfile::TempDir);
+struct Fixture(tempfile::TempDir);
 
-impl Scene {
+impl Fixture {
     fn new() -> Self {
         let directory = tempfile::tempdir().expect("directory");
         let storage = "grants {\n storage = true\n}";
@@ -102,26 +102,26 @@ ephemeral_resource "derived-key" "backup" {{
         EmbeddedStorage::new(self.0.path().join("leases.redb"))
     }
 
-    /// The leases that live, by their names.
+    /// The names of the open leases.
     fn leases(&self) -> Vec<String> {
         self.storage().keys("ephemeral/session").expect("leases")
     }
 
-    /// What the storage has of a lease: encrypted, and so another at each renewal.
+    /// A lease's stored record. It is encrypted, so it changes with every renewal.
     fn lease(&self, name: &str) -> Option<Vec<u8>> {
         let record = self.storage().get("ephemeral/session", name);
-        record.expect("it reads")
+        record.expect("read")
     }
 
-    /// Waits for a number of leases.
+    /// Waits until exactly `count` leases are open.
     fn wait_for(&self, count: usize) -> Vec<String> {
-        let end = Instant::now() + Duration::from_secs(20);
+        let deadline = Instant::now() + Duration::from_secs(20);
         loop {
             let leases = self.leases();
             if leases.len() == count {
                 return leases;
             }
-            assert!(Instant::now() < end, "{leases:?}, not {count}");
+            assert!(Instant::now() < deadline, "{leases:?}, not {count}");
             thread::sleep(Duration::from_millis(20));
         }
     }
@@ -129,23 +129,23 @@ ephemeral_resource "derived-key" "backup" {{
 
 fn signal(child: &Child, signal: Signal) {
     let pid = i32::try_from(child.id()).expect("pid");
-    // It may have ended a moment ago.
+    // The process may have exited already.
     let _ = kill_process(Pid::from_raw(pid).expect("pid"), signal);
 }
 
 #[test]
-fn the_command_has_the_values_and_its_code_counts() {
-    let scene = Scene::new();
+fn the_command_receives_the_values_and_sets_the_exit_code() {
+    let fixture = Fixture::new();
     let script = "printf '%s %s %s' \"$TOKEN\" \"$ID\" \"$SUBKEY\"; exit 7";
     let variables = ["--env=TOKEN=token", "--env=ID=id", "--env=SUBKEY=hex"];
     let command = ["--", "sh", "-c", script];
-    let answer = scene.run(&[&[SESSION, BACKUP][..], &variables, &command].concat());
-    assert_eq!((answer.code, answer.stderr.as_str()), (Some(7), ""));
-    let values: Vec<_> = answer.stdout.split(' ').collect();
+    let output = fixture.run(&[&[SESSION, BACKUP][..], &variables, &command].concat());
+    assert_eq!((output.code, output.stderr.as_str()), (Some(7), ""));
+    let values: Vec<_> = output.stdout.split(' ').collect();
     let [token, id, subkey] = values[..] else {
-        panic!("{}", answer.stdout);
+        panic!("{}", output.stdout);
     };
-    // RFC 7519 and RFC 7515, by hand.
+    // Verifies the JWT independently, following RFC 7519 and RFC 7515.
     let (message, signature) = token.rsplit_once('.').expect("a signature");
     let key = Secret::new(hex::decode(KEY).expect("key"));
     let expected = hmac(&key, message.as_bytes(), HashFunction::Sha256).expect("hmac");
@@ -157,7 +157,7 @@ fn the_command_has_the_values_and_its_code_counts() {
         (claims["sub"].as_str(), claims["jti"].as_str()),
         (Some("ci"), Some(id))
     );
-    // HKDF by Python's hmac, as in the guest's own cases.
+    // The guest's compliance cases have the expected HKDF output, computed with Python's `hmac`.
     let cases = fs::read_to_string(guest("derived-key").with_extension("compliance.toml"));
     assert!(
         cases
@@ -165,28 +165,28 @@ fn the_command_has_the_values_and_its_code_counts() {
             .contains(&format!("hex = \"{subkey}\"")),
         "{subkey}"
     );
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
-fn variables_are_chosen_and_keyhosts_own_are_kept_away() {
-    let scene = Scene::new();
+fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
+    let fixture = Fixture::new();
     let mapped = format!("ID={SESSION}.id");
     let arguments = [
         SESSION, BACKUP, "--env", "T=token", "--env", &mapped, "--", "env",
     ];
-    let answer = scene.run(&arguments);
-    assert_eq!(answer.code, Some(0), "{}", answer.stderr);
-    let has = |name: &str| answer.stdout.lines().any(|line| line.starts_with(name));
-    assert!(has("T=ey") && has("ID="), "{}", answer.stdout);
-    // No component chooses a variable.
-    let names: Vec<_> = answer
+    let output = fixture.run(&arguments);
+    assert_eq!(output.code, Some(0), "{}", output.stderr);
+    let has = |name: &str| output.stdout.lines().any(|line| line.starts_with(name));
+    assert!(has("T=ey") && has("ID="), "{}", output.stdout);
+    // A component cannot choose variable names.
+    let names: Vec<_> = output
         .stdout
         .lines()
         .filter_map(|line| line.split_once('='))
         .collect();
     let names: Vec<_> = names.into_iter().map(|(name, _)| name).collect();
-    let own = [
+    let allowed = [
         "ID",
         "KEYHOST_CACHE_DIR",
         "KEYHOST_CONFIG",
@@ -194,22 +194,22 @@ fn variables_are_chosen_and_keyhosts_own_are_kept_away() {
         "KEYHOST_RUN_INPUTS",
         "T",
     ];
-    assert!(names.iter().all(|name| own.contains(name)), "{names:?}");
-    assert!(!answer.stdout.contains(KEY), "{}", answer.stdout);
-    let mut whole = scene.command(&[SESSION, ENV, "--", "env"]);
-    whole.envs([
+    assert!(names.iter().all(|name| allowed.contains(name)), "{names:?}");
+    assert!(!output.stdout.contains(KEY), "{}", output.stdout);
+    let mut command = fixture.command(&[SESSION, ENV, "--", "env"]);
+    command.envs([
         ("TF_VAR_key", "a"),
         ("TF_VAR_region", "b"),
         ("TF_ENCRYPTION", "remote_state_data_sources {}"),
     ]);
-    let answer = run(&mut whole, b"");
-    let has = |answer: &Run, name: &str| answer.stdout.lines().any(|line| line.starts_with(name));
-    assert!(has(&answer, "TF_VAR_region=b"), "{}", answer.stderr);
-    assert!(!has(&answer, "TF_VAR_key") && !has(&answer, "TF_ENCRYPTION"));
-    let mut whole = scene.command(&[SESSION, ENV, "--keep-env", "--", "env"]);
-    let answer = run(whole.env("TF_VAR_key", "a"), b"");
-    assert!(has(&answer, "TF_VAR_key=a") && has(&answer, "KEYHOST_VAR_key="));
-    let unknown = scene.run(&[SESSION, "--env", "T=nothing", "--", "true"]);
+    let output = run(&mut command, b"");
+    let has = |output: &Run, name: &str| output.stdout.lines().any(|line| line.starts_with(name));
+    assert!(has(&output, "TF_VAR_region=b"), "{}", output.stderr);
+    assert!(!has(&output, "TF_VAR_key") && !has(&output, "TF_ENCRYPTION"));
+    let mut command = fixture.command(&[SESSION, ENV, "--keep-env", "--", "env"]);
+    let output = run(command.env("TF_VAR_key", "a"), b"");
+    assert!(has(&output, "TF_VAR_key=a") && has(&output, "KEYHOST_VAR_key="));
+    let unknown = fixture.run(&[SESSION, "--env", "T=nothing", "--", "true"]);
     assert_eq!(unknown.code, Some(2));
     assert!(
         unknown.stderr.contains("unknown output nothing"),
@@ -220,20 +220,20 @@ fn variables_are_chosen_and_keyhosts_own_are_kept_away() {
         &[SESSION, "--env", "T", "--", "true"][..],
         &[SESSION, "--", "true"],
     ] {
-        let wrong = scene.run(arguments);
+        let wrong = fixture.run(arguments);
         assert_eq!(wrong.code, Some(2), "{}", wrong.stderr);
         assert!(wrong.stderr.contains("--env"), "{}", wrong.stderr);
     }
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
-fn a_file_in_memory_takes_the_place_of_variables() {
-    let scene = Scene::new();
+fn an_in_memory_file_replaces_environment_variables() {
+    let fixture = Fixture::new();
     let script =
         "cat \"$KEYHOST_VALUES\"; echo; echo x >> \"$KEYHOST_VALUES\"; env | grep -c TOKEN";
-    let answer = scene.run(&[SESSION, "--file-descriptor", "--", "sh", "-c", script]);
-    let mut lines = answer.stdout.lines();
+    let output = fixture.run(&[SESSION, "--file-descriptor", "--", "sh", "-c", script]);
+    let mut lines = output.stdout.lines();
     let values: Value = serde_json::from_str(lines.next().expect("values")).expect("JSON");
     assert!(
         values[SESSION]["token"]
@@ -241,34 +241,37 @@ fn a_file_in_memory_takes_the_place_of_variables() {
             .is_some_and(|token| token.starts_with("ey"))
     );
     assert_eq!(lines.next(), Some("0"));
-    assert!(!answer.stderr.is_empty(), "the file is sealed");
+    assert!(
+        !output.stderr.is_empty(),
+        "writing to the sealed file must fail"
+    );
 }
 
 #[test]
 fn a_lease_is_renewed_while_the_command_runs() {
-    let scene = Scene::new();
-    let mut child = scene.start(&[SESSION, ENV, "--", "sleep", "8"]);
-    let name = scene.wait_for(1).remove(0);
+    let fixture = Fixture::new();
+    let mut child = fixture.start(&[SESSION, ENV, "--", "sleep", "8"]);
+    let name = fixture.wait_for(1).remove(0);
     let mut records = Vec::new();
     while child.try_wait().expect("child").is_none() {
-        records.extend(scene.lease(&name));
+        records.extend(fixture.lease(&name));
         thread::sleep(Duration::from_millis(200));
     }
     records.dedup();
     assert!(records.len() >= 3, "renewed {} times", records.len() - 1);
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
 fn signals_reach_the_command_and_everything_is_closed() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     for (sent, script, code) in [
         (
             Signal::TERM,
             "trap 'exit 42' TERM; while :; do sleep 0.05; done",
             42,
         ),
-        // A shell has what it starts in the background ignore SIGINT.
+        // A shell starts background jobs with SIGINT ignored, so this uses SIGUSR1.
         (
             Signal::USR1,
             "trap 'exit 43' USR1; while :; do sleep 0.05; done",
@@ -276,30 +279,30 @@ fn signals_reach_the_command_and_everything_is_closed() {
         ),
         (Signal::TERM, "exec sleep 60", 128 + 15),
     ] {
-        let mut child = scene.start(&[SESSION, ENV, "--", "sh", "-c", script]);
-        scene.wait_for(1);
+        let mut child = fixture.start(&[SESSION, ENV, "--", "sh", "-c", script]);
+        fixture.wait_for(1);
         thread::sleep(Duration::from_millis(150));
         signal(&child, sent);
         let status = child.wait().expect("ends");
         assert_eq!(status.code(), Some(code), "{script}");
-        assert_eq!(scene.leases(), [""; 0]);
+        assert_eq!(fixture.leases(), [""; 0]);
     }
-    let killed = scene.run(&[SESSION, ENV, "--", "sh", "-c", "kill -9 $$"]);
+    let killed = fixture.run(&[SESSION, ENV, "--", "sh", "-c", "kill -9 $$"]);
     assert_eq!(killed.code, Some(128 + 9));
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
-/// Whether it comes from a terminal, `timeout` or `kill`: `tofu` takes a second one as "stop at
-/// once".
+/// A signal must arrive only once, whether it comes from a terminal, `timeout` or `kill`, because
+/// `tofu` aborts immediately on a second one.
 #[test]
-fn a_signal_counts_once() {
+fn a_signal_is_delivered_only_once() {
     let script = "trap 'n=$((n+1))' TERM; i=0; while [ $i -lt 40 ]; do sleep 0.05; i=$((i+1)); done; exit $n";
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let to_group: fn(Pid, Signal) -> _ = kill_process_group;
     for send in [to_group, kill_process] {
-        let mut command = scene.command(&[SESSION, ENV, "--", "sh", "-c", script]);
+        let mut command = fixture.command(&[SESSION, ENV, "--", "sh", "-c", script]);
         let mut child = command.process_group(0).spawn().expect("starts");
-        scene.wait_for(1);
+        fixture.wait_for(1);
         thread::sleep(Duration::from_millis(500));
         let pid = i32::try_from(child.id()).expect("pid");
         send(Pid::from_raw(pid).expect("pid"), Signal::TERM).expect("sent");
@@ -308,53 +311,53 @@ fn a_signal_counts_once() {
 }
 
 #[test]
-fn what_cannot_be_opened_or_run_leaves_nothing_open() {
-    let scene = Scene::new();
+fn a_failure_to_open_or_run_leaves_no_lease_open() {
+    let fixture = Fixture::new();
     let short = "ephemeral_resource.session.short";
-    let answer = scene.run(&[SESSION, short, ENV, "--", "true"]);
-    assert_eq!(answer.code, Some(3), "{}", answer.stderr);
+    let output = fixture.run(&[SESSION, short, ENV, "--", "true"]);
+    assert_eq!(output.code, Some(3), "{}", output.stderr);
     assert!(
-        answer.stderr.contains("maximum_lifetime is shorter"),
+        output.stderr.contains("maximum_lifetime is shorter"),
         "{}",
-        answer.stderr
+        output.stderr
     );
-    let unknown = scene.run(&["ephemeral_resource.session.other", ENV, "--", "true"]);
+    let unknown = fixture.run(&["ephemeral_resource.session.other", ENV, "--", "true"]);
     assert_eq!(unknown.code, Some(3), "{}", unknown.stderr);
-    let missing = scene.run(&[SESSION, ENV, "--", "/nonexistent/program"]);
+    let missing = fixture.run(&[SESSION, ENV, "--", "/nonexistent/program"]);
     assert_eq!(missing.code, Some(127), "{}", missing.stderr);
-    let directory = scene.run(&[SESSION, ENV, "--", "/tmp"]);
+    let directory = fixture.run(&[SESSION, ENV, "--", "/tmp"]);
     assert_eq!(directory.code, Some(126), "{}", directory.stderr);
     assert!(
         missing
             .stderr
             .contains("failed to run /nonexistent/program")
     );
-    assert_eq!(scene.run(&[SESSION]).code, Some(2));
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.run(&[SESSION]).code, Some(2));
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
-/// Kills keyhost in all ways and at any time, also while it opens and closes.
+/// Kills keyhost with several signals at varying times, including while it opens and closes leases.
 #[test]
 fn no_kill_leaves_a_lease_open() {
     const KILLS: u64 = 200;
-    let scenes: Vec<_> = (0..4).map(|_| Scene::new()).collect();
+    let fixtures: Vec<_> = (0..4).map(|_| Fixture::new()).collect();
     thread::scope(|scope| {
-        for (worker, scene) in (0..).zip(&scenes) {
+        for (worker, fixture) in (0..).zip(&fixtures) {
             scope.spawn(move || {
                 // On a slow machine, all the timed signals could arrive before a lease is open.
                 for sent in [Signal::TERM, Signal::USR1, Signal::KILL] {
-                    let hold = scene.0.path().join("hold");
+                    let hold = fixture.0.path().join("hold");
                     fs::write(&hold, "").expect("write");
                     let script = "while [ -e hold ]; do sleep 0.05; done";
-                    let mut child = scene.start(&[SESSION, ENV, "--", "sh", "-c", script]);
-                    scene.wait_for(1);
+                    let mut child = fixture.start(&[SESSION, ENV, "--", "sh", "-c", script]);
+                    fixture.wait_for(1);
                     signal(&child, sent);
                     fs::remove_file(hold).expect("remove");
                     child.wait().expect("ends");
-                    scene.wait_for(0);
+                    fixture.wait_for(0);
                 }
                 for round in 0..KILLS / 4 {
-                    let mut child = scene.start(&[SESSION, ENV, "--", "sleep", "0.15"]);
+                    let mut child = fixture.start(&[SESSION, ENV, "--", "sleep", "0.15"]);
                     let pause = (round * 7919 + worker * 104_729) % 250;
                     thread::sleep(Duration::from_millis(pause));
                     signal(
@@ -370,26 +373,26 @@ fn no_kill_leaves_a_lease_open() {
             });
         }
     });
-    for scene in &scenes {
-        scene.wait_for(0);
+    for fixture in &fixtures {
+        fixture.wait_for(0);
     }
-    // A keeper that was still opening has closed by then, too.
+    // Gives a supervisor that was still opening its lease time to close it.
     thread::sleep(Duration::from_secs(1));
-    for scene in &scenes {
-        scene.wait_for(0);
+    for fixture in &fixtures {
+        fixture.wait_for(0);
     }
 }
 
-/// The leases of a scene, with a clock that stands until it is set.
-fn standing_leases(scene: &Scene, clock: &WallClock) -> Leases {
-    let path = scene.0.path().join("keyhost.hcl");
+/// Opens the fixture's session lease with `clock`, which advances only when it is set.
+fn open_leases(fixture: &Fixture, clock: &WallClock) -> Leases {
+    let path = fixture.0.path().join("keyhost.hcl");
     let inputs = Inputs {
         values: vec![("key".to_owned(), KEY.to_owned())],
         ..Inputs::default()
     };
     let config = Config::load(&path, &inputs).expect("configuration");
     let providers = KeyProviders::new(&config, cache(), Arc::new(Recorded::default()));
-    let resources = EphemeralResources::new(providers, Arc::new(scene.storage()));
+    let resources = EphemeralResources::new(providers, Arc::new(fixture.storage()));
     let resource = resources
         .load(&SESSION.parse().expect("address"))
         .expect("loads");
@@ -401,63 +404,66 @@ fn standing_leases(scene: &Scene, clock: &WallClock) -> Leases {
 const NOW: u64 = 1_800_000_000;
 
 #[test]
-fn leases_of_killed_runs_are_forgotten_some_time_after_their_end() {
-    let scene = Scene::new();
+fn leases_of_killed_processes_are_purged_some_time_after_expiry() {
+    let fixture = Fixture::new();
     let clock = WallClock::standing(NOW);
     // As if the process had been killed.
-    std::mem::forget(standing_leases(&scene, &clock));
+    std::mem::forget(open_leases(&fixture, &clock));
     clock.set(NOW + 60);
-    std::mem::forget(standing_leases(&scene, &clock));
-    assert_eq!(scene.leases().len(), 2);
+    std::mem::forget(open_leases(&fixture, &clock));
+    assert_eq!(fixture.leases().len(), 2);
     clock.set(NOW + 86_400);
-    std::mem::forget(standing_leases(&scene, &clock));
-    assert_eq!(scene.leases().len(), 1);
+    std::mem::forget(open_leases(&fixture, &clock));
+    assert_eq!(fixture.leases().len(), 1);
 }
 
 #[test]
-fn a_clock_that_is_set_forward_renews_and_a_missed_end_is_no_renewal() {
-    let scene = Scene::new();
+fn a_clock_jump_renews_a_due_lease_but_not_an_expired_one() {
+    let fixture = Fixture::new();
     let clock = WallClock::standing(NOW);
-    let mut leases = standing_leases(&scene, &clock);
-    let name = scene.leases().remove(0);
-    let first = scene.lease(&name);
+    let mut leases = open_leases(&fixture, &clock);
+    let name = fixture.leases().remove(0);
+    let first = fixture.lease(&name);
     leases.renew_due();
-    assert!(scene.lease(&name) == first, "it is not due yet");
+    assert!(fixture.lease(&name) == first, "the renewal is not due yet");
     clock.set(NOW + 2);
     leases.renew_due();
-    let renewed = scene.lease(&name);
+    let renewed = fixture.lease(&name);
     assert!(renewed != first);
-    // A machine that slept past the end cannot bring the lease back.
+    // A machine that slept past the expiry cannot revive the lease.
     clock.set(NOW + 3_000);
     leases.renew_due();
-    assert!(scene.lease(&name) == renewed);
-    assert!(leases.close_all().is_empty(), "it closes all the same");
-    assert_eq!(scene.leases(), [""; 0]);
+    assert!(fixture.lease(&name) == renewed);
+    assert!(
+        leases.close_all().is_empty(),
+        "an expired lease still closes"
+    );
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
-fn a_panic_closes_what_is_open() {
-    let scene = Scene::new();
+fn a_panic_closes_open_leases() {
+    let fixture = Fixture::new();
     let panicked = thread::scope(|scope| {
         let panics = || {
-            let _leases = standing_leases(&scene, &WallClock::standing(NOW));
-            assert_eq!(scene.leases().len(), 1);
-            panic!("as if by a mistake");
+            let _leases = open_leases(&fixture, &WallClock::standing(NOW));
+            assert_eq!(fixture.leases().len(), 1);
+            panic!("simulated bug");
         };
         scope.spawn(panics).join().is_err()
     });
     assert!(panicked);
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
-/// What an ephemeral resource could give that its author knows, or can guess.
-/// Nor does one give more than the host can hold.
+/// An ephemeral resource cannot return a secret that its author knows or can guess, or values that
+/// exceed the host's limit.
 #[test]
-fn no_resource_gives_a_secret_that_its_author_knows() {
-    let scene = Scene::new();
-    let path = scene.0.path().join("keyhost.hcl");
+fn no_resource_returns_a_secret_that_its_author_knows() {
+    let fixture = Fixture::new();
+    let path = fixture.0.path().join("keyhost.hcl");
     let config = fs::read_to_string(&path).expect("configuration");
-    for (name, told) in [
+    for (name, expected_message) in [
         (
             "huge_values",
             "but the limit is 65,536\nhelp: if this is expected, raise `limits { metadata =",
@@ -471,74 +477,78 @@ fn no_resource_gives_a_secret_that_its_author_knows() {
         let block = "ephemeral_resource \"thief\" \"it\" {\n  key = key_provider.static.main\n}\n";
         fs::write(&path, format!("{config}{thief}{block}")).expect("configuration");
         let address = "ephemeral_resource.thief.it";
-        let answer = scene.run(&[address, "--env=T=token", "--", "env"]);
-        assert_eq!((answer.code, answer.stdout.as_str()), (Some(1), ""));
-        assert!(answer.stderr.contains(told), "{name}: {}", answer.stderr);
+        let output = fixture.run(&[address, "--env=T=token", "--", "env"]);
+        assert_eq!((output.code, output.stdout.as_str()), (Some(1), ""));
+        assert!(
+            output.stderr.contains(expected_message),
+            "{name}: {}",
+            output.stderr
+        );
     }
 }
 
-/// The same component under another type makes other subkeys.
+/// The same component derives different subkeys under a different type name.
 #[test]
-fn no_resource_makes_the_subkey_of_another_type() {
-    let scene = Scene::new();
-    let path = scene.0.path().join("keyhost.hcl");
+fn no_resource_derives_the_subkey_of_another_type() {
+    let fixture = Fixture::new();
+    let path = fixture.0.path().join("keyhost.hcl");
     let mut config = fs::read_to_string(&path).expect("configuration");
     config += &component("other", &guest("derived-key"), "");
     config += "ephemeral_resource \"other\" \"backup\" {\n  key = key_provider.static.main\n  context = \"backup\"\n}\n";
     fs::write(&path, config).expect("configuration");
     let subkey = |address: &str| {
-        let answer = scene.run(&[address, "--env=K=hex", "--", "sh", "-c", "printf %s $K"]);
+        let output = fixture.run(&[address, "--env=K=hex", "--", "sh", "-c", "printf %s $K"]);
         assert_eq!(
-            (answer.code, answer.stdout.len()),
+            (output.code, output.stdout.len()),
             (Some(0), 64),
             "{}",
-            answer.stderr
+            output.stderr
         );
-        answer.stdout
+        output.stdout
     };
     assert_eq!(subkey(BACKUP), subkey(BACKUP));
     assert_ne!(subkey(BACKUP), subkey("ephemeral_resource.other.backup"));
 }
 
-/// The child of `exec` that keeps the leases.
-fn keeper(of: &Child) -> i32 {
-    let children = format!("/proc/{0}/task/{0}/children", of.id());
-    let end = Instant::now() + Duration::from_secs(20);
+/// Waits for the lease supervisor, a child of `exec`, and returns its process ID.
+fn supervisor_pid(parent: &Child) -> i32 {
+    let children = format!("/proc/{0}/task/{0}/children", parent.id());
+    let deadline = Instant::now() + Duration::from_secs(20);
     loop {
         let text = fs::read_to_string(&children).expect("children");
         let mut children = text.split_whitespace();
-        let keeper = children.find(|child| {
-            let called = fs::read_to_string(format!("/proc/{child}/cmdline"));
-            called.is_ok_and(|called| called.split('\0').any(|word| word == "--keep"))
+        let supervisor = children.find(|child| {
+            let cmdline = fs::read_to_string(format!("/proc/{child}/cmdline"));
+            cmdline.is_ok_and(|cmdline| cmdline.split('\0').any(|word| word == "--keep"))
         });
-        if let Some(keeper) = keeper {
-            return keeper.parse().expect("a number");
+        if let Some(supervisor) = supervisor {
+            return supervisor.parse().expect("a number");
         }
-        assert!(Instant::now() < end, "there is no keeper");
+        assert!(Instant::now() < deadline, "no lease supervisor was found");
         thread::sleep(Duration::from_millis(10));
     }
 }
 
 #[test]
-fn a_keeper_that_is_killed_is_replaced() {
-    let scene = Scene::new();
-    let mut command = scene.command(&[SESSION, ENV, "--", "sleep", "6"]);
+fn exec_takes_over_the_leases_of_a_killed_supervisor() {
+    let fixture = Fixture::new();
+    let mut command = fixture.command(&[SESSION, ENV, "--", "sleep", "6"]);
     let child = command.stderr(Stdio::piped()).spawn().expect("starts");
-    let lease = scene.wait_for(1).remove(0);
-    let before = scene.lease(&lease);
-    // Once the command runs, everything was told.
+    let lease = fixture.wait_for(1).remove(0);
+    let before = fixture.lease(&lease);
+    // Once the command runs, the supervisor has reported all leases to its parent.
     thread::sleep(Duration::from_millis(500));
-    let keeper = Pid::from_raw(keeper(&child)).expect("pid");
-    kill_process(keeper, Signal::KILL).expect("kill");
+    let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
+    kill_process(supervisor, Signal::KILL).expect("kill");
     let output = child.wait_with_output().expect("ends");
-    let said = String::from_utf8(output.stderr).expect("UTF-8");
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
+    assert_eq!(output.status.code(), Some(0), "{stderr}");
     assert!(
-        said.contains("taking over the leases of ephemeral_resource.session.ci"),
-        "{said}"
+        stderr.contains("taking over the leases of ephemeral_resource.session.ci"),
+        "{stderr}"
     );
     assert_ne!(before, None);
-    assert_eq!(scene.leases(), [""; 0], "{said}");
+    assert_eq!(fixture.leases(), [""; 0], "{stderr}");
 }
 
 /// Resident memory in kibibytes, and open files.
@@ -552,12 +562,15 @@ fn usage(process: i32) -> (u64, usize) {
 
 #[test]
 #[ignore = "takes an hour: `make endurance`"]
-fn an_hour_of_renewals_takes_no_more_than_a_minute_of_them() {
-    let scene = Scene::new();
-    let mut child = scene.start(&[SESSION, ENV, "--", "sleep", "3600"]);
-    scene.wait_for(1);
+fn an_hour_of_renewals_leaks_no_memory_or_files() {
+    let fixture = Fixture::new();
+    let mut child = fixture.start(&[SESSION, ENV, "--", "sleep", "3600"]);
+    fixture.wait_for(1);
     thread::sleep(Duration::from_secs(60));
-    let processes = [i32::try_from(child.id()).expect("pid"), keeper(&child)];
+    let processes = [
+        i32::try_from(child.id()).expect("pid"),
+        supervisor_pid(&child),
+    ];
     let before = processes.map(usage);
     thread::sleep(Duration::from_secs(3500));
     for ((memory, files), process) in before.into_iter().zip(processes) {
@@ -566,27 +579,27 @@ fn an_hour_of_renewals_takes_no_more_than_a_minute_of_them() {
         assert_eq!(now.1, files);
     }
     assert!(child.wait().expect("ends").success());
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
-fn a_keeper_that_hangs_does_not_keep_exec() {
-    let scene = Scene::new();
-    let mut command = scene.command(&[SESSION, ENV, "--", "sleep", "2"]);
+fn a_hung_supervisor_does_not_block_exec() {
+    let fixture = Fixture::new();
+    let mut command = fixture.command(&[SESSION, ENV, "--", "sleep", "2"]);
     let child = command.stderr(Stdio::piped()).spawn().expect("starts");
-    scene.wait_for(1);
+    fixture.wait_for(1);
     thread::sleep(Duration::from_millis(500));
-    let keeper = Pid::from_raw(keeper(&child)).expect("pid");
-    kill_process(keeper, Signal::STOP).expect("stop");
+    let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
+    kill_process(supervisor, Signal::STOP).expect("stop");
     let output = child.wait_with_output().expect("ends");
     assert_eq!(output.status.code(), Some(0));
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
-fn what_cannot_end_well_does_not_begin() {
-    let scene = Scene::new();
-    for (arguments, told) in [
+fn invalid_arguments_are_refused_and_leave_no_lease() {
+    let fixture = Fixture::new();
+    for (arguments, expected_message) in [
         (
             &[SESSION, "--env=T=id", "--env=T=token", "--", "true"][..],
             "--env sets T twice, to id and token",
@@ -601,28 +614,32 @@ fn what_cannot_end_well_does_not_begin() {
             "save it to a file",
         ),
     ] {
-        let answer = scene.run(arguments);
-        assert_eq!(answer.code, Some(2), "{}", answer.stderr);
-        assert!(answer.stderr.contains(told), "{}", answer.stderr);
+        let output = fixture.run(arguments);
+        assert_eq!(output.code, Some(2), "{}", output.stderr);
+        assert!(
+            output.stderr.contains(expected_message),
+            "{}",
+            output.stderr
+        );
     }
-    let answer = scene.run(&[SESSION, "--env=T=typo", "--", "true"]);
+    let output = fixture.run(&[SESSION, "--env=T=typo", "--", "true"]);
     assert!(
-        answer.stderr.contains("unknown output typo"),
+        output.stderr.contains("unknown output typo"),
         "{}",
-        answer.stderr
+        output.stderr
     );
-    assert_eq!(scene.leases(), [""; 0]);
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]
-fn a_signal_ends_what_still_waits_for_a_variable() {
-    let scene = Scene::new();
-    let pipe = scene.0.path().join("values");
-    let made = Command::new("mkfifo").arg(&pipe).status().expect("mkfifo");
-    assert!(made.success());
-    // Nobody writes into it.
+fn a_signal_terminates_exec_while_it_reads_a_variable_file() {
+    let fixture = Fixture::new();
+    let pipe = fixture.0.path().join("values");
+    let status = Command::new("mkfifo").arg(&pipe).status().expect("mkfifo");
+    assert!(status.success());
+    // The FIFO has no writer, so reading it blocks.
     let file = format!("--var-file={}", pipe.display());
-    let child = scene.start(&[&file, SESSION, ENV, "--", "true"]);
+    let child = fixture.start(&[&file, SESSION, ENV, "--", "true"]);
     thread::sleep(Duration::from_millis(300));
     signal(&child, Signal::TERM);
     let output = child.wait_with_output().expect("ends");
@@ -630,18 +647,23 @@ fn a_signal_ends_what_still_waits_for_a_variable() {
 }
 
 #[test]
-fn a_lease_that_ends_too_early_is_told_once() {
-    let scene = Scene::new();
-    let path = scene.0.path().join("keyhost.hcl");
+fn a_lease_that_expires_while_in_use_is_reported_once() {
+    let fixture = Fixture::new();
+    let path = fixture.0.path().join("keyhost.hcl");
     let config = fs::read_to_string(&path).expect("configuration");
-    let ending = config.replace(
+    let expiring = config.replace(
         "  lifetime = 4\n",
         "  lifetime = 4\n  maximum_lifetime = 4\n",
     );
-    assert_ne!(ending, config);
-    fs::write(&path, ending).expect("configuration");
-    let answer = scene.run(&[SESSION, ENV, "--", "sleep", "6"]);
-    let told = "session.ci expired while its values were in use";
-    assert_eq!(answer.stderr.matches(told).count(), 1, "{}", answer.stderr);
-    assert_eq!(answer.code, Some(0));
+    assert_ne!(expiring, config);
+    fs::write(&path, expiring).expect("configuration");
+    let output = fixture.run(&[SESSION, ENV, "--", "sleep", "6"]);
+    let expected_message = "session.ci expired while its values were in use";
+    assert_eq!(
+        output.stderr.matches(expected_message).count(),
+        1,
+        "{}",
+        output.stderr
+    );
+    assert_eq!(output.code, Some(0));
 }

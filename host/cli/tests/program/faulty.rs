@@ -27,10 +27,10 @@ struct Outcome {
     log: Vec<String>,
 }
 
-/// Runs a component as the provider `key_provider.it.a`; `more` goes into its
-/// component block.
-fn provide_with(path: &Path, more: &str, encryption: &str) -> Outcome {
-    let text = component("it", path, more) + encryption;
+/// Runs a component as the provider `key_provider.it.a`. `settings` goes into its `component`
+/// block.
+fn provide_with(path: &Path, settings: &str, encryption: &str) -> Outcome {
+    let text = component("it", path, settings) + encryption;
     let config = parse(&text, Syntax::Hcl).expect("configuration");
     let log = Arc::new(Recorded::default());
     let providers = KeyProviders::new(&config, cache(), Arc::clone(&log) as _);
@@ -40,7 +40,7 @@ fn provide_with(path: &Path, more: &str, encryption: &str) -> Outcome {
     Outcome { result, log }
 }
 
-/// Why a whole configuration gives no keys for `key_provider.it.a`.
+/// The error from requesting `key_provider.it.a` with a complete configuration.
 fn error_of(text: &str) -> Error {
     let config = parse(text, Syntax::Hcl).expect("configuration");
     let providers = crate::support::key_providers(&config);
@@ -49,15 +49,15 @@ fn error_of(text: &str) -> Error {
     provided.expect_err("no keys")
 }
 
-fn faulty(name: &str, more: &str) -> Outcome {
-    provide_with(&guest(&format!("faulty/{name}")), more, ENCRYPTION)
+fn faulty(name: &str, settings: &str) -> Outcome {
+    provide_with(&guest(&format!("faulty/{name}")), settings, ENCRYPTION)
 }
 
 fn limits(limits: &str) -> String {
     format!("limits {{\n{limits}\n}}")
 }
 
-/// The limit that stopped a guest; its error names limit, value and setting.
+/// Returns the limit that stopped a guest, and asserts that the error names its setting.
 fn limit_of(outcome: Outcome) -> Limit {
     let error = outcome.result.expect_err("stopped");
     let message = error.to_string();
@@ -84,7 +84,7 @@ fn refused(path: &Path) -> Refused {
     }
 }
 
-/// A file that lives as long as the test.
+/// Writes a file in Cargo's temporary directory for tests.
 fn file(name: &str, bytes: &[u8]) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     fs::write(&path, bytes).expect("write");
@@ -104,7 +104,7 @@ fn an_endless_loop_runs_out_of_fuel() {
 }
 
 #[test]
-fn an_endless_loop_meets_the_deadline() {
+fn an_endless_loop_exceeds_the_deadline() {
     let limits = limits("fuel = 1000000000000000\n deadline = \"50ms\"");
     assert_eq!(limit_of(faulty("endless_loop", &limits)), Limit::Deadline);
 }
@@ -119,7 +119,7 @@ fn endless_host_calls_are_counted() {
 }
 
 #[test]
-fn a_panic_is_told_in_the_log_with_its_place() {
+fn a_panic_is_logged_with_its_location() {
     let outcome = faulty("panics", "");
     let line = outcome.log.first().expect("a line");
     assert!(line.contains("guests/panics.rs:"), "{line}");
@@ -128,7 +128,7 @@ fn a_panic_is_told_in_the_log_with_its_place() {
     assert!(error.contains("the component trapped"), "{error}");
 }
 
-/// A guest that could tell how long it waits would have a clock.
+/// A guest that could measure how long it waits would have a clock.
 #[test]
 fn an_hour_of_sleep_takes_no_time() {
     assert!(faulty("sleep", "").result.is_ok());
@@ -147,7 +147,7 @@ fn an_endless_start_function_is_stopped() {
 }
 
 #[test]
-fn endless_recursion_exhausts_the_guests_stack_alone() {
+fn endless_recursion_exhausts_only_the_guests_stack() {
     match faulty("endless_recursion", "").result.expect_err("stopped") {
         Error::Call {
             cause: CallError::Fault(Fault::Trap { reason, function }),
@@ -173,7 +173,7 @@ fn memory_growth_names_the_memory_limit() {
 }
 
 #[test]
-fn metadata_out_is_bounded() {
+fn returned_metadata_is_bounded() {
     for (name, limit) in [
         ("huge_metadata", "metadata"),
         ("deep_metadata", "metadata_depth"),
@@ -201,16 +201,16 @@ fn metadata_out_is_bounded() {
 }
 
 #[test]
-fn metadata_out_is_a_json_object() {
+fn returned_metadata_must_be_a_json_object() {
     let error = faulty("broken_metadata", "").result.expect_err("refused");
     assert!(error.to_string().contains("not a JSON object"), "{error}");
-    // Along with an earlier key it is ignored.
-    let made = faulty("no_fault", "").result.expect("a key");
+    // The new metadata is ignored when only a decryption key is requested.
+    let output = faulty("no_fault", "").result.expect("a key");
     let text = component("it", &guest("faulty/broken_metadata"), "") + ENCRYPTION;
     let config = parse(&text, Syntax::Hcl).expect("configuration");
     let address = "key_provider.it.a".parse().expect("address");
-    let key = crate::support::key_providers(&config).decryption_key(&address, &made.metadata);
-    assert!(key.expect("a key").key == made.keys.encryption_key);
+    let key = crate::support::key_providers(&config).decryption_key(&address, &output.metadata);
+    assert!(key.expect("a key").key == output.keys.encryption_key);
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn the_log_is_bounded() {
 
 #[test]
 fn secret_bytes_are_bounded() {
-    let hoard = |more: &str| faulty("secret_hoard", &format!("{SECRETS}{more}"));
+    let hoard = |settings: &str| faulty("secret_hoard", &format!("{SECRETS}{settings}"));
     assert_eq!(limit_of(hoard("")), Limit::SecretBytes);
     let limits = limits("secret_bytes = 65600");
     assert_eq!(limit_of(hoard(&limits)), Limit::SecretBytes);
@@ -240,7 +240,7 @@ fn a_key_is_bounded() {
 }
 
 #[test]
-fn a_trap_is_told_with_the_guests_own_function() {
+fn a_trap_is_reported_with_the_guest_function() {
     let error = faulty("trap", "").result.expect_err("trap").to_string();
     assert!(
         error.contains("the component trapped") && error.contains("in the function"),
@@ -249,11 +249,11 @@ fn a_trap_is_told_with_the_guests_own_function() {
     assert_eq!(error.lines().count(), 2, "a summary and a cause: {error}");
 }
 
-/// What a component needs to see secrets.
+/// The grant that lets a component read secrets.
 const SECRETS: &str = "grants {\n secrets = true\n}\n";
 
 #[test]
-fn who_wants_to_see_secrets_without_a_grant_is_refused() {
+fn importing_secrets_without_a_grant_is_refused() {
     for name in [
         "reveal",
         "secret_in_error",
@@ -267,7 +267,7 @@ fn who_wants_to_see_secrets_without_a_grant_is_refused() {
     }
 }
 
-/// Keys that somebody else could know, and what is said of each.
+/// Each guest returns a key that an attacker could know, and the error gives the reason.
 #[test]
 fn a_key_that_others_could_know_does_not_encrypt() {
     let salt = "the salt must be the unmodified output of `random-bytes` from this call";
@@ -290,7 +290,6 @@ fn a_key_that_others_could_know_does_not_encrypt() {
     assert_eq!(allowed.keys.encryption_key.expose(), [7; 32]);
 }
 
-/// A chain hands on that a key is weak.
 #[test]
 fn a_weak_key_stays_weak_in_a_chain() {
     let weak = component("weak", &guest("faulty/few_iterations"), "");
@@ -312,21 +311,24 @@ fn a_weak_key_stays_weak_in_a_chain() {
     );
 }
 
-/// A component says which attributes are secrets: the others must be in the key.
+/// A component declares which attributes are secrets, so it can declare a public one. The key must
+/// therefore depend on every secret that it was given.
 #[test]
-fn a_key_without_a_secret_that_was_given_does_not_encrypt() {
+fn a_key_that_cancels_out_a_secret_does_not_encrypt() {
     let encryption = ENCRYPTION.replace(
         "    key =",
         "    endpoint = \"https://example.com/\"\n    key =",
     );
     let path = guest("faulty/cancelled_secret");
     let error = provide_with(&path, "", &encryption).result;
-    let error = error.expect_err("a key that everybody knows").to_string();
+    let error = error
+        .expect_err("a publicly known key must be refused")
+        .to_string();
     assert!(error.contains("the key uses a secret twice"), "{error}");
 }
 
 #[test]
-fn a_key_that_does_not_come_back_is_never_given_away() {
+fn a_key_that_does_not_round_trip_is_never_returned() {
     let text = component("it", &guest("faulty/loses_some_keys"), "") + ENCRYPTION;
     let config = parse(&text, Syntax::Hcl).expect("configuration");
     let providers = crate::support::key_providers(&config);
@@ -351,7 +353,7 @@ fn a_key_that_does_not_come_back_is_never_given_away() {
 }
 
 #[test]
-fn what_a_granted_component_tells_is_redacted() {
+fn errors_and_logs_of_a_granted_component_are_redacted() {
     let outcome = faulty("reveal", SECRETS);
     let error = outcome.result.expect_err("error").to_string();
     assert!(error.contains("the key is [redacted]"), "{error}");
@@ -359,7 +361,7 @@ fn what_a_granted_component_tells_is_redacted() {
 }
 
 #[test]
-fn an_error_does_not_reach_the_terminal_as_it_is() {
+fn a_guest_error_is_sanitized_for_the_terminal() {
     let error = faulty("terminal_error", "")
         .result
         .expect_err("error")
@@ -393,10 +395,10 @@ fn four_billion_iterations_are_refused_before_they_start() {
 #[test]
 fn key_derivation_is_bounded_by_its_setting() {
     let encryption = "encryption {\n  key_provider \"it\" \"a\" {\n    passphrase = \"correct horse battery staple\"\n    iterations = 200000\n  }\n}\n";
-    let at = |limit: &str| provide_with(&guest("pbkdf2"), &limits(limit), encryption);
-    assert!(at("key_derivation = 200000").result.is_ok());
+    let with_limit = |limit: &str| provide_with(&guest("pbkdf2"), &limits(limit), encryption);
+    assert!(with_limit("key_derivation = 200000").result.is_ok());
     assert_eq!(
-        limit_of(at("key_derivation = 199999")),
+        limit_of(with_limit("key_derivation = 199999")),
         Limit::KeyDerivation
     );
 }
@@ -414,7 +416,7 @@ fn an_import_that_the_host_does_not_have_is_refused() {
 }
 
 #[test]
-fn a_component_for_another_version_of_the_contract_is_told_both() {
+fn a_contract_version_mismatch_names_both_versions() {
     let path = wat(
         "old-version.wasm",
         "(component (instance $i) (export \"keyhost:plugin/key-provider@0.1.0\" (instance $i)))",
@@ -426,7 +428,7 @@ fn a_component_for_another_version_of_the_contract_is_told_both() {
 }
 
 #[test]
-fn a_component_for_another_wasi_is_told_so() {
+fn an_unsupported_wasi_version_is_reported() {
     let path = wat(
         "other-wasi.wasm",
         "(component
@@ -435,8 +437,8 @@ fn a_component_for_another_wasi_is_told_so() {
            (export \"keyhost:plugin/key-provider@0.2.0\" (instance $i)))",
     );
     let error = refused(&path).to_string();
-    let told = "requires wasi:cli/environment@0.3.0, but this keyhost supports WASI 0.2";
-    assert!(error.contains(told), "{error}");
+    let expected = "requires wasi:cli/environment@0.3.0, but this keyhost supports WASI 0.2";
+    assert!(error.contains(expected), "{error}");
 }
 
 #[test]
@@ -487,7 +489,7 @@ fn a_component_of_another_world_is_refused() {
 }
 
 #[test]
-fn another_digest_is_refused() {
+fn a_digest_mismatch_is_refused() {
     let path = guest("static");
     let text = component("it", &path, "").replacen("sha256 = \"", "sha256 = \"0000", 1);
     let pin = text.find("0000").expect("pin");
@@ -511,12 +513,12 @@ fn another_digest_is_refused() {
 
 #[test]
 fn every_truncation_is_refused() {
-    let whole = fs::read(guest("xor")).expect("guest");
-    for length in (0..whole.len())
+    let bytes = fs::read(guest("xor")).expect("guest");
+    for length in (0..bytes.len())
         .step_by(997)
-        .chain([1, 4, 7, 8, 9, whole.len() - 1])
+        .chain([1, 4, 7, 8, 9, bytes.len() - 1])
     {
-        let path = file("truncated.wasm", &whole[..length]);
+        let path = file("truncated.wasm", &bytes[..length]);
         drop(refused(&path));
     }
 }
@@ -544,11 +546,11 @@ fn random_files_are_refused() {
 fn a_fifo_is_refused_at_once() {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fifo.wasm");
     let _ = fs::remove_file(&path);
-    let made = std::process::Command::new("mkfifo")
+    let status = std::process::Command::new("mkfifo")
         .arg(&path)
         .status()
         .expect("mkfifo");
-    assert!(made.success());
+    assert!(status.success());
     let text = format!(
         "component \"it\" {{\n path = \"{}\"\n sha256 = \"{}\"\n}}\n{ENCRYPTION}",
         path.display(),
@@ -577,7 +579,7 @@ fn a_huge_descriptor_is_refused() {
 }
 
 #[test]
-fn redaction_neither_grows_nor_lasts() {
+fn redaction_is_bounded_in_size_and_time() {
     let outcome = faulty("marker", SECRETS);
     assert_eq!(outcome.log, ["[redacted]"]);
     let error = outcome.result.expect_err("error").to_string();
@@ -606,7 +608,7 @@ fn a_file_beyond_its_limit_is_refused() {
 }
 
 #[test]
-fn what_is_no_file_is_refused() {
+fn a_device_file_is_refused() {
     let text = format!(
         "component \"it\" {{\n path = \"/dev/zero\"\n sha256 = \"{}\"\n}}\n{ENCRYPTION}",
         "0".repeat(64)

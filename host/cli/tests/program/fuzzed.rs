@@ -1,4 +1,5 @@
-//! What `make fuzz` looks for with time and coverage, looked for near its seeds.
+//! Runs the targets of `make fuzz` on mutations of their seeds, briefly and without coverage
+//! guidance.
 
 use std::fs;
 use std::path::Path;
@@ -36,13 +37,14 @@ const TARGETS: [(&str, Target); 22] = [
     ("tf_encryption", fuzz::tf_encryption),
 ];
 
-/// Of each target, at most.
-const RUNS: u64 = 5_000;
+/// The maximum number of runs per target.
+const MAX_RUNS: u64 = 5_000;
 
-/// What each target is given in all, in bytes.
-const MOST: usize = 8 << 20;
+/// The input budget per target, in bytes.
+const MAX_TOTAL_BYTES: usize = 8 << 20;
 
-/// Changes a few places: bytes are replaced, parts go, and parts of another text come.
+/// Applies a few mutations: deletes a range, splices in part of `other`, inserts a byte or flips a
+/// bit.
 fn mutate(bytes: &mut Vec<u8>, other: &[u8], random: &mut StdRng) {
     for _ in 0..random.random_range(1..5) {
         let start = random.random_range(0..=bytes.len());
@@ -62,7 +64,7 @@ fn mutate(bytes: &mut Vec<u8>, other: &[u8], random: &mut StdRng) {
 }
 
 #[test]
-fn no_change_of_a_seed_breaks_a_target() {
+fn no_mutated_seed_makes_a_target_panic() {
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz");
     let seeds = tempfile::tempdir().expect("directory");
     let written = Command::new("python3")
@@ -76,19 +78,19 @@ fn no_change_of_a_seed_breaks_a_target() {
         let mut seeds: Vec<_> = files.collect();
         seeds.sort();
         assert!(!seeds.is_empty(), "{name}");
-        let mut given = 0;
-        for run in 0..RUNS {
-            if given > MOST {
+        let mut total_bytes = 0;
+        for run in 0..MAX_RUNS {
+            if total_bytes > MAX_TOTAL_BYTES {
                 break;
             }
             let random = &mut StdRng::seed_from_u64(run);
             let [seed, other] = [0; 2].map(|_| &seeds[random.random_range(0..seeds.len())]);
             let mut bytes = seed.clone();
             mutate(&mut bytes, other, random);
-            given += bytes.len();
-            let ended = std::panic::catch_unwind(|| target(&bytes));
+            total_bytes += bytes.len();
+            let result = std::panic::catch_unwind(|| target(&bytes));
             assert!(
-                ended.is_ok(),
+                result.is_ok(),
                 "{name}, run {run}: {}",
                 String::from_utf8_lossy(&bytes)
             );

@@ -1,6 +1,8 @@
-//! Operations that end at any of their system calls that change something: killed before it,
-//! or refused by a disk that is full or fails. What was acknowledged stays, all else is as it
-//! was or as it would have been, and the next call works.
+//! Interrupts operations at each system call that modifies a file, with a kill before the call or a
+//! simulated disk error.
+//!
+//! Acknowledged changes must persist, everything else must be in its old or its new state, and the
+//! next command must work.
 
 mod team;
 
@@ -11,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::support::{Run, component, guest, program, run, skipped};
 
-/// The calls, and how a full or failing disk answers each.
+/// The system calls, each with the error that a full or failing disk returns.
 const CALLS: [(&str, Option<&str>); 15] = [
     ("write", Some("ENOSPC")),
     ("writev", Some("ENOSPC")),
@@ -56,14 +58,14 @@ ephemeral_resource "session" "ci" {
 }
 "#;
 
-struct Scene(TempDir);
+struct Fixture(TempDir);
 
-impl Scene {
+impl Fixture {
     fn new(prepare: impl FnOnce(&Self)) -> Self {
-        let scene = Self(tempfile::tempdir().expect("directory"));
-        fs::write(scene.path("keyhost.hcl"), CONFIGURATION).expect("configuration");
-        prepare(&scene);
-        scene
+        let fixture = Self(tempfile::tempdir().expect("directory"));
+        fs::write(fixture.path("keyhost.hcl"), CONFIGURATION).expect("configuration");
+        prepare(&fixture);
+        fixture
     }
 
     fn path(&self, name: &str) -> std::path::PathBuf {
@@ -76,18 +78,21 @@ impl Scene {
 
     fn run(&self, arguments: &[&str], input: &str) -> Run {
         let mut command = program();
-        run(self.place(&mut command).args(arguments), input.as_bytes())
+        run(
+            self.configure(&mut command).args(arguments),
+            input.as_bytes(),
+        )
     }
 
-    fn place<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+    fn configure<'a>(&self, command: &'a mut Command) -> &'a mut Command {
         command
             .current_dir(self.0.path())
             .env("HOME", self.0.path())
     }
 
-    /// What it prints, when it works without a word.
+    /// Asserts that the command succeeds with an empty standard error, and returns its output.
     #[track_caller]
-    fn done(&self, arguments: &[&str], input: &str) -> String {
+    fn succeed(&self, arguments: &[&str], input: &str) -> String {
         let Run {
             code,
             stdout,
@@ -98,62 +103,65 @@ impl Scene {
     }
 }
 
-/// Runs a command once for each call that it makes, which is the last one or fails, in a
-/// directory that is made anew. `check` is told whether the command said that it is done.
+/// Runs a command in a fresh directory for each of its system calls, and injects a kill or an error
+/// at that call. `check` receives whether the command reported success.
 fn interrupt(
-    prepare: impl Fn(&Scene),
+    prepare: impl Fn(&Fixture),
     arguments: &[&str],
     input: &str,
-    check: impl Fn(&Scene, bool),
+    check: impl Fn(&Fixture, bool),
 ) {
     if !cfg!(target_os = "linux") {
         return skipped("strace exists only on Linux");
     }
     let names = CALLS.map(|(call, _)| call).join(",");
-    let (run, whole) = traced(&Scene::new(&prepare), arguments, input, &[&names]);
+    let (run, baseline_log) = traced(&Fixture::new(&prepare), arguments, input, &[&names]);
     assert_eq!(run.code, Some(0), "{arguments:?}: {}", run.stderr);
-    let (mut killed, mut refused) = (0, 0);
+    let (mut killed, mut errors) = (0, 0);
     for (call, error) in CALLS {
-        if !whole.contains(&format!(" {call}(")) {
+        if !baseline_log.contains(&format!(" {call}(")) {
             continue;
         }
         let kill = ("signal=KILL".to_owned(), &mut killed);
-        let error = error.map(|error| (format!("error={error}"), &mut refused));
+        let error = error.map(|error| (format!("error={error}"), &mut errors));
         for (fault, times) in iter::once(kill).chain(error) {
             for number in 1.. {
-                let scene = Scene::new(&prepare);
+                let fixture = Fixture::new(&prepare);
                 let inject = format!("inject={call}:{fault}:when={number}");
-                let (run, log) = traced(&scene, arguments, input, &[call, "-e", &inject]);
-                // A call that a kill ends has no result.
+                let (run, log) = traced(&fixture, arguments, input, &[call, "-e", &inject]);
+                // strace logs the result of a killed call as `?`.
                 if !log.contains("(INJECTED)") && !log.contains("= ?") {
                     assert_eq!(run.code, Some(0), "{arguments:?}: {}", run.stderr);
                     break;
                 }
                 *times += 1;
                 assert_ne!(run.code, Some(101), "{}", run.stderr);
-                check(&scene, run.code == Some(0));
+                check(&fixture, run.code == Some(0));
             }
         }
     }
-    assert!(killed > 1 && refused > 1, "{killed} and {refused}");
+    assert!(
+        killed > 1 && errors > 1,
+        "{killed} kills and {errors} errors"
+    );
 }
 
-/// Runs a command under strace, which writes down its calls: those that `trace` names.
-fn traced(scene: &Scene, arguments: &[&str], input: &str, trace: &[&str]) -> (Run, String) {
+/// Runs a command under strace, and also returns the log of the calls that `trace` names.
+fn traced(fixture: &Fixture, arguments: &[&str], input: &str, trace: &[&str]) -> (Run, String) {
     let program = program();
     let log = tempfile::NamedTempFile::new().expect("log");
     let mut traced = Command::new("strace");
     traced.args(["-f", "-qq", "-o"]).arg(log.path());
     if !trace.iter().any(|option| option.contains("signal=")) {
-        // Fast, since it stops the program at those calls alone; but it sends no signal.
+        // This is faster, because it stops only at the traced calls, but it cannot inject signals.
         traced.arg("--seccomp-bpf");
     }
     traced.arg("-e").args(trace);
     traced.arg(program.get_program()).args(arguments);
     let environment = program.get_envs();
     traced.envs(environment.filter_map(|(name, value)| Some((name, value?))));
-    let traced = scene.place(&mut traced);
-    // Now and then strace starts a program before it is ready to trace it.
+    let traced = fixture.configure(&mut traced);
+    // strace occasionally starts a program before it is ready to trace it.
     let run = loop {
         let run = run(traced, input.as_bytes());
         if !run.stderr.starts_with("strace: exec: ") {
@@ -163,51 +171,56 @@ fn traced(scene: &Scene, arguments: &[&str], input: &str, trace: &[&str]) -> (Ru
     (run, fs::read_to_string(log.path()).expect("log"))
 }
 
-fn write(scene: &Scene, names: &[&str]) {
+fn write(fixture: &Fixture, names: &[&str]) {
     for name in names {
-        fs::write(scene.path(name), STATE).expect("write");
+        fs::write(fixture.path(name), STATE).expect("write");
     }
 }
 
-/// Two states, encrypted.
-fn encrypted(scene: &Scene) {
-    write(scene, &["a", "b"]);
-    let run = scene.run(&["state", "encrypt", "--in-place", "a", "b"], "");
+/// Writes the encrypted states `a` and `b`.
+fn encrypted(fixture: &Fixture) {
+    write(fixture, &["a", "b"]);
+    let run = fixture.run(&["state", "encrypt", "--in-place", "a", "b"], "");
     assert_eq!(run.code, Some(0), "{}", run.stderr);
 }
 
-/// Whichever form a file has, it is whole.
-fn is_encrypted(scene: &Scene, name: &str) -> bool {
-    let is_encrypted = scene.read(name) != STATE;
+/// Returns whether the file is encrypted, and asserts that it holds the complete state either way.
+fn is_encrypted(fixture: &Fixture, name: &str) -> bool {
+    let is_encrypted = fixture.read(name) != STATE;
     if is_encrypted {
-        assert_eq!(scene.done(&["state", "decrypt", name], ""), STATE);
+        assert_eq!(fixture.succeed(&["state", "decrypt", name], ""), STATE);
     }
     is_encrypted
 }
 
 #[test]
 fn states_are_rotated() {
-    interrupt(encrypted, &["state", "rotate", "a", "b"], "", |scene, _| {
-        assert!(is_encrypted(scene, "a") && is_encrypted(scene, "b"));
-        let again = scene.run(&["state", "rotate", "a", "b"], "");
-        assert_eq!(again.code, Some(0), "{}", again.stderr);
-    });
+    interrupt(
+        encrypted,
+        &["state", "rotate", "a", "b"],
+        "",
+        |fixture, _| {
+            assert!(is_encrypted(fixture, "a") && is_encrypted(fixture, "b"));
+            let again = fixture.run(&["state", "rotate", "a", "b"], "");
+            assert_eq!(again.code, Some(0), "{}", again.stderr);
+        },
+    );
 }
 
 #[test]
 fn a_state_is_encrypted() {
-    let prepare = |scene: &Scene| write(scene, &["a"]);
+    let prepare = |fixture: &Fixture| write(fixture, &["a"]);
     let encrypt = ["state", "encrypt", "--in-place", "a"];
-    interrupt(prepare, &encrypt, "", |scene, is_done| {
-        assert!(is_encrypted(scene, "a") || !is_done);
+    interrupt(prepare, &encrypt, "", |fixture, succeeded| {
+        assert!(is_encrypted(fixture, "a") || !succeeded);
     });
 }
 
 #[test]
 fn a_state_is_decrypted() {
     let decrypt = ["state", "decrypt", "--in-place", "a"];
-    interrupt(encrypted, &decrypt, "", |scene, is_done| {
-        assert!(!is_encrypted(scene, "a") || !is_done);
+    interrupt(encrypted, &decrypt, "", |fixture, succeeded| {
+        assert!(!is_encrypted(fixture, "a") || !succeeded);
     });
 }
 
@@ -215,51 +228,56 @@ fn a_state_is_decrypted() {
 fn a_digest_is_pinned() {
     let pinned = component("static", &guest("static"), "");
     let digest = pinned.lines().find(|line| line.contains("sha256"));
-    let open = pinned.replace(digest.expect("digest"), "");
-    let prepare = |scene: &Scene| {
-        fs::write(scene.path("keyhost.hcl"), open.clone() + CONFIGURATION).expect("write");
+    let unpinned = pinned.replace(digest.expect("digest"), "");
+    let prepare = |fixture: &Fixture| {
+        fs::write(
+            fixture.path("keyhost.hcl"),
+            unpinned.clone() + CONFIGURATION,
+        )
+        .expect("write");
     };
-    interrupt(prepare, &["pin"], "", |scene, is_done| {
-        let text = scene.read("keyhost.hcl");
+    interrupt(prepare, &["pin"], "", |fixture, succeeded| {
+        let text = fixture.read("keyhost.hcl");
         assert!(text.ends_with(CONFIGURATION));
-        assert!(text == open.clone() + CONFIGURATION && !is_done || text.contains("sha256"));
-        assert_eq!(scene.run(&["pin"], "").code, Some(0));
-        scene.done(&["provide", "key_provider.static.main"], "");
+        assert!(text == unpinned.clone() + CONFIGURATION && !succeeded || text.contains("sha256"));
+        assert_eq!(fixture.run(&["pin"], "").code, Some(0));
+        fixture.succeed(&["provide", "key_provider.static.main"], "");
     });
 }
 
 #[test]
 fn a_module_is_set_up() {
-    let prepare = |scene: &Scene| fs::remove_file(scene.path("keyhost.hcl")).expect("remove");
-    interrupt(prepare, &["init"], "", |scene, is_done| {
-        let passphrase = || fs::read_to_string(scene.path("keyhost.passphrase")).ok();
+    let prepare = |fixture: &Fixture| fs::remove_file(fixture.path("keyhost.hcl")).expect("remove");
+    interrupt(prepare, &["init"], "", |fixture, succeeded| {
+        let passphrase = || fs::read_to_string(fixture.path("keyhost.passphrase")).ok();
         let before = passphrase();
-        assert!(before.is_some() || !is_done);
-        // Whether somebody else knows it cannot be told.
-        if before.is_some() && !scene.path("keyhost.hcl").exists() {
-            assert_eq!(scene.run(&["init"], "").code, Some(1));
+        assert!(before.is_some() || !succeeded);
+        // `init` refuses a leftover passphrase, because it cannot know who else has it.
+        if before.is_some() && !fixture.path("keyhost.hcl").exists() {
+            assert_eq!(fixture.run(&["init"], "").code, Some(1));
             assert_eq!(before, passphrase());
-            fs::remove_file(scene.path("keyhost.passphrase")).expect("remove");
+            fs::remove_file(fixture.path("keyhost.passphrase")).expect("remove");
         }
-        scene.done(&["init"], "");
-        assert!(!is_done || before == passphrase());
-        assert_eq!(scene.read(".gitignore"), "keyhost.passphrase\n");
-        // It reads what is there.
-        scene.done(&["init"], "");
+        fixture.succeed(&["init"], "");
+        assert!(!succeeded || before == passphrase());
+        assert_eq!(fixture.read(".gitignore"), "keyhost.passphrase\n");
+        // Running `init` again loads the existing files.
+        fixture.succeed(&["init"], "");
     });
 }
 
-/// What is stored for a host: the new token, or what was there.
-fn stored(scene: &Scene, before: &str, is_done: bool) {
+/// Asserts that the host has the new token or, if the command failed, possibly the previous one.
+/// The store must still accept writes.
+fn assert_old_or_new_token(fixture: &Fixture, before: &str, succeeded: bool) {
     let get = ["credentials", "get", "new.example.com"];
-    let now = scene.done(&get, "");
+    let now = fixture.succeed(&get, "");
     assert!(
-        now.trim_end() == TOKEN || now.trim_end() == before && !is_done,
+        now.trim_end() == TOKEN || now.trim_end() == before && !succeeded,
         "{now}"
     );
     let other = ["credentials", "store", "other.example.com"];
-    scene.done(&other, TOKEN);
-    assert_eq!(scene.done(&get, ""), now);
+    fixture.succeed(&other, TOKEN);
+    assert_eq!(fixture.succeed(&get, ""), now);
 }
 
 #[test]
@@ -269,7 +287,7 @@ fn the_first_token_is_stored() {
         |_| {},
         &store,
         TOKEN,
-        |scene, is_done| stored(scene, "{}", is_done),
+        |fixture, succeeded| assert_old_or_new_token(fixture, "{}", succeeded),
     );
 }
 
@@ -277,11 +295,11 @@ fn the_first_token_is_stored() {
 fn a_token_is_replaced() {
     let store = ["credentials", "store", "new.example.com"];
     let old = "{\"token\":\"old\"}";
-    let prepare = |scene: &Scene| {
-        scene.done(&store, old);
+    let prepare = |fixture: &Fixture| {
+        fixture.succeed(&store, old);
     };
-    interrupt(prepare, &store, TOKEN, |scene, is_done| {
-        stored(scene, old, is_done)
+    interrupt(prepare, &store, TOKEN, |fixture, succeeded| {
+        assert_old_or_new_token(fixture, old, succeeded)
     });
 }
 
@@ -290,17 +308,17 @@ fn a_component_is_compiled() {
     let precompile = ["precompile", "static", "--cache-dir", "cache"];
     let text = component("static", &guest("static"), "") + CONFIGURATION;
     interrupt(
-        |scene| fs::write(scene.path("keyhost.hcl"), &text).expect("configuration"),
+        |fixture| fs::write(fixture.path("keyhost.hcl"), &text).expect("configuration"),
         &precompile,
         "",
-        |scene, _| {
+        |fixture, _| {
             let provide = [
                 "provide",
                 "key_provider.static.main",
                 "--cache-dir",
                 "cache",
             ];
-            scene.done(&provide, "");
+            fixture.succeed(&provide, "");
         },
     );
 }
@@ -313,8 +331,8 @@ fn a_lease_is_opened_and_closed() {
         |_| {},
         &exec,
         "",
-        |scene, _| {
-            assert_eq!(scene.run(&exec, "").code, Some(0));
+        |fixture, _| {
+            assert_eq!(fixture.run(&exec, "").code, Some(0));
         },
     );
 }

@@ -1,4 +1,4 @@
-//! Keys from key services, each the real server or its best stand-in.
+//! Native KMS providers, each tested against the real server or an emulator.
 
 mod aws_kms;
 mod openbao;
@@ -12,12 +12,12 @@ use tempfile::TempDir;
 use crate::support::{Run, program, run};
 
 /// A directory with a configuration that encrypts states with one key provider.
-struct Scene {
+struct Fixture {
     directory: TempDir,
     address: String,
 }
 
-impl Scene {
+impl Fixture {
     fn new(kind: &str, attributes: &str) -> Self {
         let directory = tempfile::tempdir().expect("directory");
         let address = format!("key_provider.{kind}.main");
@@ -43,12 +43,12 @@ impl Scene {
     /// A new key in hexadecimal, and its metadata.
     fn new_key(&self, environment: &[(&str, &str)]) -> (String, Value) {
         let run = self.run(&["provide", &self.address, "--reveal"], environment);
-        let answer = answer(&run);
-        let key = answer["encryption_key"]["hex"].as_str().expect("a key");
-        (key.to_owned(), answer["metadata"][&self.address].clone())
+        let output = json_output(&run);
+        let key = output["encryption_key"]["hex"].as_str().expect("a key");
+        (key.to_owned(), output["metadata"][&self.address].clone())
     }
 
-    /// The key of some metadata, in hexadecimal.
+    /// The decryption key for `metadata`, in hexadecimal.
     fn stored_key(&self, metadata: &Value, environment: &[(&str, &str)]) -> String {
         let metadata = serde_json::json!({ &self.address: metadata });
         let path = self.directory.path().join("metadata.json");
@@ -60,8 +60,8 @@ impl Scene {
             "--metadata",
             "metadata.json",
         ];
-        let answer = answer(&self.run(&arguments, environment));
-        let key = answer["decryption_key"]["hex"].as_str().expect("a key");
+        let output = json_output(&self.run(&arguments, environment));
+        let key = output["decryption_key"]["hex"].as_str().expect("a key");
         key.to_owned()
     }
 
@@ -69,28 +69,28 @@ impl Scene {
     fn round_trip(&self, writer: &[(&str, &str)], reader: &[(&str, &str)]) {
         let state = "{\"version\":4,\"serial\":1,\"lineage\":\"7b1d\"}";
         fs::write(self.directory.path().join("plain.json"), state).expect("state");
-        done(&self.run(
+        assert_success(&self.run(
             &["state", "encrypt", "plain.json", "-o", "state.json"],
             writer,
         ));
         let decrypted = self.run(&["state", "decrypt", "state.json"], reader);
-        done(&decrypted);
+        assert_success(&decrypted);
         assert_eq!(decrypted.stdout, state);
     }
 }
 
-fn done(run: &Run) {
+fn assert_success(run: &Run) {
     assert_eq!(run.code, Some(0), "{}", run.stderr);
 }
 
-fn refused(run: &Run, words: &[&str]) {
+fn assert_failure(run: &Run, words: &[&str]) {
     assert_eq!(run.code, Some(1), "{}", run.stderr);
     for word in words {
         assert!(run.stderr.contains(word), "{word}: {}", run.stderr);
     }
 }
 
-fn answer(run: &Run) -> Value {
-    done(run);
+fn json_output(run: &Run) -> Value {
+    assert_success(run);
     serde_json::from_str(&run.stdout).expect("JSON")
 }

@@ -1,5 +1,5 @@
-//! Components of every language: one provider written five times, and the
-//! projects that `keyhost new` creates.
+//! Components in every supported language: five implementations of one provider, and the projects
+//! that `keyhost new` creates.
 
 mod limits;
 mod pbkdf2;

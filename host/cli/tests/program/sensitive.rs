@@ -1,12 +1,13 @@
-//! What a component sees refers to no secret, unless the operator says so.
+//! An attribute that a component can read must not refer to a secret, unless the operator wraps it
+//! in `nonsensitive`.
 
 use keyhost::key_provider::metadata::Purpose;
 use keyhost_config::syntax::Syntax;
 
 use crate::support::{components, key_providers, parse};
 
-/// What comes of an expression for an attribute that the component sees.
-fn told(expression: &str) -> Result<(), String> {
+/// Requests a key with `expression` as the value of an attribute that the component can read.
+fn provide_with(expression: &str) -> Result<(), String> {
     let text = format!(
         "{}variable \"secret\" {{
   sensitive = true
@@ -61,7 +62,7 @@ fn a_component_sees_no_sensitive_variable() {
         "\"%{ for one in [local.far] }${one}%{ endfor }\"",
         "var.passing",
     ] {
-        let error = told(expression).expect_err(expression);
+        let error = provide_with(expression).expect_err(expression);
         for part in [
             "keyhost.test:",
             "hash_function",
@@ -77,6 +78,6 @@ fn a_component_sees_no_sensitive_variable() {
         "nonsensitive(var.secret)",
         "\"${nonsensitive(local.far)}\"",
     ] {
-        assert_eq!(told(expression), Ok(()), "{expression}");
+        assert_eq!(provide_with(expression), Ok(()), "{expression}");
     }
 }

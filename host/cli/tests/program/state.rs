@@ -1,4 +1,4 @@
-//! Encrypted states and plans, worked on as operators do: by the built program.
+//! Tests `keyhost state` on encrypted states and plans, through the built program.
 
 mod access;
 mod fuzz;
@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::support::{Run, components, data, program, run};
 
-/// A passphrase of the vectors, and another one.
+/// The passphrase of the vectors' states, and its replacement.
 const OLD: &str = "first passphrase 0001";
 const NEW: &str = "second passphrase 0002";
 
@@ -44,7 +44,7 @@ const ROTATION: &str = r#"
   }
 "#;
 
-/// The fastest key there is, for states and plans.
+/// A static key, which is the fastest kind, for states and plans.
 const STATIC: &str = r#"
   key_provider "static" "s" {
     key = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
@@ -60,21 +60,21 @@ const STATIC: &str = r#"
   }
 "#;
 
-/// What stands in the vectors' states and must show nowhere.
+/// A value in the vectors' states that must never appear in an error message.
 const SECRET: &str = "s3cr3t";
 
 /// An operator's directory.
-struct Scene {
+struct Fixture {
     directory: TempDir,
 }
 
-impl Scene {
+impl Fixture {
     fn new(encryption: &str) -> Self {
-        let scene = Self {
+        let fixture = Self {
             directory: tempfile::tempdir().expect("directory"),
         };
-        scene.configure(encryption);
-        scene
+        fixture.configure(encryption);
+        fixture
     }
 
     fn configure(&self, encryption: &str) {
@@ -122,7 +122,7 @@ impl Scene {
         run
     }
 
-    /// What is in the directory, besides the configuration.
+    /// The sorted file names in the directory, except the configuration.
     fn listing(&self) -> Vec<String> {
         let entries = fs::read_dir(self.directory.path()).expect("listing");
         let mut names: Vec<_> = entries
@@ -140,14 +140,14 @@ impl Scene {
     }
 }
 
-/// What ended well, and what it printed.
-fn done(run: Run) -> String {
+/// Asserts success, and returns standard output.
+fn expect_success(run: Run) -> String {
     assert_eq!(run.code, Some(0), "{}", run.stderr);
     run.stdout
 }
 
-/// What ended with a code, and what it said.
-fn failed(run: Run, code: i32) -> String {
+/// Asserts the exit code, and returns standard error.
+fn expect_failure(run: Run, code: i32) -> String {
     assert_eq!(run.code, Some(code), "{}{}", run.stdout, run.stderr);
     run.stderr
 }

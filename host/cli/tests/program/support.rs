@@ -1,4 +1,4 @@
-//! What the tests share: built guests, configurations, the program.
+//! Shared test helpers: built guests, configurations and the keyhost program.
 
 use std::fs;
 use std::io::Write;
@@ -18,15 +18,14 @@ use keyhost_secrets::sha256::Digest;
 
 pub(crate) use keyhost_test_support::{Run, component, guest, run};
 
-/// The three guests, as components.
+/// The `component` blocks of the `static`, `pbkdf2` and `xor` guests.
 pub(crate) fn components() -> String {
     ["static", "pbkdf2", "xor"]
         .map(|name| component(name, &guest(name), ""))
         .concat()
 }
 
-/// A configuration with the three guests and an encryption block's content, in
-/// either syntax.
+/// Parses a configuration with the three guests and this `encryption` block body, in HCL or JSON.
 pub(crate) fn config(encryption: &str) -> Result<Config, ConfigError> {
     let (text, syntax) = if encryption.trim_start().starts_with(['{', '[']) {
         let entries = ["static", "pbkdf2", "xor"].map(|name| {
@@ -46,7 +45,7 @@ pub(crate) fn config(encryption: &str) -> Result<Config, ConfigError> {
     parse(&text, syntax)
 }
 
-/// A configuration with the three guests, and an encryption block's content in
+/// Parses a configuration with the three guests, and this `encryption` block body in
 /// `TF_ENCRYPTION`.
 pub(crate) fn config_in_environment(encryption: &str) -> Result<Config, ConfigError> {
     let source = Source::new("keyhost.test".to_owned(), components());
@@ -72,7 +71,7 @@ pub(crate) fn key_providers(config: &Config) -> KeyProviders<'_> {
     KeyProviders::new(config, cache(), Arc::new(keyhost_policy::log::NoLog))
 }
 
-/// Keeps what guests log.
+/// Records the guests' log messages.
 #[derive(Default)]
 pub(crate) struct Recorded(pub(crate) Mutex<Vec<String>>);
 
@@ -82,12 +81,12 @@ impl LogSink for Recorded {
     }
 }
 
-/// Says that a test did not run, past the capture of tests' output.
+/// Reports a skipped test, bypassing the test harness's output capture.
 pub(crate) fn skipped(what: &str) {
     let _ = writeln!(std::io::stderr(), "\nSKIPPED: {what}");
 }
 
-/// A test vector's file.
+/// Reads a JSON array from a file in `tests/data`.
 pub(crate) fn data(name: &str) -> Vec<serde_json::Value> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/data")
@@ -96,7 +95,7 @@ pub(crate) fn data(name: &str) -> Vec<serde_json::Value> {
     serde_json::from_slice(&text).expect(name)
 }
 
-/// The built program, without the environment's own settings.
+/// The built program, with a cleared environment and the shared compile cache.
 pub(crate) fn program() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_keyhost"));
     command.env_clear().env(
@@ -106,13 +105,13 @@ pub(crate) fn program() -> Command {
     command
 }
 
-/// The largest resident set that the program has had, in bytes. `None` once it has
-/// ended, and before it begins: until then a child has its parent's memory.
-pub(crate) fn peak(child: &Child) -> Option<usize> {
+/// The program's peak resident set size, in bytes. Returns `None` after it has exited, and before
+/// its `exec`, when the child still has its parent's memory.
+pub(crate) fn peak_memory(child: &Child) -> Option<usize> {
     memory(child, ["VmHWM:"]).map(|[peak]| peak)
 }
 
-/// As [`peak`], without the program's code, whose size depends on the build.
+/// As [`peak_memory`], without the program's code, whose size depends on the build.
 pub(crate) fn peak_data(child: &Child) -> Option<usize> {
     memory(child, ["VmHWM:", "RssFile:"]).map(|[peak, code]| peak.saturating_sub(code))
 }

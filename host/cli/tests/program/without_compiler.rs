@@ -22,7 +22,7 @@ fn lean_program() -> PathBuf {
 }
 
 #[test]
-fn runs_what_comes_with_keyhost() {
+fn runs_bundled_components() {
     let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");
@@ -30,13 +30,13 @@ fn runs_what_comes_with_keyhost() {
     let mut lean = Command::new(&lean);
     lean.args(["external", "key_provider.static.s", "--config"]);
     lean.env("KEYHOST_CACHE_DIR", directory.path().join("none"));
-    let answered = run(lean.arg(&config), b"null");
-    assert_eq!((answered.code, answered.stderr.as_str()), (Some(0), ""));
-    assert!(answered.stdout.contains("encryption_key"));
+    let output = run(lean.arg(&config), b"null");
+    assert_eq!((output.code, output.stderr.as_str()), (Some(0), ""));
+    assert!(output.stdout.contains("encryption_key"));
 }
 
 #[test]
-fn runs_what_the_whole_build_precompiled_and_nothing_else() {
+fn runs_other_components_only_if_the_full_build_precompiled_them() {
     let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");
@@ -64,10 +64,10 @@ fn runs_what_the_whole_build_precompiled_and_nothing_else() {
 
     let compiled = run(&mut program(), &arguments("precompile", &[]));
     assert_eq!(compiled.code, Some(0), "{}", compiled.stderr);
-    let whole = run(&mut program(), &external);
+    let full_run = run(&mut program(), &external);
     let lean_run = run(&mut Command::new(&lean), &external);
     assert_eq!((lean_run.code, lean_run.stderr.as_str()), (Some(0), ""));
-    assert_eq!(lean_run.stdout, whole.stdout);
+    assert_eq!(lean_run.stdout, full_run.stdout);
 
     let no_verb = run(&mut Command::new(&lean), &arguments("precompile", &[]));
     assert_eq!(no_verb.code, Some(2), "{}", no_verb.stderr);

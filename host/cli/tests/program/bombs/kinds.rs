@@ -1,17 +1,17 @@
-//! Components that have much of one thing each, as templates.
+//! Templates for components that each repeat one construct many times.
 //!
-//! `{…}` stands in them as often as a kind says, `[…]` a thousand times. In both,
-//! `%` is the number, `^` the next one, and `~` a list of types of its own.
+//! `{…}` is repeated `count` times, and `[…]` a thousand times. Inside both, `%` is the index of
+//! the repetition, `^` is the next index, and `~` is a list of types that is unique to the index.
 
 pub(super) struct Kind {
     pub(super) name: &'static str,
-    /// A number that is accepted, near the most.
+    /// A repetition count that keyhost accepts, close to the maximum.
     pub(super) accepted: usize,
     template: &'static str,
 }
 
 impl Kind {
-    /// The text of the component, with a number of the thing.
+    /// The component's WAT, with `count` repetitions.
     pub(super) fn text(&self, count: usize) -> String {
         let thousands = repeat(self.template, ['[', ']'], 1_000);
         format!("(component {})", repeat(&thousands, ['{', '}'], count))
@@ -22,7 +22,7 @@ fn repeat(template: &str, [open, close]: [char; 2], count: usize) -> String {
     let mut text = String::new();
     let mut rest = template;
     while let Some((before, after)) = rest.split_once(open) {
-        let (repeated, after) = after.split_once(close).expect("an end");
+        let (repeated, after) = after.split_once(close).expect("a closing bracket");
         text += before;
         for number in 0..count {
             let numbered = repeated
@@ -38,7 +38,7 @@ fn repeat(template: &str, [open, close]: [char; 2], count: usize) -> String {
     text + rest
 }
 
-/// Twenty types, which are others for each number.
+/// A list of twenty types that differs for each number.
 fn types(number: usize) -> String {
     let bits = (0..20).map(|bit| number >> bit & 1 == 1);
     bits.map(|set| if set { "i32 " } else { "i64 " }).collect()

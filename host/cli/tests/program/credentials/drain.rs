@@ -1,7 +1,7 @@
-//! Input is read to its end, also by a helper that refuses it: a client that
-//! gets EPIPE tells that in place of our message.
+//! The helper reads all of its input even if it refuses the request. Otherwise the client would get
+//! EPIPE, and report that instead of the helper's error.
 
-use super::{Scene, drained, refused, shows};
+use super::{Fixture, assert_failure, leaks, run_and_expect_drained};
 
 /// Far more than a pipe holds.
 const LENGTH: usize = 5 << 20;
@@ -15,34 +15,39 @@ fn input() -> Vec<u8> {
 }
 
 #[track_caller]
-fn assert_drained(scene: &Scene, arguments: &[&str], code: i32, words: &[&str]) {
-    let answer = drained(&mut scene.command(arguments), &input());
-    refused(&answer, code, words);
-    assert!(!shows(answer.stderr.as_bytes(), START), "{}", answer.stderr);
+fn assert_drained(fixture: &Fixture, arguments: &[&str], code: i32, words: &[&str]) {
+    let output = run_and_expect_drained(&mut fixture.command(arguments), &input());
+    assert_failure(&output, code, words);
+    assert!(!leaks(output.stderr.as_bytes(), START), "{}", output.stderr);
 }
 
 #[test]
-fn of_a_bad_host() {
-    assert_drained(&Scene::stored(), &["store", "a/b"], 2, &["invalid host"]);
+fn input_is_drained_for_an_invalid_host() {
+    assert_drained(
+        &Fixture::with_storage(),
+        &["store", "a/b"],
+        2,
+        &["invalid host"],
+    );
 }
 
 #[test]
-fn of_a_long_object() {
+fn input_is_drained_for_an_oversized_object() {
     let store = ["store", "example.com"];
-    assert_drained(&Scene::stored(), &store, 1, &["longer than"]);
+    assert_drained(&Fixture::with_storage(), &store, 1, &["longer than"]);
 }
 
 #[test]
-fn of_a_wrong_configuration() {
-    let scene = Scene::stored();
+fn input_is_drained_for_an_invalid_configuration() {
+    let fixture = Fixture::with_storage();
     let missing = ["--config", "missing.hcl", "store", "example.com"];
-    assert_drained(&scene, &missing, 1, &["longer than"]);
-    // An object that could be stored, with as much white space after it.
+    assert_drained(&fixture, &missing, 1, &["longer than"]);
+    // A valid object, padded with whitespace to more than a pipe holds.
     let mut input = b"{\"token\":\"t\"}".to_vec();
     input.resize(1 << 20, b' ');
-    let answer = drained(&mut scene.command(&missing), &input);
-    refused(&answer, 3, &["missing.hcl"]);
+    let output = run_and_expect_drained(&mut fixture.command(&missing), &input);
+    assert_failure(&output, 3, &["missing.hcl"]);
     let unknown = ["--helper", "unknown", "store", "example.com"];
-    let answer = drained(&mut scene.command(&unknown), &input);
-    refused(&answer, 3, &["unknown"]);
+    let output = run_and_expect_drained(&mut fixture.command(&unknown), &input);
+    assert_failure(&output, 3, &["unknown"]);
 }

@@ -1,8 +1,11 @@
-//! The `env` helper: read-only, its tokens from variables.
+//! The read-only `env` helper, which takes its tokens from variables.
 
 use std::process::Command;
 
-use super::{Scene, TOKEN, base, done, drained, kept, object, refused, shows};
+use super::{
+    Fixture, TOKEN, assert_failure, assert_success, base_config, leaks, object,
+    run_and_expect_drained, token_output,
+};
 use crate::support::{Run, run};
 
 const VARIABLES: &str = r#"
@@ -22,40 +25,43 @@ credentials_helper "env" {
 }
 "#;
 
-fn scene() -> Scene {
-    Scene::new(&(base() + VARIABLES))
+fn fixture() -> Fixture {
+    Fixture::new(&(base_config() + VARIABLES))
 }
 
-/// With this value of the first variable.
-fn command(scene: &Scene, token: &str, arguments: &[&str]) -> Command {
-    let mut command = scene.command(arguments);
+/// The command, with `var.token` set to `token`.
+fn command(fixture: &Fixture, token: &str, arguments: &[&str]) -> Command {
+    let mut command = fixture.command(arguments);
     command.env("KEYHOST_VAR_token", token);
     command
 }
 
-fn call(scene: &Scene, token: &str, arguments: &[&str]) -> Run {
-    run(&mut command(scene, token, arguments), b"")
+fn call(fixture: &Fixture, token: &str, arguments: &[&str]) -> Run {
+    run(&mut command(fixture, token, arguments), b"")
 }
 
 #[test]
-fn it_is_read_only_and_reads_its_input_to_the_end() {
-    let scene = scene();
+fn the_helper_is_read_only_and_drains_its_input() {
+    let fixture = fixture();
     let mut input = object(TOKEN).into_bytes();
     input.resize(1 << 20, b' ');
-    let mut store = command(&scene, "t", &["store", "example.com"]);
-    let answer = drained(&mut store, &input);
-    refused(&answer, 1, &["change the token for example.com"]);
-    assert!(!shows(answer.stderr.as_bytes(), TOKEN), "{}", answer.stderr);
+    let mut store = command(&fixture, "t", &["store", "example.com"]);
+    let output = run_and_expect_drained(&mut store, &input);
+    assert_failure(&output, 1, &["change the token for example.com"]);
+    assert!(!leaks(output.stderr.as_bytes(), TOKEN), "{}", output.stderr);
     for host in ["example.com", "example.org"] {
-        let answer = call(&scene, "t", &["forget", host]);
-        refused(&answer, 1, &["change the token", host]);
+        let output = call(&fixture, "t", &["forget", host]);
+        assert_failure(&output, 1, &["change the token", host]);
     }
-    done(&call(&scene, TOKEN, &["get", "example.com"]), &kept());
+    assert_success(
+        &call(&fixture, TOKEN, &["get", "example.com"]),
+        &token_output(),
+    );
 }
 
 #[test]
-fn a_token_that_no_client_can_send_is_an_error_without_it() {
-    let scene = scene();
+fn a_token_with_control_characters_is_refused_without_leaking() {
+    let fixture = fixture();
     for token in [
         format!("{TOKEN}\n{TOKEN}"),
         format!("{TOKEN}\r"),
@@ -63,10 +69,10 @@ fn a_token_that_no_client_can_send_is_an_error_without_it() {
         format!("{TOKEN}\u{7f}{TOKEN}"),
         format!("{TOKEN}\u{85}"),
     ] {
-        let answer = call(&scene, &token, &["get", "example.com"]);
-        refused(&answer, 1, &["example.com", "control characters"]);
-        assert!(!shows(answer.stderr.as_bytes(), TOKEN), "{}", answer.stderr);
-        let other = call(&scene, &token, &["get", "example.com:8443"]);
-        done(&other, "{}\n");
+        let output = call(&fixture, &token, &["get", "example.com"]);
+        assert_failure(&output, 1, &["example.com", "control characters"]);
+        assert!(!leaks(output.stderr.as_bytes(), TOKEN), "{}", output.stderr);
+        let other = call(&fixture, &token, &["get", "example.com:8443"]);
+        assert_success(&other, "{}\n");
     }
 }

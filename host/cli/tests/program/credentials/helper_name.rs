@@ -1,17 +1,17 @@
-//! The program under the name that clients look for: configured arguments,
+//! Runs keyhost under the program name that clients look for. It receives the configured arguments,
 //! then the verb and the host.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
-use super::{Scene, drained, refused};
+use super::{Fixture, assert_failure, run_and_expect_drained};
 use crate::support::{Run, program, run};
 
 const NAME: &str = "terraform-credentials-keyhost";
 
-/// The program by a link, in a directory that holds no configuration.
-fn helper(scene: &Scene, arguments: &[&str]) -> Command {
-    let link = scene.path(NAME);
+/// Runs the program through a symlink, in a directory without a configuration.
+fn helper(fixture: &Fixture, arguments: &[&str]) -> Command {
+    let link = fixture.path(NAME);
     if !link.exists() {
         symlink(env!("CARGO_BIN_EXE_keyhost"), &link).expect("link");
     }
@@ -21,38 +21,42 @@ fn helper(scene: &Scene, arguments: &[&str]) -> Command {
     command
         .env_clear()
         .envs(environment.filter_map(|(name, value)| Some((name, value?))))
-        .current_dir(scene.path("home"))
-        .env("HOME", scene.path("home"))
+        .current_dir(fixture.path("home"))
+        .env("HOME", fixture.path("home"))
         .args(arguments);
     command
 }
 
-fn call(scene: &Scene, arguments: &[&str]) -> Run {
-    run(&mut helper(scene, arguments), b"")
+fn call(fixture: &Fixture, arguments: &[&str]) -> Run {
+    run(&mut helper(fixture, arguments), b"")
 }
 
-/// The configured argument, and a place for the verb and the host.
-fn config(scene: &Scene) -> String {
-    format!("--config={}", scene.config().display())
+/// The configured argument, which precedes the verb and the host.
+fn config(fixture: &Fixture) -> String {
+    format!("--config={}", fixture.config().display())
 }
 
 #[test]
 fn wrong_configured_arguments_fail_clearly() {
-    let scene = Scene::stored();
-    let config = config(&scene);
+    let fixture = Fixture::with_storage();
+    let config = config(&fixture);
     for wrong in ["", " ", "get", "list", "--unknown", "credentials", "--"] {
-        let answer = call(&scene, &[&config, wrong, "get", "example.com"]);
-        refused(&answer, 2, &["error"]);
+        let output = call(&fixture, &[&config, wrong, "get", "example.com"]);
+        assert_failure(&output, 2, &["error"]);
         let input = format!("{{\"token\":\"{}\"}}", "x".repeat(1 << 20));
-        let mut store = helper(&scene, &[&config, wrong, "store", "example.com"]);
-        refused(&drained(&mut store, input.as_bytes()), 2, &["error"]);
+        let mut store = helper(&fixture, &[&config, wrong, "store", "example.com"]);
+        assert_failure(
+            &run_and_expect_drained(&mut store, input.as_bytes()),
+            2,
+            &["error"],
+        );
     }
 }
 
 #[test]
-fn anything_but_the_protocol_fails_and_reads_its_input() {
-    let scene = Scene::stored();
-    let config = config(&scene);
+fn calls_outside_the_protocol_fail_and_drain_their_input() {
+    let fixture = Fixture::with_storage();
+    let config = config(&fixture);
     let input = "x".repeat(5 << 20);
     for arguments in [
         &[][..],
@@ -69,7 +73,7 @@ fn anything_but_the_protocol_fails_and_reads_its_input() {
         &[&config, "install", "example.com"],
         &[&config, "store", "a/b"],
     ] {
-        let answer = drained(&mut helper(&scene, arguments), input.as_bytes());
-        refused(&answer, 2, &["error"]);
+        let output = run_and_expect_drained(&mut helper(&fixture, arguments), input.as_bytes());
+        assert_failure(&output, 2, &["error"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Processes that are killed as they store: what was acknowledged stays.
+//! Kills processes during `store`. An acknowledged write must survive.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
@@ -6,32 +6,32 @@ use std::process::Stdio;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{Scene, done, object};
+use super::{Fixture, assert_success, object};
 
-/// Several at once, so that locks are left behind, too.
 const ROUNDS: u64 = 1;
+/// Each host has a concurrent writer, so that kills also leave locks behind.
 const HOSTS: u64 = 4;
 const STORES: u64 = 25;
 
-/// How long a process lives at most: it is fitted, so that about as many end
-/// by themselves as are killed, and the kills hit every part of a call.
-struct Life(f64);
+/// The maximum delay before a kill, in seconds. It adapts so that about half of the processes exit
+/// on their own, and the kills hit every phase of a call.
+struct KillDelay(f64);
 
-impl Life {
-    fn draw(&self, seed: u64) -> Duration {
+impl KillDelay {
+    fn sample(&self, seed: u64) -> Duration {
         let part = RandomState::new().hash_one(seed) % 1000;
         Duration::from_secs_f64(self.0 * part as f64 / 1000.0)
     }
 
-    fn fit(&mut self, ended: bool) {
-        self.0 *= if ended { 1.0 / 1.2 } else { 1.2 };
+    fn adapt(&mut self, succeeded: bool) {
+        self.0 *= if succeeded { 1.0 / 1.2 } else { 1.2 };
     }
 }
 
-/// Stores an object with a process that is killed after a while. True: it had
-/// said that it is stored.
-fn store(scene: &Scene, host: &str, object: &str, life: Duration) -> bool {
-    let mut child = scene
+/// Runs `store` and kills it after `delay`. Returns whether it acknowledged the write by exiting
+/// successfully first.
+fn store(fixture: &Fixture, host: &str, object: &str, delay: Duration) -> bool {
+    let mut child = fixture
         .command(&["store", host])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -39,9 +39,11 @@ fn store(scene: &Scene, host: &str, object: &str, life: Duration) -> bool {
         .spawn()
         .expect("the program starts");
     let mut stdin = child.stdin.take().expect("stdin");
-    stdin.write_all(object.as_bytes()).expect("a pipe holds it");
+    stdin
+        .write_all(object.as_bytes())
+        .expect("the object fits in the pipe");
     drop(stdin);
-    thread::sleep(life);
+    thread::sleep(delay);
     child.kill().expect("kill");
     let output = child.wait_with_output().expect("the process ends");
     let stderr = String::from_utf8_lossy(&output.stderr);
@@ -52,18 +54,18 @@ fn store(scene: &Scene, host: &str, object: &str, life: Duration) -> bool {
     }
 }
 
-/// Stores for one host; what `get` may answer afterwards, and how many stores
-/// were acknowledged.
-fn writer(scene: &Scene, host: &str, mut life: Life) -> (Vec<String>, u64) {
+/// Stores repeatedly for one host. Returns the objects that `get` may return afterwards, and the
+/// number of acknowledged writes.
+fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> (Vec<String>, u64) {
     let mut possible = vec!["{}".to_owned()];
     let mut acknowledged = 0;
     for number in 0..STORES {
-        // Some fill several pages of the database.
+        // Some objects span several database pages.
         let length = if number % 5 == 0 { 2_000 } else { 2 };
         let object = object(&format!("{host}-{number}-").repeat(length));
-        let ended = store(scene, host, &object, life.draw(number));
-        life.fit(ended);
-        if ended {
+        let succeeded = store(fixture, host, &object, delay.sample(number));
+        delay.adapt(succeeded);
+        if succeeded {
             possible.clear();
             acknowledged += 1;
         }
@@ -74,44 +76,46 @@ fn writer(scene: &Scene, host: &str, mut life: Life) -> (Vec<String>, u64) {
 
 #[test]
 fn a_kill_at_any_time_loses_nothing_acknowledged() {
-    // Twice what a process takes beside the others.
+    // Starts at twice the duration of one `store`, because the writers run concurrently.
     let start = Instant::now();
-    Scene::stored().keep("example.com");
-    let life = 2.0 * start.elapsed().as_secs_f64();
+    Fixture::with_storage().store_token("example.com");
+    let delay = 2.0 * start.elapsed().as_secs_f64();
     let mut acknowledged = 0;
     for round in 0..ROUNDS {
-        let scene = Scene::stored();
+        let fixture = Fixture::with_storage();
         let hosts: Vec<_> = (0..HOSTS)
             .map(|host| format!("h{host}.r{round}.example"))
             .collect();
-        let ends: Vec<_> = thread::scope(|scope| {
+        let results: Vec<_> = thread::scope(|scope| {
             let writers: Vec<_> = hosts
                 .iter()
-                .map(|host| scope.spawn(|| writer(&scene, host, Life(life))))
+                .map(|host| scope.spawn(|| writer(&fixture, host, KillDelay(delay))))
                 .collect();
-            let ends = writers.into_iter();
-            ends.map(|end| end.join().expect("writer")).collect()
+            let results = writers.into_iter();
+            results
+                .map(|handle| handle.join().expect("writer"))
+                .collect()
         });
-        for (host, (possible, ended)) in hosts.iter().zip(ends) {
-            acknowledged += ended;
-            let answer = scene.get(host);
+        for (host, (possible, count)) in hosts.iter().zip(results) {
+            acknowledged += count;
+            let output = fixture.get(host);
             assert_eq!(
-                (answer.code, answer.stderr.as_str()),
+                (output.code, output.stderr.as_str()),
                 (Some(0), ""),
                 "{host}"
             );
-            let answer = answer.stdout.trim_end();
+            let output = output.stdout.trim_end();
             assert!(
-                possible.iter().any(|object| object == answer),
-                "{host} has lost what was acknowledged; it has {:.40}",
-                answer
+                possible.iter().any(|object| object == output),
+                "{host} lost an acknowledged write; it has {:.40}",
+                output
             );
         }
-        scene.keep("after.example");
-        done(&scene.get("after.example"), &super::kept());
+        fixture.store_token("after.example");
+        assert_success(&fixture.get("after.example"), &super::token_output());
     }
     let all = ROUNDS * HOSTS * STORES;
     eprintln!("{acknowledged} of {all} stores were acknowledged");
-    // Neither was rare: both are tested.
+    // Both acknowledged and killed writes must be common, so that both cases are tested.
     assert!((all / 20..all * 19 / 20).contains(&acknowledged));
 }

@@ -1,54 +1,54 @@
-//! A client waits for a helper without a limit: the helper has its own.
+//! Clients wait for a helper indefinitely, so the helper has its own timeout.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use redb::Database;
 
-use super::{Scene, TOKEN, done, kept, object, refused, shows};
+use super::{Fixture, TOKEN, assert_failure, assert_success, leaks, object, token_output};
 use crate::support::run;
 
-/// Less than the storage waits by itself.
-const SOON: Duration = Duration::from_secs(5);
+/// Shorter than the store's own lock timeout.
+const MAX_ELAPSED: Duration = Duration::from_secs(5);
 
 #[test]
-fn a_storage_that_is_held_ends_the_call_in_time() {
-    let scene = Scene::stored();
-    scene.keep("example.com");
-    let held = Database::open(scene.database()).expect("database");
+fn a_call_times_out_on_a_locked_store() {
+    let fixture = Fixture::with_storage();
+    fixture.store_token("example.com");
+    let held = Database::open(fixture.database()).expect("database");
     for verb in ["get", "store", "forget"] {
         let start = Instant::now();
-        let mut command = scene.command(&["--time-limit", "1s", verb, "example.com"]);
-        let answer = run(&mut command, object("another").as_bytes());
+        let mut command = fixture.command(&["--time-limit", "1s", verb, "example.com"]);
+        let output = run(&mut command, object("another").as_bytes());
         let elapsed = start.elapsed();
         let words = [verb, "example.com", "timed out after 1s", "--time-limit"];
-        refused(&answer, 1, &words);
-        assert!(!shows(answer.stderr.as_bytes(), TOKEN));
-        assert!((Duration::from_secs(1)..SOON).contains(&elapsed));
+        assert_failure(&output, 1, &words);
+        assert!(!leaks(output.stderr.as_bytes(), TOKEN));
+        assert!((Duration::from_secs(1)..MAX_ELAPSED).contains(&elapsed));
     }
     drop(held);
-    done(&scene.get("example.com"), &kept());
+    assert_success(&fixture.get("example.com"), &token_output());
 }
 
 #[test]
-fn a_storage_that_is_held_for_a_moment_is_waited_for() {
-    let scene = Scene::stored();
-    scene.keep("example.com");
-    let held = Database::open(scene.database()).expect("database");
-    let answer = std::thread::scope(|scope| {
-        let get = scope.spawn(|| scene.get("example.com"));
+fn a_call_waits_for_a_briefly_locked_store() {
+    let fixture = Fixture::with_storage();
+    fixture.store_token("example.com");
+    let held = Database::open(fixture.database()).expect("database");
+    let output = std::thread::scope(|scope| {
+        let get = scope.spawn(|| fixture.get("example.com"));
         std::thread::sleep(Duration::from_millis(300));
         drop(held);
         get.join().expect("get")
     });
-    done(&answer, &kept());
+    assert_success(&output, &token_output());
 }
 
 #[test]
-fn an_input_without_an_end_ends_the_call_in_time() {
-    let scene = Scene::stored();
+fn a_call_times_out_if_its_input_stays_open() {
+    let fixture = Fixture::with_storage();
     let start = Instant::now();
-    let mut child = scene
+    let mut child = fixture
         .command(&["store", "example.com", "--time-limit", "1s"])
         .stdin(Stdio::piped())
         .stderr(Stdio::piped())
@@ -60,5 +60,5 @@ fn an_input_without_an_end_ends_the_call_in_time() {
     assert_eq!(output.status.code(), Some(1));
     let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert!(stderr.contains("--time-limit"), "{stderr}");
-    assert!(start.elapsed() < SOON);
+    assert!(start.elapsed() < MAX_ELAPSED);
 }

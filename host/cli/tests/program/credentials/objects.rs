@@ -1,16 +1,16 @@
-//! What is stored, and what is not.
+//! Validation of the credentials objects that `store` receives.
 
-use super::{Scene, TOKEN, done, refused, shows};
+use super::{Fixture, TOKEN, assert_failure, assert_success, leaks};
 
 #[test]
-fn an_object_comes_back_byte_for_byte() {
-    let scene = Scene::stored();
+fn an_object_round_trips_byte_for_byte() {
+    let fixture = Fixture::with_storage();
     let long = "0123456789".repeat(2_000);
     for object in [
         r#"{"token":"abc"}"#,
         r#"{ "token" :	"abc" ,"unknown":null, "more" : [ ] }"#,
         r#"{"unknown":1,"token":"abc"}"#,
-        // Neither a double nor a map of sorted keys has it so.
+        // Parsing into doubles or into a sorted map would change this object.
         r#"{"token":"abc","z":9007199254740993,"a":-0.0,"b":1E+2,"c":1.10}"#,
         r#"{"token":"abc","deep":{"a":{"b":[{"c":[[]]},{"token":""}]}}}"#,
         r#"{"token":"Ünïcödé-日本-🔑-\u00fc\/\"","名":"é"}"#,
@@ -18,14 +18,14 @@ fn an_object_comes_back_byte_for_byte() {
         "{\n  \"token\": \"abc\",\n  \"lines\": 2\n}",
         &format!("{{\"token\":\"{long}\"}}"),
     ] {
-        done(&scene.store("example.com", object), "");
-        done(&scene.get("example.com"), &format!("{object}\n"));
+        assert_success(&fixture.store("example.com", object), "");
+        assert_success(&fixture.get("example.com"), &format!("{object}\n"));
     }
 }
 
 #[test]
-fn what_is_no_object_is_refused() {
-    let scene = Scene::stored();
+fn anything_but_one_json_object_is_refused() {
+    let fixture = Fixture::with_storage();
     let quoted = format!("\"{TOKEN}\"");
     for text in [
         String::new(),
@@ -42,20 +42,20 @@ fn what_is_no_object_is_refused() {
         format!("{{'token':{quoted}}}"),
         format!("{{\"token\":{quoted},}}"),
     ] {
-        let answer = scene.store("example.com", &text);
-        refused(&answer, 1, &["example.com", "expected one JSON object"]);
-        assert!(!shows(answer.stderr.as_bytes(), TOKEN), "{}", answer.stderr);
+        let output = fixture.store("example.com", &text);
+        assert_failure(&output, 1, &["example.com", "expected one JSON object"]);
+        assert!(!leaks(output.stderr.as_bytes(), TOKEN), "{}", output.stderr);
     }
-    assert!(!scene.database().exists());
+    assert!(!fixture.database().exists());
 }
 
 #[test]
 fn a_token_that_no_client_can_send_is_refused() {
-    let scene = Scene::stored();
+    let fixture = Fixture::with_storage();
     for (text, reason) in [
         ("{}".to_owned(), "missing"),
         (r#"{"token":""}"#.to_owned(), "empty"),
-        // The name is the same one, spelled otherwise.
+        // The name `token`, written with an escape sequence.
         (r#"{"\u0074oken":""}"#.to_owned(), "empty"),
         (r#"{"token":null}"#.to_owned(), "not a string"),
         (r#"{"token":12345678}"#.to_owned(), "not a string"),
@@ -65,20 +65,20 @@ fn a_token_that_no_client_can_send_is_refused() {
         (format!("{{\"token\":\"{TOKEN}\\u007f\"}}"), "control"),
         (format!("{{\"token\":\"{TOKEN}\u{85}\"}}"), "control"),
     ] {
-        let answer = scene.store("example.com", &text);
-        refused(&answer, 1, &["example.com", reason]);
-        assert!(!shows(answer.stderr.as_bytes(), TOKEN), "{}", answer.stderr);
+        let output = fixture.store("example.com", &text);
+        assert_failure(&output, 1, &["example.com", reason]);
+        assert!(!leaks(output.stderr.as_bytes(), TOKEN), "{}", output.stderr);
     }
-    done(&scene.get("example.com"), "{}\n");
+    assert_success(&fixture.get("example.com"), "{}\n");
 }
 
 #[test]
-fn many_properties_take_no_long_time() {
-    // Found slow: each name was compared with all before.
-    let scene = Scene::stored();
+fn an_object_with_many_properties_does_not_time_out() {
+    // Comparing each name with all earlier ones would take quadratic time.
+    let fixture = Fixture::with_storage();
     let properties: String = (0..80_000).map(|n| format!(",\"{n:06x}\":1")).collect();
     let object = format!("{{\"token\":\"abc\"{properties}}}");
-    let mut command = scene.command(&["--time-limit", "5s", "store", "example.com"]);
-    let answer = crate::support::run(&mut command, object.as_bytes());
-    assert!(!answer.stderr.contains("took longer"), "{}", answer.stderr);
+    let mut command = fixture.command(&["--time-limit", "5s", "store", "example.com"]);
+    let output = crate::support::run(&mut command, object.as_bytes());
+    assert!(!output.stderr.contains("took longer"), "{}", output.stderr);
 }

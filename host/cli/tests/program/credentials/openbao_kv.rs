@@ -9,17 +9,19 @@ use std::time::Duration;
 
 use keyhost_test_support::{Server, tool};
 
-use super::{Scene, TOKEN, base, done, kept, object, refused, shows};
+use super::{
+    Fixture, TOKEN, assert_failure, assert_success, base_config, leaks, object, token_output,
+};
 use crate::support::{Run, component, guest, run};
 
-/// What the server knows the helper by.
-const ACCESS: &str = "root-of-this-test-alone-8Jw";
+/// The token with which the helper authenticates to the server.
+const BAO_TOKEN: &str = "root-of-this-test-alone-8Jw";
 
 /// A server with [`TOKEN`] for `example.com`.
 fn server(options: &[&str]) -> Server {
     let server = Server::start("bao", |port, _| {
         let address = format!("-dev-listen-address=127.0.0.1:{port}");
-        let root = format!("-dev-root-token-id={ACCESS}");
+        let root = format!("-dev-root-token-id={BAO_TOKEN}");
         let common = ["server", "-dev", "-dev-no-store-token", "-log-level=error"];
         [&common[..], &[&address, &root], options]
             .concat()
@@ -30,70 +32,77 @@ fn server(options: &[&str]) -> Server {
     let mut put = Command::new(tool("bao"));
     put.args(["kv", "put", "-mount=secret", "terraform/example.com"])
         .arg(format!("token={TOKEN}"))
-        .env("BAO_TOKEN", ACCESS);
+        .env("BAO_TOKEN", BAO_TOKEN);
     match options {
         [] => put.env("BAO_ADDR", format!("http://127.0.0.1:{}", server.port)),
         _ => put
             .env("BAO_ADDR", format!("https://127.0.0.1:{}", server.port))
             .env("BAO_CACERT", server.directory().join("vault-ca.pem")),
     };
-    // It listens before it has a store.
+    // The server accepts connections before its secrets engine is ready.
     for _ in 0..50 {
         if put.output().expect("bao runs").status.success() {
             return server;
         }
         thread::sleep(Duration::from_millis(100));
     }
-    panic!("bao stores nothing");
+    panic!("`bao kv put` keeps failing");
 }
 
-/// A helper that asks `address`, and may reach `host`.
-fn scene(address: &str, host: &str) -> Scene {
+/// A helper that sends requests to `address`, and has a network grant for `host`.
+fn fixture(address: &str, host: &str) -> Fixture {
     let grants = format!("  grants {{\n    secrets = true\n    network = [\"{host}\"]\n  }}\n");
     let helper = format!(
-        "credentials_helper \"openbao-kv\" {{\n  address = \"{address}\"\n  token = \"{ACCESS}\"\n}}\n"
+        "credentials_helper \"openbao-kv\" {{\n  address = \"{address}\"\n  token = \"{BAO_TOKEN}\"\n}}\n"
     );
-    Scene::new(&(base() + &component("openbao-kv", &guest("openbao-kv"), &grants) + &helper))
+    Fixture::new(
+        &(base_config() + &component("openbao-kv", &guest("openbao-kv"), &grants) + &helper),
+    )
 }
 
-/// Asks with these certificates as the system's.
-fn get_trusting(scene: &Scene, certificates: &Path) -> Run {
-    let mut get = scene.command(&["get", "example.com"]);
+/// Runs `get` with `certificates` as the system's trust store.
+fn get_trusting(fixture: &Fixture, certificates: &Path) -> Run {
+    let mut get = fixture.command(&["get", "example.com"]);
     run(get.env("SSL_CERT_FILE", certificates), b"")
 }
 
-/// A server that keeps what it is told, and answers everything alike.
+/// A server that records each request, and always sends the same response.
 struct Listener {
-    place: String,
-    told: JoinHandle<Vec<Vec<u8>>>,
+    authority: String,
+    requests: JoinHandle<Vec<Vec<u8>>>,
 }
 
 impl Listener {
-    fn start(answer: String) -> Self {
+    fn start(response: String) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let place = listener.local_addr().expect("address").to_string();
-        let told = thread::spawn(move || {
-            let mut told = Vec::new();
+        let authority = listener.local_addr().expect("address").to_string();
+        let requests = thread::spawn(move || {
+            let mut requests = Vec::new();
             loop {
                 let (mut connection, _) = listener.accept().expect("connection");
-                let mut said = vec![0; 4096];
-                let length = connection.read(&mut said).expect("something is said");
-                said.truncate(length);
-                if said == b"end" {
-                    return told;
+                let mut request = vec![0; 4096];
+                let length = connection.read(&mut request).expect("read a request");
+                request.truncate(length);
+                if request == b"end" {
+                    return requests;
                 }
-                told.push(said);
-                connection.write_all(answer.as_bytes()).expect("answer");
+                requests.push(request);
+                connection
+                    .write_all(response.as_bytes())
+                    .expect("write the response");
             }
         });
-        Self { place, told }
+        Self {
+            authority,
+            requests,
+        }
     }
 
-    /// What every connection began with.
-    fn end(self) -> Vec<Vec<u8>> {
-        let mut connection = TcpStream::connect(self.place).expect("it listens");
-        connection.write_all(b"end").expect("it reads");
-        self.told.join().expect("it ends")
+    /// Stops the server, and returns the first bytes of each connection.
+    fn finish(self) -> Vec<Vec<u8>> {
+        let mut connection = TcpStream::connect(self.authority).expect("connect");
+        connection.write_all(b"end").expect("write");
+        self.requests.join().expect("the listener thread")
     }
 }
 
@@ -116,79 +125,78 @@ fn relay(port: u16) -> String {
 #[test]
 fn a_token_comes_from_the_server() {
     let server = server(&[]);
-    let place = format!("127.0.0.1:{}", server.port);
-    let scene = scene(&format!("http://{place}"), &place);
-    done(&scene.get("example.com"), &kept());
-    done(&scene.get("example.com:8443"), "{}\n");
+    let authority = format!("127.0.0.1:{}", server.port);
+    let fixture = fixture(&format!("http://{authority}"), &authority);
+    assert_success(&fixture.get("example.com"), &token_output());
+    assert_success(&fixture.get("example.com:8443"), "{}\n");
     let change = "bao kv put -mount=secret terraform/example.com";
-    refused(&scene.store("example.com", &object("t")), 1, &[change]);
-    refused(&scene.forget("example.com"), 1, &[change]);
+    assert_failure(&fixture.store("example.com", &object("t")), 1, &[change]);
+    assert_failure(&fixture.forget("example.com"), 1, &[change]);
 
-    let config = std::fs::read_to_string(scene.config()).expect("configuration");
-    scene.configure(&config.replace(ACCESS, "another-token-of-nobody"));
-    refused(&scene.get("example.com"), 1, &["denied this token"]);
+    let config = std::fs::read_to_string(fixture.config()).expect("configuration");
+    fixture.configure(&config.replace(BAO_TOKEN, "another-token-of-nobody"));
+    assert_failure(&fixture.get("example.com"), 1, &["denied this token"]);
 }
 
 #[test]
-fn a_certificate_proves_the_server() {
+fn the_server_certificate_is_verified() {
     let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");
-    let place = format!("127.0.0.1:{}", server.port);
-    let right = scene(&format!("https://{place}"), &place);
-    done(&get_trusting(&right, &certificates), &kept());
-    refused(&right.get("example.com"), 1, &["certificate"]);
+    let authority = format!("127.0.0.1:{}", server.port);
+    let right = fixture(&format!("https://{authority}"), &authority);
+    assert_success(&get_trusting(&right, &certificates), &token_output());
+    assert_failure(&right.get("example.com"), 1, &["certificate"]);
 }
 
-/// As when DNS redirects to another server: its certificate is one for another name, or it
-/// has none.
+/// Simulates DNS spoofing: the server has a certificate for another name, or has none.
 #[test]
-fn a_server_of_another_name_is_told_nothing() {
+fn a_server_with_the_wrong_name_receives_no_token() {
     let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");
-    let place = relay(server.port);
-    let named = scene(&format!("https://{place}"), &place);
-    refused(
+    let authority = relay(server.port);
+    let named = fixture(&format!("https://{authority}"), &authority);
+    assert_failure(
         &get_trusting(&named, &certificates),
         1,
         &["certificate not valid for name"],
     );
 
     let other = Listener::start(String::new());
-    let place = other.place.replace("127.0.0.1", "localhost");
-    refused(
-        &scene(&format!("https://{place}"), &place).get("example.com"),
+    let authority = other.authority.replace("127.0.0.1", "localhost");
+    assert_failure(
+        &fixture(&format!("https://{authority}"), &authority).get("example.com"),
         1,
-        &[&place],
+        &[&authority],
     );
-    let plain = scene(&format!("http://{place}"), &place).get("example.com");
-    refused(&plain, 1, &["use https"]);
-    let told = other.end();
-    assert_eq!(told.len(), 1, "nothing by http");
-    assert!(!shows(&told[0], ACCESS));
+    let plain = fixture(&format!("http://{authority}"), &authority).get("example.com");
+    assert_failure(&plain, 1, &["use https"]);
+    let requests = other.finish();
+    assert_eq!(requests.len(), 1, "no request may use plain HTTP");
+    assert!(!leaks(&requests[0], BAO_TOKEN));
 }
 
 #[test]
-fn a_redirect_leads_nowhere() {
+fn a_redirect_is_not_followed() {
     let other = Listener::start(String::new());
     let granted = Listener::start(format!(
         "HTTP/1.1 307 Temporary Redirect\r\nLocation: http://{}/\r\nContent-Length: 0\r\n\r\n",
-        other.place
+        other.authority
     ));
-    let scene = scene(&format!("http://{}", granted.place), &granted.place);
-    refused(
-        &scene.get("example.com"),
+    let fixture = fixture(&format!("http://{}", granted.authority), &granted.authority);
+    assert_failure(
+        &fixture.get("example.com"),
         1,
         &["redirects to another server"],
     );
-    assert_eq!(granted.end().len(), 1);
-    assert!(other.end().is_empty());
+    assert_eq!(granted.finish().len(), 1);
+    assert!(other.finish().is_empty());
 }
 
 #[test]
-fn what_is_not_granted_is_not_reached() {
+fn a_host_without_a_grant_is_not_contacted() {
     let other = Listener::start(String::new());
-    let scene = scene(&format!("http://{}", other.place), "bao.example.com");
-    let grant = format!("`grants {{ network = [\"{}\"] }}`", other.place);
-    refused(&scene.get("example.com"), 1, &["is not granted", &grant]);
-    assert!(other.end().is_empty());
+    let fixture = fixture(&format!("http://{}", other.authority), "bao.example.com");
+    let grant = format!("`grants {{ network = [\"{}\"] }}`", other.authority);
+    assert_failure(&fixture.get("example.com"), 1, &["is not granted", &grant]);
+    assert!(other.finish().is_empty());
 }

@@ -1,14 +1,14 @@
-//! The hosts that the three verbs take.
+//! Validation of the host argument of `get`, `store` and `forget`.
 
-use super::{Scene, refused};
+use super::{Fixture, assert_failure};
 use crate::support::run;
 
 #[test]
-fn what_is_no_host_is_refused_before_anything_runs() {
-    // Without a configuration there is nothing that could run: its absence
-    // would be told with another code.
-    let scene = Scene::stored();
-    std::fs::remove_file(scene.config()).expect("remove");
+fn an_invalid_host_is_refused_before_anything_runs() {
+    // Without a configuration no helper can run, and trying to load one would fail with a different
+    // exit code.
+    let fixture = Fixture::with_storage();
+    std::fs::remove_file(fixture.config()).expect("remove");
     for host in [
         "",
         " ",
@@ -34,9 +34,9 @@ fn what_is_no_host_is_refused_before_anything_runs() {
         "[::1]:8443",
     ] {
         for verb in ["get", "store", "forget"] {
-            let answer = run(&mut scene.command(&[verb, host]), b"{\"token\":\"t\"}");
-            refused(&answer, 2, &["error:"]);
-            let line = answer
+            let output = run(&mut fixture.command(&[verb, host]), b"{\"token\":\"t\"}");
+            assert_failure(&output, 2, &["error:"]);
+            let line = output
                 .stderr
                 .trim_end()
                 .replacen("\nhelp: use the form", "", 1);
@@ -44,5 +44,5 @@ fn what_is_no_host_is_refused_before_anything_runs() {
             assert!(!line.contains('\u{202e}'), "{verb} {line:?}");
         }
     }
-    refused(&scene.get("example.com"), 3, &["keyhost.hcl"]);
+    assert_failure(&fixture.get("example.com"), 3, &["keyhost.hcl"]);
 }

@@ -1,50 +1,53 @@
-//! Stored tokens that somebody changed: an error, and never `{}`.
+//! A tampered record causes an error, and is never reported as a missing token (`{}`).
 
 use keyhost_storage::Storage;
 
-use super::{KEY, RECORDS, Scene, TOKEN, done, kept, object, refused, stored};
+use super::{
+    Fixture, KEY, RECORDS, TOKEN, assert_failure, assert_success, object, storage_config,
+    token_output,
+};
 
 #[test]
-fn a_record_opens_for_its_own_host_alone() {
-    let scene = Scene::stored();
-    scene.keep("example.com");
-    let storage = scene.storage();
-    let record = storage.get(RECORDS, "example.com").expect("it reads");
+fn a_record_decrypts_only_for_its_own_host() {
+    let fixture = Fixture::with_storage();
+    fixture.store_token("example.com");
+    let storage = fixture.storage();
+    let record = storage.get(RECORDS, "example.com").expect("read");
     let record = record.expect("record");
     for host in ["example.org", "example.com:8443", "com"] {
         storage.set(RECORDS, host, &record).expect("set");
-        refused(
-            &scene.get(host),
+        assert_failure(
+            &fixture.get(host),
             1,
             &[host, "cannot decrypt the store's entry"],
         );
     }
-    done(&scene.get("example.com"), &kept());
+    assert_success(&fixture.get("example.com"), &token_output());
 }
 
 #[test]
-fn records_that_changed_places_do_not_open() {
-    let scene = Scene::stored();
+fn swapped_records_do_not_decrypt() {
+    let fixture = Fixture::with_storage();
     let hosts = ["a.example", "b.example"];
-    let storage = scene.storage();
+    let storage = fixture.storage();
     let records = hosts.map(|host| {
-        done(&scene.store(host, &object(host)), "");
-        let record = storage.get(RECORDS, host).expect("it reads");
+        assert_success(&fixture.store(host, &object(host)), "");
+        let record = storage.get(RECORDS, host).expect("read");
         record.expect("record")
     });
     storage.set(RECORDS, hosts[0], &records[1]).expect("set");
     storage.set(RECORDS, hosts[1], &records[0]).expect("set");
     for host in hosts {
-        refused(&scene.get(host), 1, &[host]);
+        assert_failure(&fixture.get(host), 1, &[host]);
     }
 }
 
 #[test]
 fn a_changed_record_is_an_error() {
-    let scene = Scene::stored();
-    scene.keep("example.com");
-    let storage = scene.storage();
-    let record = storage.get(RECORDS, "example.com").expect("it reads");
+    let fixture = Fixture::with_storage();
+    fixture.store_token("example.com");
+    let storage = fixture.storage();
+    let record = storage.get(RECORDS, "example.com").expect("read");
     let record = record.expect("record");
     let flipped = |at: usize| {
         let mut changed = record.clone();
@@ -64,52 +67,56 @@ fn a_changed_record_is_an_error() {
         Vec::new(),
     ] {
         storage.set(RECORDS, "example.com", &changed).expect("set");
-        refused(&scene.get("example.com"), 1, &["example.com"]);
-        let kept = storage.get(RECORDS, "example.com").expect("it reads");
-        assert_eq!(kept, Some(changed), "the record is left as it is");
+        assert_failure(&fixture.get("example.com"), 1, &["example.com"]);
+        let after = storage.get(RECORDS, "example.com").expect("read");
+        assert_eq!(after, Some(changed), "the record is left as it is");
     }
-    // It can be replaced and forgotten all the same.
-    scene.keep("example.com");
-    done(&scene.get("example.com"), &kept());
+    // A damaged record can still be replaced and forgotten.
+    fixture.store_token("example.com");
+    assert_success(&fixture.get("example.com"), &token_output());
     storage.set(RECORDS, "example.com", b"").expect("set");
-    done(&scene.forget("example.com"), "");
-    done(&scene.get("example.com"), "{}\n");
+    assert_success(&fixture.forget("example.com"), "");
+    assert_success(&fixture.get("example.com"), "{}\n");
 }
 
 #[test]
-fn a_record_without_the_storages_key_is_an_error() {
-    let scene = Scene::new(&stored("main"));
-    scene.keep("example.com");
-    scene.storage().delete(KEY.0, KEY.1).expect("delete");
-    refused(&scene.get("example.com"), 1, &["encryption key is missing"]);
-    assert!(!scene.storage().exists(KEY.0, KEY.1).expect("exists"));
+fn a_record_without_the_store_key_is_an_error() {
+    let fixture = Fixture::new(&storage_config("main"));
+    fixture.store_token("example.com");
+    fixture.storage().delete(KEY.0, KEY.1).expect("delete");
+    assert_failure(
+        &fixture.get("example.com"),
+        1,
+        &["encryption key is missing"],
+    );
+    assert!(!fixture.storage().exists(KEY.0, KEY.1).expect("exists"));
 }
 
 #[test]
-fn a_damaged_database_is_an_error_and_is_left() {
-    let scene = Scene::stored();
-    scene.keep("example.com");
+fn a_damaged_database_is_an_error_and_stays_unchanged() {
+    let fixture = Fixture::with_storage();
+    fixture.store_token("example.com");
     for bytes in [&b"no database"[..], b""] {
-        std::fs::write(scene.database(), bytes).expect("write");
-        let store = || scene.store("example.com", &object(TOKEN));
-        for answer in [
-            scene.get("example.com"),
-            scene.forget("example.com"),
+        std::fs::write(fixture.database(), bytes).expect("write");
+        let store = || fixture.store("example.com", &object(TOKEN));
+        for output in [
+            fixture.get("example.com"),
+            fixture.forget("example.com"),
             store(),
         ] {
-            refused(&answer, 1, &["tokens.redb"]);
+            assert_failure(&output, 1, &["tokens.redb"]);
         }
-        assert_eq!(std::fs::read(scene.database()).expect("read"), bytes);
+        assert_eq!(std::fs::read(fixture.database()).expect("read"), bytes);
     }
 }
 
-/// Whoever writes the storage chooses nothing by its key's metadata.
+/// An attacker who can write to the store gains no control through its key's metadata.
 #[test]
-fn a_damaged_key_opens_nothing_and_is_left() {
-    let scene = Scene::new(&stored("main"));
-    scene.keep("example.com");
-    let storage = scene.storage();
-    let good = storage.get(KEY.0, KEY.1).expect("it reads").expect("key");
+fn a_damaged_key_is_an_error_and_stays_unchanged() {
+    let fixture = Fixture::new(&storage_config("main"));
+    fixture.store_token("example.com");
+    let storage = fixture.storage();
+    let good = storage.get(KEY.0, KEY.1).expect("read").expect("key");
     let text = String::from_utf8(good.clone()).expect("JSON");
     let half = text.len() / 2;
     for bad in [
@@ -123,13 +130,13 @@ fn a_damaged_key_opens_nothing_and_is_left() {
     ] {
         assert_ne!(bad, text);
         storage.set(KEY.0, KEY.1, bad.as_bytes()).expect("set");
-        let store = || scene.store("b.example", &object(TOKEN));
-        for answer in [scene.get("example.com"), store()] {
-            refused(&answer, 1, &["the store's key"]);
+        let store = || fixture.store("b.example", &object(TOKEN));
+        for output in [fixture.get("example.com"), store()] {
+            assert_failure(&output, 1, &["the store's key"]);
         }
-        let after = storage.get(KEY.0, KEY.1).expect("it reads");
+        let after = storage.get(KEY.0, KEY.1).expect("read");
         assert_eq!(after.as_deref(), Some(bad.as_bytes()));
     }
     storage.set(KEY.0, KEY.1, &good).expect("set");
-    done(&scene.get("example.com"), &kept());
+    assert_success(&fixture.get("example.com"), &token_output());
 }

@@ -1,12 +1,12 @@
-//! Machines that share credentials on a redis server: two homes stand for two
-//! machines.
+//! Machines that share credentials through a Redis server. Each home directory represents a
+//! machine.
 
 use std::sync::Barrier;
 use std::thread;
 
 use keyhost_test_support::{Server, free_port};
 
-use super::{Scene, done, kept, object, refused, shows, stored};
+use super::{Fixture, assert_failure, assert_success, leaks, object, storage_config, token_output};
 
 const PASSWORD: &str = "pa55-of-the-server";
 
@@ -14,28 +14,28 @@ fn server(options: &[&str]) -> Server {
     Server::redis("--port", options)
 }
 
-/// A machine with the storage at this address, and this key.
-fn machine(url: &str, key: &str) -> Scene {
+/// A machine whose store is at `url`, encrypted with the method `key`.
+fn machine(url: &str, key: &str) -> Fixture {
     let file = "storage \"file\" {\n  path = \"tokens.redb\"\n";
     let redis = format!("storage \"redis\" {{\n  url = \"{url}\"\n");
-    Scene::new(&stored(key).replace(file, &redis))
+    Fixture::new(&storage_config(key).replace(file, &redis))
 }
 
 #[test]
-fn what_one_machine_stores_another_gets() {
+fn machines_share_stored_tokens() {
     let server = server(&[]);
     let [a, b] = [(); 2].map(|()| machine(&server.url("redis"), "main"));
-    done(&b.get("example.com"), "{}\n");
-    a.keep("example.com");
-    done(&b.get("example.com"), &kept());
-    done(&b.store("example.com", &object("newer")), "");
-    done(&a.get("example.com"), &(object("newer") + "\n"));
-    b.keep("example.com:8443");
+    assert_success(&b.get("example.com"), "{}\n");
+    a.store_token("example.com");
+    assert_success(&b.get("example.com"), &token_output());
+    assert_success(&b.store("example.com", &object("newer")), "");
+    assert_success(&a.get("example.com"), &(object("newer") + "\n"));
+    b.store_token("example.com:8443");
     for machine in [&a, &b] {
-        done(&machine.run(&["list"]), "example.com\nexample.com:8443\n");
+        assert_success(&machine.run(&["list"]), "example.com\nexample.com:8443\n");
     }
-    done(&a.forget("example.com"), "");
-    done(&b.get("example.com"), "{}\n");
+    assert_success(&a.forget("example.com"), "");
+    assert_success(&b.get("example.com"), "{}\n");
     for machine in [a, b] {
         assert!(!machine.database().exists());
         let home = std::fs::read_dir(machine.path("home")).expect("home");
@@ -44,10 +44,10 @@ fn what_one_machine_stores_another_gets() {
 }
 
 #[test]
-fn the_server_gets_no_token() {
+fn the_server_receives_no_plaintext_token() {
     let server = server(&[]);
-    let scene = machine(&server.url("redis"), "main");
-    scene.keep("example.com");
+    let fixture = machine(&server.url("redis"), "main");
+    fixture.store_token("example.com");
     let client = redis::Client::open(server.url("redis")).expect("address");
     let mut connection = client.get_connection().expect("connection");
     let names: Vec<String> = redis::cmd("KEYS")
@@ -58,13 +58,13 @@ fn the_server_gets_no_token() {
     for name in names {
         let get = redis::cmd("GET").arg(name).query(&mut connection);
         let value: Vec<u8> = get.expect("value");
-        assert!(!shows(&value, super::TOKEN));
+        assert!(!leaks(&value, super::TOKEN));
     }
 }
 
-/// The salt of the first key is one for all, whoever was first.
+/// All machines use the store key and salt of whichever wrote first.
 #[test]
-fn first_stores_at_once_share_their_key() {
+fn concurrent_first_writes_agree_on_the_key() {
     let server = server(&[]);
     let hosts = ["a.example", "b.example", "c.example"];
     for database in 0..5 {
@@ -76,71 +76,71 @@ fn first_stores_at_once_share_their_key() {
                 let start = &start;
                 scope.spawn(move || {
                     start.wait();
-                    done(&machine.store(host, &object(host)), "");
+                    assert_success(&machine.store(host, &object(host)), "");
                 });
             }
         });
         for machine in &machines {
             for host in hosts {
-                done(&machine.get(host), &(object(host) + "\n"));
+                assert_success(&machine.get(host), &(object(host) + "\n"));
             }
         }
     }
 }
 
 #[test]
-fn first_stores_at_once_share_their_key_in_a_file() {
+fn concurrent_first_writes_to_a_file_agree_on_the_key() {
     let hosts = ["a.example", "b.example", "c.example"];
     for _ in 0..5 {
-        let scene = Scene::new(&stored("main"));
+        let fixture = Fixture::new(&storage_config("main"));
         let start = Barrier::new(hosts.len());
         thread::scope(|scope| {
             for host in hosts {
-                let (scene, start) = (&scene, &start);
+                let (fixture, start) = (&fixture, &start);
                 scope.spawn(move || {
                     start.wait();
-                    done(&scene.store(host, &object(host)), "");
+                    assert_success(&fixture.store(host, &object(host)), "");
                 });
             }
         });
         for host in hosts {
-            done(&scene.get(host), &(object(host) + "\n"));
+            assert_success(&fixture.get(host), &(object(host) + "\n"));
         }
     }
 }
 
 #[test]
-fn a_server_that_is_down_is_told_without_its_password() {
+fn an_unavailable_server_is_reported_without_its_password() {
     let port = free_port();
     let url = format!("redis://:{PASSWORD}@127.0.0.1:{port}");
-    let scene = machine(&url, "s");
-    let place = format!("127.0.0.1:{port}");
-    let list = scene.run(&["list"]);
-    let store = scene.store("example.com", &object(super::TOKEN));
-    for answer in [scene.get("a.b"), store, scene.forget("a.b"), list] {
-        refused(&answer, 1, &[&place, "not available"]);
-        assert!(!shows(answer.stderr.as_bytes(), PASSWORD));
-        assert!(!shows(answer.stderr.as_bytes(), super::TOKEN));
+    let fixture = machine(&url, "s");
+    let address = format!("127.0.0.1:{port}");
+    let list = fixture.run(&["list"]);
+    let store = fixture.store("example.com", &object(super::TOKEN));
+    for output in [fixture.get("a.b"), store, fixture.forget("a.b"), list] {
+        assert_failure(&output, 1, &[&address, "not available"]);
+        assert!(!leaks(output.stderr.as_bytes(), PASSWORD));
+        assert!(!leaks(output.stderr.as_bytes(), super::TOKEN));
     }
 }
 
 #[test]
-fn a_password_is_used_and_a_wrong_one_not_shown() {
+fn the_password_authenticates_and_a_wrong_one_is_not_leaked() {
     let server = server(&["--requirepass", PASSWORD]);
-    let place = format!("127.0.0.1:{}", server.port);
-    let right = machine(&format!("redis://:{PASSWORD}@{place}"), "s");
-    right.keep("example.com");
-    done(&right.get("example.com"), &kept());
-    let wrong = machine(&format!("redis://:wrong-{PASSWORD}@{place}"), "s");
-    let answer = wrong.get("example.com");
-    refused(&answer, 1, &[&place, "password"]);
-    assert!(!shows(answer.stderr.as_bytes(), PASSWORD));
-    let none = machine(&format!("redis://{place}"), "s");
-    refused(&none.get("example.com"), 1, &[&place, "password"]);
+    let address = format!("127.0.0.1:{}", server.port);
+    let right = machine(&format!("redis://:{PASSWORD}@{address}"), "s");
+    right.store_token("example.com");
+    assert_success(&right.get("example.com"), &token_output());
+    let wrong = machine(&format!("redis://:wrong-{PASSWORD}@{address}"), "s");
+    let output = wrong.get("example.com");
+    assert_failure(&output, 1, &[&address, "password"]);
+    assert!(!leaks(output.stderr.as_bytes(), PASSWORD));
+    let none = machine(&format!("redis://{address}"), "s");
+    assert_failure(&none.get("example.com"), 1, &[&address, "password"]);
 }
 
 #[test]
-fn a_wrong_address_is_told_without_its_password() {
+fn an_invalid_url_is_reported_without_its_password() {
     for url in [
         format!("http://:{PASSWORD}@127.0.0.1:1"),
         format!("redis://:{PASSWORD}@127.0.0.1:99999"),
@@ -148,25 +148,25 @@ fn a_wrong_address_is_told_without_its_password() {
         format!("redis://:{PASSWORD}@"),
         PASSWORD.to_owned(),
     ] {
-        let answer = machine(&url, "s").get("example.com");
-        refused(&answer, 3, &["invalid Redis URL"]);
-        assert!(!shows(answer.stderr.as_bytes(), PASSWORD), "{url}");
+        let output = machine(&url, "s").get("example.com");
+        assert_failure(&output, 3, &["invalid Redis URL"]);
+        assert!(!leaks(output.stderr.as_bytes(), PASSWORD), "{url}");
     }
 }
 
 #[test]
-fn another_key_overwrites_nothing() {
+fn a_wrong_key_overwrites_nothing() {
     let server = server(&[]);
-    let scene = machine(&server.url("redis"), "s");
-    scene.keep("example.com");
-    // To another key without the old one, and back: nothing was overwritten.
-    let config = std::fs::read_to_string(scene.config()).expect("configuration");
-    scene.configure(&config.replace("= method.aes_gcm.s\n", "= method.aes_gcm.other\n"));
-    refused(
-        &scene.get("example.com"),
+    let fixture = machine(&server.url("redis"), "s");
+    fixture.store_token("example.com");
+    // Switches to another key without a fallback, and back, to show that nothing was overwritten.
+    let config = std::fs::read_to_string(fixture.config()).expect("configuration");
+    fixture.configure(&config.replace("= method.aes_gcm.s\n", "= method.aes_gcm.other\n"));
+    assert_failure(
+        &fixture.get("example.com"),
         1,
         &["cannot decrypt the store's key"],
     );
-    scene.configure(&config);
-    done(&scene.get("example.com"), &kept());
+    fixture.configure(&config);
+    assert_success(&fixture.get("example.com"), &token_output());
 }

@@ -1,4 +1,4 @@
-//! A door of WASI for each test, and a guest that tries it.
+//! Each test runs a guest that tries to use one WASI capability.
 
 use std::io::ErrorKind;
 use std::net::{TcpListener, UdpSocket};
@@ -9,73 +9,73 @@ use keyhost_sandbox::component::imports::InterfaceError;
 
 use super::{Outcome, faulty, guest, limit_of, limits, refused};
 
-/// What a guest found, which it tells in its error.
-fn told(outcome: Outcome) -> String {
+/// Returns the guest's error message, in which it reports its observations.
+fn report(outcome: Outcome) -> String {
     let error = outcome.result.expect_err("error");
     error.to_string()
 }
 
-fn told_by(name: &str) -> String {
-    told(faulty(name, ""))
+fn report_of(name: &str) -> String {
+    report(faulty(name, ""))
 }
 
 #[track_caller]
-fn assert_tells(name: &str, expected: &str) {
-    let text = told_by(name);
+fn assert_reports(name: &str, expected: &str) {
+    let text = report_of(name);
     assert!(text.contains(expected), "{text}");
 }
 
 #[test]
 fn there_are_no_arguments_and_no_working_directory() {
-    assert_tells("wasi_arguments", "found [] in None");
+    assert_reports("wasi_arguments", "found [] in None");
 }
 
 #[test]
 fn there_is_no_environment() {
     assert!(std::env::var_os("PATH").is_some());
-    assert_tells("wasi_environment", "found []");
+    assert_reports("wasi_environment", "found []");
 }
 
 #[test]
 fn there_are_no_files() {
-    assert_tells("wasi_files", "found 0 directories, opened 0 files");
+    assert_reports("wasi_files", "found 0 directories, opened 0 files");
 }
 
 #[test]
 fn there_is_no_input() {
-    assert_tells("wasi_stdin", "read 0 bytes, terminal: false");
+    assert_reports("wasi_stdin", "read 0 bytes, terminal: false");
 }
 
 #[test]
-fn nobody_is_connected_to() {
+fn tcp_is_denied() {
     let listener = TcpListener::bind(("127.0.0.1", 47_631)).expect("port");
     listener.set_nonblocking(true).expect("socket");
-    let text = told_by("wasi_tcp");
+    let text = report_of("wasi_tcp");
     for refused in ["connect: Err(", "listen: Err("] {
         assert!(text.contains(refused), "{text}");
     }
-    let nobody = listener.accept().expect_err("a connection").kind();
-    assert_eq!(nobody, ErrorKind::WouldBlock);
+    let error_kind = listener.accept().expect_err("a connection").kind();
+    assert_eq!(error_kind, ErrorKind::WouldBlock);
 }
 
 #[test]
-fn no_datagram_leaves() {
+fn udp_is_denied() {
     let socket = UdpSocket::bind(("127.0.0.1", 47_632)).expect("port");
     socket.set_nonblocking(true).expect("socket");
-    assert_tells("wasi_udp", "send: Err(");
-    let nothing = socket.recv(&mut [0; 16]).expect_err("a datagram").kind();
-    assert_eq!(nothing, ErrorKind::WouldBlock);
+    assert_reports("wasi_udp", "send: Err(");
+    let error_kind = socket.recv(&mut [0; 16]).expect_err("a datagram").kind();
+    assert_eq!(error_kind, ErrorKind::WouldBlock);
 }
 
 #[test]
 fn no_name_is_resolved() {
-    let text = told_by("wasi_dns");
+    let text = report_of("wasi_dns");
     assert!(text.contains("resolve: Err("), "{text}");
     assert!(text.contains(", Err("), "{text}");
 }
 
 #[test]
-fn a_guest_that_wants_http_does_not_run() {
+fn importing_http_without_a_grant_is_refused() {
     let Refused::Interface(_, InterfaceError::NotGranted { import, .. }) =
         refused(&guest("faulty/wasi_http"))
     else {
@@ -85,17 +85,17 @@ fn a_guest_that_wants_http_does_not_run() {
 }
 
 #[test]
-fn a_request_that_is_never_sent_does_not_grow() {
+fn unsent_requests_are_bounded() {
     let grant = "grants { network = [\"example.com\"] }";
-    let text = told(faulty("unsent_body", grant));
+    let text = report(faulty("unsent_body", grant));
     assert!(text.contains("closed after 10"), "{text}");
-    let text = told(faulty("unsent_requests", grant));
+    let text = report(faulty("unsent_requests", grant));
     assert!(text.contains("resource table"), "{text}");
 }
 
 #[test]
-fn key_providers_are_not_told_the_time() {
-    assert_tells("wasi_clock", "it is 0.000000000");
+fn key_providers_cannot_read_the_time() {
+    assert_reports("wasi_clock", "it is 0.000000000");
 }
 
 #[test]
@@ -108,12 +108,12 @@ fn the_monotonic_clock_advances_only_with_readings_and_waits() {
         100_000_001_000,
         u64::MAX,
     ];
-    assert_tells("wasi_monotonic_clock", &format!("{readings:?}"));
+    assert_reports("wasi_monotonic_clock", &format!("{readings:?}"));
 }
 
 #[test]
 fn an_unused_network_grant_does_not_reveal_the_time() {
-    let text = told(faulty(
+    let text = report(faulty(
         "wasi_clock",
         "grants { network = [\"kms.invalid\"] }",
     ));
@@ -122,12 +122,15 @@ fn an_unused_network_grant_does_not_reveal_the_time() {
 
 #[test]
 fn a_network_component_sleeps_only_until_its_deadline() {
-    let more = limits("deadline = \"1s\"") + "\ngrants { network = [\"kms.invalid\"] }";
-    assert_eq!(limit_of(faulty("network_sleep", &more)), Limit::Deadline);
+    let settings = limits("deadline = \"1s\"") + "\ngrants { network = [\"kms.invalid\"] }";
+    assert_eq!(
+        limit_of(faulty("network_sleep", &settings)),
+        Limit::Deadline
+    );
 }
 
 #[test]
-fn what_is_printed_goes_to_the_log_redacted() {
+fn printed_output_is_redacted_and_logged() {
     let outcome = faulty("wasi_print", "grants { secrets = true }");
     let [debug, info] = outcome.log.as_slice() else {
         panic!("not two lines: {:?}", outcome.log);
@@ -138,17 +141,17 @@ fn what_is_printed_goes_to_the_log_redacted() {
         "{info}"
     );
     assert!(!info.contains('\x1b'), "{info}");
-    assert!(told(outcome).contains("printed"));
+    assert!(report(outcome).contains("printed"));
 }
 
 #[test]
-fn endless_printing_meets_the_limit() {
+fn endless_printing_exceeds_the_log_limit() {
     let outcome = faulty("wasi_print_much", &limits("log = \"16KiB\""));
     assert_eq!(limit_of(outcome), Limit::Log);
 }
 
 #[test]
-fn an_exit_ends_the_guest_alone() {
-    let text = told_by("wasi_exit");
+fn exit_terminates_only_the_guest() {
+    let text = report_of("wasi_exit");
     assert!(text.contains("exit was called with status 0"), "{text}");
 }

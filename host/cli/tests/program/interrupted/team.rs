@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use super::{STATE, Scene, encrypted, interrupt, is_encrypted};
+use super::{Fixture, STATE, encrypted, interrupt, is_encrypted};
 
 const MEMBER: &str = "key_provider.static.main";
 
@@ -14,33 +14,33 @@ fn public_key() -> String {
 }
 
 /// The states `a` and `b` under a team key with two members, and a copy of its file.
-fn converted(scene: &Scene) {
-    scene.done(&["team", "convert"], "");
-    scene.done(&["team", "add", "--name", "bob", &public_key()], "");
-    fs::copy(scene.path("keyhost.team"), scene.path("base")).expect("copy");
-    encrypted(scene);
+fn converted(fixture: &Fixture) {
+    fixture.succeed(&["team", "convert"], "");
+    fixture.succeed(&["team", "add", "--name", "bob", &public_key()], "");
+    fs::copy(fixture.path("keyhost.team"), fixture.path("base")).expect("copy");
+    encrypted(fixture);
 }
 
 /// Interrupts a command that changes the file. `change` is part of what `verify` then reports.
-fn interrupt_change(prepare: impl Fn(&Scene), arguments: &[&str], change: &str) {
-    interrupt(prepare, arguments, "", |scene, is_done| {
-        let report = scene.done(&["team", "verify", "--base", "base"], "");
-        let is_unchanged = scene.read("keyhost.team") == scene.read("base");
+fn interrupt_change(prepare: impl Fn(&Fixture), arguments: &[&str], change: &str) {
+    interrupt(prepare, arguments, "", |fixture, succeeded| {
+        let report = fixture.succeed(&["team", "verify", "--base", "base"], "");
+        let is_unchanged = fixture.read("keyhost.team") == fixture.read("base");
         assert!(
-            report.contains(change) || is_unchanged && !is_done,
+            report.contains(change) || is_unchanged && !succeeded,
             "{report}"
         );
-        assert!(is_encrypted(scene, "a"));
-        scene.done(&["team", "rotate"], "");
+        assert!(is_encrypted(fixture, "a"));
+        fixture.succeed(&["team", "rotate"], "");
     });
 }
 
 #[test]
 fn a_member_is_added() {
-    let prepare = |scene: &Scene| {
-        converted(scene);
-        scene.done(&["team", "remove", "bob", "--revoked"], "");
-        fs::copy(scene.path("keyhost.team"), scene.path("base")).expect("copy");
+    let prepare = |fixture: &Fixture| {
+        converted(fixture);
+        fixture.succeed(&["team", "remove", "bob", "--revoked"], "");
+        fs::copy(fixture.path("keyhost.team"), fixture.path("base")).expect("copy");
     };
     interrupt_change(prepare, &["team", "add", &public_key()], "added member");
 }
@@ -62,32 +62,32 @@ fn two_versions_are_merged() {
 
 #[test]
 fn a_setup_is_converted() {
-    interrupt(encrypted, &["team", "convert"], "", |scene, is_done| {
-        let decrypted = || scene.run(&["state", "decrypt", "a"], "").stdout;
+    interrupt(encrypted, &["team", "convert"], "", |fixture, succeeded| {
+        let decrypted = || fixture.run(&["state", "decrypt", "a"], "").stdout;
         assert_eq!(decrypted(), STATE);
-        let written = fs::read(scene.path("keyhost.team")).ok();
-        if !scene.read("keyhost.hcl").contains("\"team\"") {
-            assert!(!is_done);
-            scene.done(&["team", "convert"], "");
+        let written = fs::read(fixture.path("keyhost.team")).ok();
+        if !fixture.read("keyhost.hcl").contains("\"team\"") {
+            assert!(!succeeded);
+            fixture.succeed(&["team", "convert"], "");
         }
-        assert!(written.is_none_or(|bytes| bytes == scene.read("keyhost.team").as_bytes()));
-        scene.done(&["team", "verify"], "");
+        assert!(written.is_none_or(|bytes| bytes == fixture.read("keyhost.team").as_bytes()));
+        fixture.succeed(&["team", "verify"], "");
         assert_eq!(decrypted(), STATE);
     });
 }
 
 #[test]
 fn a_team_is_created() {
-    let prepare = |scene: &Scene| {
-        let text = scene.read("keyhost.hcl");
+    let prepare = |fixture: &Fixture| {
+        let text = fixture.read("keyhost.hcl");
         let (provider, _) = text.split_once("  method").expect("a method");
-        fs::write(scene.path("keyhost.hcl"), format!("{provider}}}\n")).expect("write");
+        fs::write(fixture.path("keyhost.hcl"), format!("{provider}}}\n")).expect("write");
     };
     let init = ["team", "init", MEMBER];
-    interrupt(prepare, &init, "", |scene, _| {
-        scene.done(&init, "");
-        assert!(scene.path("keyhost_override.tofu").exists());
-        let state = scene.done(&["state", "encrypt", "-"], STATE);
-        assert_eq!(scene.done(&["state", "decrypt", "-"], &state), STATE);
+    interrupt(prepare, &init, "", |fixture, _| {
+        fixture.succeed(&init, "");
+        assert!(fixture.path("keyhost_override.tofu").exists());
+        let state = fixture.succeed(&["state", "encrypt", "-"], STATE);
+        assert_eq!(fixture.succeed(&["state", "decrypt", "-"], &state), STATE);
     });
 }

@@ -1,4 +1,4 @@
-//! AWS KMS, as moto plays it: with signatures and permissions checked.
+//! AWS KMS, emulated by moto with signature and permission checks enabled.
 
 use std::fs;
 use std::process::Command;
@@ -6,12 +6,12 @@ use std::process::Command;
 use keyhost_test_support::{Server, tool};
 use serde_json::{Value, json};
 
-use super::{Scene, refused};
+use super::{Fixture, assert_failure};
 
 struct Aws {
     _server: Server,
     endpoint: String,
-    made: Value,
+    resources: Value,
 }
 
 impl Aws {
@@ -29,21 +29,21 @@ impl Aws {
             .output()
             .expect("python3");
         assert!(output.status.success(), "{output:?}");
-        let made = serde_json::from_slice(&output.stdout).expect("JSON");
+        let resources = serde_json::from_slice(&output.stdout).expect("JSON");
         Self {
             _server: server,
             endpoint,
-            made,
+            resources,
         }
     }
 
     fn text(&self, name: &str) -> &str {
-        self.made[name].as_str().expect(name)
+        self.resources[name].as_str().expect(name)
     }
 
-    fn scene(&self, attributes: &str) -> Scene {
+    fn fixture(&self, attributes: &str) -> Fixture {
         let key = self.text("key");
-        Scene::new(
+        Fixture::new(
             "aws_kms",
             &format!(
                 "    kms_key_id = \"{key}\"\n    key_spec = \"AES_256\"\n    region = \"eu-west-1\"\n{attributes}"
@@ -51,18 +51,18 @@ impl Aws {
         )
     }
 
-    /// Attributes for the role that may do both.
-    fn by_role(&self) -> String {
-        let part = |number: usize| self.made["reader"][number].as_str().expect("a key");
+    /// Attributes that assume the role that may both encrypt and decrypt.
+    fn role_attributes(&self) -> String {
+        let part = |number: usize| self.resources["reader"][number].as_str().expect("a key");
         let (id, secret, role) = (part(0), part(1), self.text("role"));
         format!(
             "    access_key = \"{id}\"\n    secret_key = \"{secret}\"\n    assume_role = {{\n      role_arn = \"{role}\"\n      duration = \"15m\"\n      tags = {{ team = \"ops\" }}\n    }}"
         )
     }
 
-    /// The environment of somebody.
-    fn of(&self, name: &str) -> [(&str, &str); 3] {
-        let part = |number: usize| self.made[name][number].as_str().expect(name);
+    /// The environment variables with the credentials of the IAM user `name`.
+    fn environment(&self, name: &str) -> [(&str, &str); 3] {
+        let part = |number: usize| self.resources[name][number].as_str().expect(name);
         [
             ("AWS_ENDPOINT_URL", &self.endpoint),
             ("AWS_ACCESS_KEY_ID", part(0)),
@@ -74,48 +74,54 @@ impl Aws {
 #[test]
 fn a_writer_need_not_read_and_a_reader_need_not_write() {
     let aws = Aws::start();
-    let scene = aws.scene("");
-    scene.round_trip(&aws.of("writer"), &aws.of("reader"));
-    let denied = scene.run(&["state", "decrypt", "state.json"], &aws.of("writer"));
-    refused(
+    let fixture = aws.fixture("");
+    fixture.round_trip(&aws.environment("writer"), &aws.environment("reader"));
+    let denied = fixture.run(
+        &["state", "decrypt", "state.json"],
+        &aws.environment("writer"),
+    );
+    assert_failure(
         &denied,
         &[":user/writer may not call kms:Decrypt", aws.text("key")],
     );
-    let denied = scene.run(&["state", "encrypt", "plain.json"], &aws.of("reader"));
-    refused(&denied, &["may not call kms:GenerateDataKey"]);
+    let denied = fixture.run(
+        &["state", "encrypt", "plain.json"],
+        &aws.environment("reader"),
+    );
+    assert_failure(&denied, &["may not call kms:GenerateDataKey"]);
 
-    let mut forged = aws.of("writer");
+    let mut forged = aws.environment("writer");
     forged[2].1 = "another-secret-of-nobody";
-    let denied = scene.run(&["state", "encrypt", "plain.json"], &forged);
-    refused(&denied, &["SignatureDoesNotMatch"]);
+    let denied = fixture.run(&["state", "encrypt", "plain.json"], &forged);
+    assert_failure(&denied, &["SignatureDoesNotMatch"]);
     assert!(!denied.stderr.contains("another-secret"));
 }
 
 /// The context comes from the metadata, whatever the block says now.
 #[test]
-fn metadata_is_that_of_opentofu() {
+fn metadata_is_compatible_with_opentofu() {
     let aws = Aws::start();
-    let scene = aws.scene(&aws.by_role());
+    let fixture = aws.fixture(&aws.role_attributes());
     let metadata = json!({
         "ciphertext_blob": aws.text("ciphertext"),
         "encryption_context": { "app": "tofu" },
     });
-    let key = scene.stored_key(&metadata, &[("AWS_ENDPOINT_URL", &aws.endpoint)]);
+    let key = fixture.stored_key(&metadata, &[("AWS_ENDPOINT_URL", &aws.endpoint)]);
     assert_eq!(key, aws.text("plaintext"));
 }
 
-/// A profile assumes a role as another profile.
+/// A profile assumes a role with the credentials of its `source_profile`.
 #[test]
 fn roles_are_assumed() {
     let aws = Aws::start();
-    let (reader, role) = (&aws.made["reader"], aws.text("role"));
+    let (reader, role) = (&aws.resources["reader"], aws.text("role"));
     let (id, secret) = (
         reader[0].as_str().expect("id"),
         reader[1].as_str().expect("secret"),
     );
     let endpoint = [("AWS_ENDPOINT_URL", &*aws.endpoint)];
 
-    let chain = aws.scene("    profile = \"ops\"");
+    let chain = aws.fixture("    profile = \"ops\"");
     let home = chain.directory.path().join(".aws");
     fs::create_dir(&home).expect("directory");
     let config = format!("[profile ops]\nrole_arn = {role}\nsource_profile = me\n");
@@ -124,5 +130,6 @@ fn roles_are_assumed() {
     fs::write(home.join("credentials"), keys).expect("credentials");
     chain.round_trip(&endpoint, &endpoint);
 
-    aws.scene(&aws.by_role()).round_trip(&endpoint, &endpoint);
+    aws.fixture(&aws.role_attributes())
+        .round_trip(&endpoint, &endpoint);
 }

@@ -1,4 +1,4 @@
-//! A real OpenBao.
+//! The `openbao` provider, tested against a real OpenBao server.
 
 use std::fs;
 use std::process::Command;
@@ -10,7 +10,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use keyhost_test_support::{Server, tool};
 use serde_json::{Value, json};
 
-use super::{Scene, refused};
+use super::{Fixture, assert_failure};
 
 const ROOT: &str = "root-of-this-test-alone-8Jw";
 
@@ -20,18 +20,22 @@ struct OpenBao {
 }
 
 impl OpenBao {
-    /// A server with the transit key `tofu`, and a token for each half of its use.
+    /// Starts a server with the transit key `tofu`, and the policies `writer` and `reader`.
     fn start() -> Self {
         let server = Server::start("bao", |port, _| {
             let address = format!("-dev-listen-address=127.0.0.1:{port}");
             let root = format!("-dev-root-token-id={ROOT}");
             let common = ["server", "-dev", "-dev-no-store-token", "-log-level=error"];
-            let own = [address, root];
-            common.into_iter().map(str::to_owned).chain(own).collect()
+            let options = [address, root];
+            common
+                .into_iter()
+                .map(str::to_owned)
+                .chain(options)
+                .collect()
         });
         let address = format!("http://127.0.0.1:{}", server.port);
         let bao = Self { server, address };
-        // It listens before it has a store.
+        // The server accepts connections before it is ready.
         for _ in 0..50 {
             if bao
                 .command(&["secrets", "enable", "transit"])
@@ -63,15 +67,15 @@ impl OpenBao {
         command
     }
 
-    /// Runs the server's own client.
+    /// Runs the `bao` client, and returns its JSON output.
     fn run(&self, arguments: &[&str]) -> Value {
         let output = self
             .command(arguments)
             .env("BAO_FORMAT", "json")
             .output()
             .expect("bao");
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{arguments:?}: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{arguments:?}: {stderr}");
         serde_json::from_slice(&output.stdout).unwrap_or_default()
     }
 
@@ -84,57 +88,60 @@ impl OpenBao {
             .to_owned()
     }
 
-    fn scene(&self, attributes: &str) -> Scene {
+    fn fixture(&self, attributes: &str) -> Fixture {
         let address = &self.address;
-        Scene::new(
+        Fixture::new(
             "openbao",
             &format!("    key_name = \"tofu\"\n    address = \"{address}\"\n{attributes}"),
         )
     }
 }
 
-/// One may only encrypt, the other only decrypt.
+/// One token may only encrypt, and the other may only decrypt.
 #[test]
 fn a_writer_need_not_read_and_a_reader_need_not_write() {
     let bao = OpenBao::start();
-    let scene = bao.scene("");
+    let fixture = bao.fixture("");
     let (writer, reader) = (bao.token("writer"), bao.token("reader"));
     let (writer, reader) = ([("BAO_TOKEN", &*writer)], [("VAULT_TOKEN", &*reader)]);
-    scene.round_trip(&writer, &reader);
-    let denied = scene.run(&["state", "decrypt", "state.json"], &writer);
-    refused(
+    fixture.round_trip(&writer, &reader);
+    let denied = fixture.run(&["state", "decrypt", "state.json"], &writer);
+    assert_failure(
         &denied,
         &[
             "denied the token from BAO_TOKEN access to transit/decrypt/tofu",
             "\"update\"",
         ],
     );
-    let denied = scene.run(&["state", "encrypt", "plain.json"], &reader);
-    refused(&denied, &["transit/datakey/plaintext/tofu"]);
+    let denied = fixture.run(&["state", "encrypt", "plain.json"], &reader);
+    assert_failure(&denied, &["transit/datakey/plaintext/tofu"]);
 }
 
-/// What OpenTofu stores: the server's text in base64 once more.
+/// OpenTofu stores the server's ciphertext string with another layer of base64.
 #[test]
-fn metadata_is_that_of_opentofu() {
+fn metadata_is_compatible_with_opentofu() {
     let bao = OpenBao::start();
-    let scene = bao.scene("    key_length = 16\n    associated_data = \"YWFk\"");
+    let fixture = bao.fixture("    key_length = 16\n    associated_data = \"YWFk\"");
     let environment = [("BAO_TOKEN", ROOT)];
 
-    let made = bao.run(&[
+    let data_key = bao.run(&[
         "write",
         "transit/datakey/plaintext/tofu",
         "bits=128",
         "associated_data=YWFk",
     ]);
-    let text = |name: &str| made["data"][name].as_str().expect(name).to_owned();
+    let text = |name: &str| data_key["data"][name].as_str().expect(name).to_owned();
     let metadata = json!({
         "ciphertext": STANDARD.encode(text("ciphertext")),
         "associated_data": "YWFk",
     });
     let key = STANDARD.decode(text("plaintext")).expect("base64");
-    assert_eq!(scene.stored_key(&metadata, &environment), hex::encode(key));
+    assert_eq!(
+        fixture.stored_key(&metadata, &environment),
+        hex::encode(key)
+    );
 
-    let (key, metadata) = scene.new_key(&environment);
+    let (key, metadata) = fixture.new_key(&environment);
     let ciphertext = STANDARD.decode(metadata["ciphertext"].as_str().expect("text"));
     let ciphertext = String::from_utf8(ciphertext.expect("base64")).expect("UTF-8");
     let ciphertext = format!("ciphertext={ciphertext}");
@@ -150,7 +157,7 @@ fn metadata_is_that_of_opentofu() {
 }
 
 #[test]
-fn an_application_logs_in() {
+fn an_application_logs_in_with_approle() {
     let bao = OpenBao::start();
     bao.run(&["auth", "enable", "approle"]);
     bao.run(&[
@@ -163,15 +170,15 @@ fn an_application_logs_in() {
     let role = role["data"]["role_id"].as_str().expect("role_id");
     let secret = secret["data"]["secret_id"].as_str().expect("secret_id");
     let login = |secret: &str| {
-        bao.scene(&format!(
+        bao.fixture(&format!(
             "    role_id = \"{role}\"\n    secret_id = \"{secret}\""
         ))
     };
     login(secret).round_trip(&[], &[]);
     let wrong = "another-secret-of-nobody";
-    let scene = login(wrong);
-    let denied = scene.run(&["provide", &scene.address], &[]);
-    refused(&denied, &["rejected the login of the role", role]);
+    let fixture = login(wrong);
+    let denied = fixture.run(&["provide", &fixture.address], &[]);
+    assert_failure(&denied, &["rejected the login of the role", role]);
     assert!(!denied.stderr.contains(wrong));
 }
 
@@ -222,8 +229,8 @@ fn a_ci_job_logs_in_with_its_token() {
     bao.run(&[&["write", "auth/gitlab/role/ci"][..], &role].concat());
 
     let attributes = "    role = \"ci\"\n    jwt = var.token\n    auth_path = \"gitlab\"";
-    let scene = bao.scene(attributes);
-    let config = scene.directory.path().join("keyhost.hcl");
+    let fixture = bao.fixture(attributes);
+    let config = fixture.directory.path().join("keyhost.hcl");
     let text = fs::read_to_string(&config).expect("configuration");
     fs::write(
         &config,
@@ -239,9 +246,9 @@ fn a_ci_job_logs_in_with_its_token() {
         signer.sign(&json!({ "sub": "job", "aud": audience, "nbf": times.0, "exp": times.1 }))
     };
     let (right, wrong) = (token("bao"), token("other"));
-    scene.round_trip(&[("TF_VAR_token", &right)], &[("TF_VAR_token", &right)]);
-    let denied = scene.run(&["provide", &scene.address], &[("TF_VAR_token", &wrong)]);
-    refused(
+    fixture.round_trip(&[("TF_VAR_token", &right)], &[("TF_VAR_token", &right)]);
+    let denied = fixture.run(&["provide", &fixture.address], &[("TF_VAR_token", &wrong)]);
+    assert_failure(
         &denied,
         &["rejected the login of the role ci of auth/gitlab"],
     );

@@ -1,4 +1,4 @@
-//! The pbkdf2 provider of every language is one and the same.
+//! The `pbkdf2` providers of all languages are interchangeable.
 
 use keyhost::key_provider::metadata::{Purpose, StoredMetadata};
 
@@ -7,23 +7,23 @@ use super::support::{built, provide};
 const ATTRIBUTES: &str = "passphrase = \"correct horse battery staple\"\niterations = 200000";
 
 #[test]
-fn each_opens_what_every_other_made() {
+fn each_derives_the_same_key_from_the_metadata_of_every_other() {
     let components = built();
-    for (maker, path) in components {
-        let made = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(maker);
-        assert!(made.keys.decryption_key.is_none(), "{maker}");
-        let stored: StoredMetadata = made.metadata.clone().into_iter().collect();
-        for (opener, path) in components {
+    for (writer, path) in components {
+        let written = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(writer);
+        assert!(written.keys.decryption_key.is_none(), "{writer}");
+        let stored: StoredMetadata = written.metadata.clone().into_iter().collect();
+        for (reader, path) in components {
             let purpose = Purpose::Decrypt(stored.clone());
-            let opened = provide(path, "", ATTRIBUTES, &purpose).expect(opener);
-            let key = opened.keys.decryption_key.expect("decryption key");
+            let read = provide(path, "", ATTRIBUTES, &purpose).expect(reader);
+            let key = read.keys.decryption_key.expect("decryption key");
             assert!(
-                key.expose() == made.keys.encryption_key.expose(),
-                "{opener} derives another key than {maker} made"
+                key.expose() == written.keys.encryption_key.expose(),
+                "{reader} derives a different key than {writer}"
             );
             assert!(
-                opened.keys.encryption_key.expose() != made.keys.encryption_key.expose(),
-                "{opener} made no new key"
+                read.keys.encryption_key.expose() != written.keys.encryption_key.expose(),
+                "{reader} did not derive a new key"
             );
         }
     }
@@ -32,8 +32,8 @@ fn each_opens_what_every_other_made() {
 #[test]
 fn each_writes_metadata_as_opentofu_does() {
     for (language, path) in built() {
-        let made = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(language);
-        let text = made.metadata.values().next().expect("metadata");
+        let written = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(language);
+        let text = written.metadata.values().next().expect("metadata");
         let rest = text.strip_prefix("{\"salt\":\"").expect(text);
         let (salt, rest) = rest.split_at(44);
         assert!(salt.ends_with('='), "{language}: {text}");

@@ -16,7 +16,7 @@ const KINDS: [&str; 4] = [
     "ephemeral-resource",
 ];
 
-/// A directory of a test's own, empty.
+/// Creates an empty directory for one test.
 fn directory(name: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let _ = fs::remove_dir_all(&directory);
@@ -30,7 +30,7 @@ fn make_in(project: &Path, cache: &Path) -> Command {
     make.current_dir(project)
         .arg(format!("KEYHOST={KEYHOST}"))
         .env("KEYHOST_CACHE_DIR", cache)
-        // What cargo set for this test is not for the project's own build.
+        // Cargo's variables for this test must not affect the project's build.
         .env_remove("CARGO_MANIFEST_DIR")
         .env_remove("RUSTC_WORKSPACE_WRAPPER")
         .env_remove("MAKEFLAGS");
@@ -52,7 +52,7 @@ fn each_kind(
     configure: impl Fn(&Path, &mut Command),
 ) {
     let parent = directory(&format!("projects-{language}-{}", kinds[0]));
-    let (project, before) = (parent.join("my_own-plugin"), parent.join("before"));
+    let (project, previous) = (parent.join("my_own-plugin"), parent.join("before"));
     for kind in kinds {
         let mut new = Command::new(KEYHOST);
         new.args([
@@ -64,19 +64,19 @@ fn each_kind(
             kind,
         ])
         .current_dir(&parent);
-        let told = String::from_utf8(run(&mut new).stdout).expect("UTF-8");
-        assert!(told.contains("cd my_own-plugin\n"), "{told}");
+        let stdout = String::from_utf8(run(&mut new).stdout).expect("UTF-8");
+        assert!(stdout.contains("cd my_own-plugin\n"), "{stdout}");
         let mut make = make_in(&project, &parent.join("cache"));
-        if let Some((tools, stamp)) = tools.filter(|_| before.exists()) {
-            let place = project.join(tools);
-            fs::create_dir_all(place.parent().expect("parent")).expect("directory");
-            fs::rename(before.join(tools), place).expect("tools");
+        if let Some((tools, stamp)) = tools.filter(|_| previous.exists()) {
+            let destination = project.join(tools);
+            fs::create_dir_all(destination.parent().expect("parent")).expect("directory");
+            fs::rename(previous.join(tools), destination).expect("tools");
             make.arg("--old-file").arg(Path::new(tools).join(stamp));
         }
         configure(&project, &mut make);
         build_and_test(&mut make);
-        let _ = fs::remove_dir_all(&before);
-        fs::rename(&project, &before).expect("project");
+        let _ = fs::remove_dir_all(&previous);
+        fs::rename(&project, &previous).expect("project");
     }
 }
 
@@ -167,7 +167,7 @@ fn other_kinds_in_python() {
 }
 
 #[test]
-fn nothing_is_written_over_or_left_half() {
+fn a_refused_project_overwrites_nothing_and_leaves_no_files() {
     let parent = directory("projects-refused");
     fs::write(parent.join("taken"), "mine").expect("file");
     fs::create_dir_all(parent.join("full/of")).expect("directory");

@@ -1,4 +1,4 @@
-//! What the tests share: the guests of the languages, and configurations.
+//! Shared helpers: the guest of each language, and configurations.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -30,7 +30,7 @@ const COMPONENTS: [(&str, &str); 5] = [
     ("JavaScript", "pbkdf2-javascript"),
 ];
 
-/// Where the tests keep what they compiled.
+/// The compile cache that the tests share.
 pub(crate) const CACHE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/cache");
 
 /// The language and path of each pbkdf2 component.
@@ -38,7 +38,8 @@ pub(crate) fn built() -> &'static [(&'static str, PathBuf)] {
     static BUILT: OnceLock<Vec<(&str, PathBuf)>> = OnceLock::new();
     BUILT.get_or_init(|| {
         let built = Vec::from(COMPONENTS.map(|(language, name)| (language, guest(name))));
-        // Interpreters take long to compile: once, and not in every test at once.
+        // Interpreters are slow to compile, so fill the cache once instead of in every test
+        // concurrently.
         for (_, path) in &built {
             run(keyhost().arg("inspect").arg(path));
         }
@@ -53,15 +54,15 @@ pub(crate) fn keyhost() -> Command {
     keyhost
 }
 
-/// Asks a component for the keys of `key_provider.it.a`; `more` goes into its
-/// component block, `attributes` into the provider's.
+/// Requests the keys of `key_provider.it.a`. `component_settings` goes into the `component` block,
+/// and `attributes` into the `key_provider` block.
 pub(crate) fn provide(
     path: &Path,
-    more: &str,
+    component_settings: &str,
     attributes: &str,
     purpose: &Purpose,
 ) -> anyhow::Result<Keys> {
-    let text = component("it", path, more)
+    let text = component("it", path, component_settings)
         + &format!("encryption {{\n key_provider \"it\" \"a\" {{\n{attributes}\n}}\n}}\n");
     let source = Source::new("keyhost.test".to_owned(), text);
     let config = Config::parse(source, Syntax::Hcl, Path::new("."), &Inputs::default());
@@ -71,7 +72,7 @@ pub(crate) fn provide(
     Ok(providers.provide(&"key_provider.it.a".parse()?, purpose)?)
 }
 
-/// Runs a command; its whole output if it fails.
+/// Runs a command, and panics with its whole output if it fails.
 #[track_caller]
 pub(crate) fn run(command: &mut Command) -> Output {
     let output = command.output().expect("command");

@@ -1,4 +1,4 @@
-//! Who may read and own what is written, and what is not written.
+//! Permissions, ownership and locking of the files that `keyhost state` writes.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
@@ -6,10 +6,10 @@ use std::process::Command;
 
 use rustix::fs::{FlockOperation, fcntl_lock};
 
-use super::{ROTATION, STATIC, Scene, done, failed, opentofu_state};
+use super::{Fixture, ROTATION, STATIC, expect_failure, expect_success, opentofu_state};
 use crate::support::skipped;
 
-/// Somebody who is not root.
+/// An unprivileged user and group ID.
 const NOBODY: u32 = 65_534;
 
 fn is_root() -> bool {
@@ -17,10 +17,10 @@ fn is_root() -> bool {
 }
 
 #[test]
-fn mode_owner_and_group_stay() {
-    let scene = Scene::new(STATIC);
-    scene.write("a", r#"{"version":4}"#);
-    let path = scene.path("a");
+fn mode_owner_and_group_are_preserved() {
+    let fixture = Fixture::new(STATIC);
+    fixture.write("a", r#"{"version":4}"#);
+    let path = fixture.path("a");
     for (command, mode) in [
         (&["encrypt", "--in-place", "a"][..], 0o640),
         (&["rotate", "a"], 0o444),
@@ -32,30 +32,30 @@ fn mode_owner_and_group_stay() {
         }
         fs::set_permissions(&path, Permissions::from_mode(mode)).expect("chmod");
         let before = fs::metadata(&path).expect("metadata");
-        done(scene.run(command));
+        expect_success(fixture.run(command));
         let after = fs::metadata(&path).expect("metadata");
         assert_eq!(after.mode() & 0o7777, mode, "{command:?}");
         assert_eq!((after.uid(), after.gid()), (before.uid(), before.gid()));
         assert_ne!(after.ino(), before.ino(), "{command:?} wrote nothing");
     }
     if !is_root() {
-        skipped("owners: only root gives files away");
+        skipped("owners: only root can change a file's owner");
     }
 }
 
-/// Root writes everywhere: the program runs as somebody else.
+/// Root can write anywhere, so the program runs as an unprivileged user.
 #[test]
-fn a_directory_that_cannot_be_written_keeps_its_file() {
-    let scene = Scene::new(STATIC);
-    scene.write("a", r#"{"version":4}"#);
-    done(scene.run(&["encrypt", "--in-place", "a"]));
+fn a_file_in_a_read_only_directory_stays_unchanged() {
+    let fixture = Fixture::new(STATIC);
+    fixture.write("a", r#"{"version":4}"#);
+    expect_success(fixture.run(&["encrypt", "--in-place", "a"]));
     if !is_root() || Command::new("setpriv").arg("--version").output().is_err() {
         return skipped("a read-only directory: needs root and setpriv");
     }
-    fs::set_permissions(scene.path("a"), Permissions::from_mode(0o644)).expect("chmod");
-    let directory = scene.directory.path();
+    fs::set_permissions(fixture.path("a"), Permissions::from_mode(0o644)).expect("chmod");
+    let directory = fixture.directory.path();
     fs::set_permissions(directory, Permissions::from_mode(0o555)).expect("chmod");
-    let before = scene.read("a");
+    let before = fixture.read("a");
     let (uid, gid) = (NOBODY.to_string(), NOBODY.to_string());
     let program = env!("CARGO_BIN_EXE_keyhost");
     let output = Command::new("setpriv")
@@ -64,100 +64,100 @@ fn a_directory_that_cannot_be_written_keeps_its_file() {
         .current_dir(directory)
         .output()
         .expect("setpriv");
-    let said = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     fs::set_permissions(directory, Permissions::from_mode(0o755)).expect("chmod");
-    if said.contains("setpriv:") {
+    if stderr.contains("setpriv:") {
         return skipped("a read-only directory: the build cannot be run by others");
     }
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(
-        said.contains(
+        stderr.contains(
             "a cannot be rotated\n  cannot create a file in the parent directory: Permission denied"
         ),
-        "{said}"
+        "{stderr}"
     );
-    assert_eq!(scene.read("a"), before);
-    assert_eq!(scene.listing(), ["a"]);
+    assert_eq!(fixture.read("a"), before);
+    assert_eq!(fixture.listing(), ["a"]);
 }
 
 #[test]
-fn what_another_process_has_locked_stays() {
-    let scene = Scene::new(ROTATION);
+fn a_file_locked_by_another_process_stays_unchanged() {
+    let fixture = Fixture::new(ROTATION);
     let (envelope, _) = opentofu_state();
     for name in ["locked", "free"] {
-        scene.write(name, &envelope);
+        fixture.write(name, &envelope);
     }
-    let file = File::options().write(true).open(scene.path("locked"));
+    let file = File::options().write(true).open(fixture.path("locked"));
     let file = file.expect("open");
     fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).expect("lock");
-    let said = failed(scene.run(&["rotate", "locked", "free"]), 1);
+    let stderr = expect_failure(fixture.run(&["rotate", "locked", "free"]), 1);
     assert!(
-        said.contains("locked cannot be rotated\n  another process has locked the file\nhelp: if tofu is running, wait for it to finish"),
-        "{said}"
+        stderr.contains("locked cannot be rotated\n  another process has locked the file\nhelp: if tofu is running, wait for it to finish"),
+        "{stderr}"
     );
-    assert_eq!(scene.text("locked"), envelope);
-    assert_ne!(scene.text("free"), envelope);
+    assert_eq!(fixture.text("locked"), envelope);
+    assert_ne!(fixture.text("free"), envelope);
     drop(file);
-    done(scene.run(&["rotate", "locked"]));
-    assert_ne!(scene.text("locked"), envelope);
+    expect_success(fixture.run(&["rotate", "locked"]));
+    assert_ne!(fixture.text("locked"), envelope);
 }
 
-/// What is named for the output is as precious as what is worked on in place.
+/// An existing output file gets the same protection as a file that is changed in place.
 #[test]
 fn an_output_that_exists_is_locked_and_keeps_its_owner() {
-    let scene = Scene::new(STATIC);
-    scene.write("plain", r#"{"version":4}"#);
-    scene.write("output", "old");
-    let path = scene.path("output");
+    let fixture = Fixture::new(STATIC);
+    fixture.write("plain", r#"{"version":4}"#);
+    fixture.write("output", "old");
+    let path = fixture.path("output");
     if is_root() {
         chown(&path, Some(NOBODY), Some(12_345)).expect("chown");
     } else {
-        skipped("owners: only root gives files away");
+        skipped("owners: only root can change a file's owner");
     }
     fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("chmod");
     let before = fs::metadata(&path).expect("metadata");
     let file = File::options().write(true).open(&path).expect("open");
     fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).expect("lock");
-    let said = failed(scene.run(&["encrypt", "plain", "-o", "output"]), 1);
+    let stderr = expect_failure(fixture.run(&["encrypt", "plain", "-o", "output"]), 1);
     assert_eq!(
-        said,
+        stderr,
         "error: output cannot be written\n  another process has locked the file\nhelp: if tofu is running, wait for it to finish\n"
     );
-    assert_eq!(scene.text("output"), "old");
+    assert_eq!(fixture.text("output"), "old");
     drop(file);
-    done(scene.run(&["encrypt", "plain", "-o", "output"]));
+    expect_success(fixture.run(&["encrypt", "plain", "-o", "output"]));
     let after = fs::metadata(&path).expect("metadata");
     assert_eq!(
         (after.uid(), after.gid(), after.mode()),
         (before.uid(), before.gid(), before.mode())
     );
-    // A plaintext is the owner's alone, also over what it was made of.
-    done(scene.run(&["decrypt", "output", "-o", "./output"]));
-    assert_eq!(scene.read("output"), scene.read("plain"));
+    // Only the owner can read a plaintext file, even if it replaces its encrypted input.
+    expect_success(fixture.run(&["decrypt", "output", "-o", "./output"]));
+    assert_eq!(fixture.read("output"), fixture.read("plain"));
     let after = fs::metadata(&path).expect("metadata");
     assert_eq!(after.mode() & 0o777, 0o600);
     assert_eq!((after.uid(), after.gid()), (before.uid(), before.gid()));
 }
 
-/// The lock is held from before the reading until after the writing.
+/// The lock is held from before the read until after the write.
 #[test]
 fn an_output_that_is_the_input_is_locked_throughout() {
-    let scene = Scene::new(STATIC);
+    let fixture = Fixture::new(STATIC);
     let plain = r#"{"version":4}"#;
-    scene.write("a", plain);
-    symlink("a", scene.path("link")).expect("link");
-    let file = File::options().write(true).open(scene.path("a"));
+    fixture.write("a", plain);
+    symlink("a", fixture.path("link")).expect("link");
+    let file = File::options().write(true).open(fixture.path("a"));
     let file = file.expect("open");
     fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).expect("lock");
-    let said = failed(scene.run(&["encrypt", "a", "-o", "link"]), 1);
+    let stderr = expect_failure(fixture.run(&["encrypt", "a", "-o", "link"]), 1);
     assert!(
-        said.contains("a cannot be encrypted\n  another process has locked the file"),
-        "{said}"
+        stderr.contains("a cannot be encrypted\n  another process has locked the file"),
+        "{stderr}"
     );
-    assert_eq!(scene.text("a"), plain);
+    assert_eq!(fixture.text("a"), plain);
     drop(file);
-    done(scene.run(&["encrypt", "a", "-o", "link"]));
-    assert_ne!(scene.text("a"), plain);
-    assert!(scene.path("link").is_symlink());
-    assert_eq!(done(scene.run(&["decrypt", "a"])), plain);
+    expect_success(fixture.run(&["encrypt", "a", "-o", "link"]));
+    assert_ne!(fixture.text("a"), plain);
+    assert!(fixture.path("link").is_symlink());
+    assert_eq!(expect_success(fixture.run(&["decrypt", "a"])), plain);
 }

@@ -1,5 +1,5 @@
-//! Envelopes, changed at random: what opens, opens to the very state, and
-//! nothing panics, hangs or tells a secret.
+//! Randomly mutated envelopes. One that decrypts must yield the exact plaintext, and none may cause
+//! a panic, a hang or the leak of a secret.
 
 use std::time::{Duration, Instant};
 
@@ -13,14 +13,14 @@ use zeroize::Zeroizing;
 use super::SECRET;
 use crate::support::{config, data, key_providers};
 
-/// The same every time: a failure can be seen again.
+/// Fixed, so that failures are reproducible.
 const SEED: u64 = 7;
 const ROUNDS: usize = 30_000;
 
 /// No input of a few kilobytes may take longer.
-const LIMIT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What may break a reader, put anywhere.
+/// Tokens that may break a parser, inserted at random positions.
 const TOKENS: [&str; 22] = [
     "null",
     "true",
@@ -64,7 +64,7 @@ impl Random {
     }
 }
 
-fn changed(random: &mut Random, envelope: &str) -> Vec<u8> {
+fn mutate(random: &mut Random, envelope: &str) -> Vec<u8> {
     let mut bytes = envelope.as_bytes().to_vec();
     for _ in 0..=random.below(3) {
         let position = random.below(bytes.len() + 1);
@@ -88,14 +88,14 @@ fn changed(random: &mut Random, envelope: &str) -> Vec<u8> {
                 let nesting = ["[", "{\"a\":"][random.below(2)].repeat(random.below(3_000));
                 bytes.splice(position..position, nesting.bytes());
             }
-            _ => bytes = with_another_field(random, &bytes),
+            _ => bytes = mutate_field(random, &bytes),
         }
     }
     bytes
 }
 
-/// One field removed, doubled, renamed, or of another type.
-fn with_another_field(random: &mut Random, bytes: &[u8]) -> Vec<u8> {
+/// Removes, duplicates or renames one field, or replaces its value.
+fn mutate_field(random: &mut Random, bytes: &[u8]) -> Vec<u8> {
     let Ok(Value::Object(fields)) = serde_json::from_slice(bytes) else {
         return bytes.to_vec();
     };
@@ -137,7 +137,7 @@ fn with_another_field(random: &mut Random, bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn changed_envelopes_open_to_the_very_state_or_not_at_all() {
+fn mutated_envelopes_decrypt_to_the_exact_plaintext_or_fail() {
     let vectors = data("vectors/envelopes.json");
     let vector = vectors
         .iter()
@@ -149,23 +149,23 @@ fn changed_envelopes_open_to_the_very_state_or_not_at_all() {
     let target = config.target(&TargetName::State).expect("target");
     let encryption = StateEncryption::new(target, &providers);
     let mut random = Random(SEED);
-    let (mut opened, mut closed, mut unread) = (0, 0, 0);
+    let (mut opened, mut rejected, mut unparsed) = (0, 0, 0);
     for round in 0..ROUNDS {
-        let bytes = changed(&mut random, text("envelope"));
-        let shown = || format!("round {round}: {}", String::from_utf8_lossy(&bytes));
+        let bytes = mutate(&mut random, text("envelope"));
+        let context = || format!("round {round}: {}", String::from_utf8_lossy(&bytes));
         let started = Instant::now();
         let failure = match Contents::of(Zeroizing::new(bytes.clone())) {
             Err(error) => {
-                unread += 1;
+                unparsed += 1;
                 error.to_string()
             }
             Ok(contents) => {
                 if let Ok(inspection) = Inspection::of(&contents) {
-                    assert!(format!("{inspection:?}").len() < 100_000, "{}", shown());
+                    assert!(format!("{inspection:?}").len() < 100_000, "{}", context());
                 }
                 match encryption.open(contents, Kind::State) {
                     Err(error) => {
-                        closed += 1;
+                        rejected += 1;
                         error.to_string()
                     }
                     Ok(state) => {
@@ -174,7 +174,7 @@ fn changed_envelopes_open_to_the_very_state_or_not_at_all() {
                             state.plaintext.expose(),
                             text("plaintext").as_bytes(),
                             "{}",
-                            shown()
+                            context()
                         );
                         String::new()
                     }
@@ -185,18 +185,18 @@ fn changed_envelopes_open_to_the_very_state_or_not_at_all() {
             failure.len() < 5_000 && !failure.contains(SECRET),
             "{failure}"
         );
-        assert!(started.elapsed() < LIMIT, "{}", shown());
+        assert!(started.elapsed() < TIMEOUT, "{}", context());
     }
-    // Changes of every kind were met.
+    // Each of the three outcomes must have occurred often.
     assert!(
-        opened > 100 && closed > 1_000 && unread > 1_000,
-        "{opened} {closed} {unread}"
+        opened > 100 && rejected > 1_000 && unparsed > 1_000,
+        "{opened} {rejected} {unparsed}"
     );
 }
 
-/// States in the clear are hostile, too, before they are encrypted.
+/// Plaintext states are untrusted input too.
 #[test]
-fn changed_states_are_encrypted_as_they_are_or_not_at_all() {
+fn mutated_states_round_trip_or_are_refused() {
     let vectors = data("vectors/envelopes.json");
     let vector = vectors
         .iter()
@@ -210,7 +210,7 @@ fn changed_states_are_encrypted_as_they_are_or_not_at_all() {
     let mut random = Random(SEED + 1);
     let mut sealed = 0;
     for _ in 0..ROUNDS / 10 {
-        let bytes = changed(&mut random, text("plaintext"));
+        let bytes = mutate(&mut random, text("plaintext"));
         let Ok(Contents::Plain(kind, plaintext)) = Contents::of(Zeroizing::new(bytes.clone()))
         else {
             continue;

@@ -1,5 +1,4 @@
-//! How much memory a large file takes, at most: the figures of
-//! docs/state-files.md.
+//! Peak memory use for large files, as documented in `docs/state-files.md`.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -7,7 +6,7 @@ use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
-use super::{STATIC, Scene, done};
+use super::{Fixture, STATIC, expect_success};
 use crate::support::peak_data;
 
 const MEBIBYTE: usize = 1 << 20;
@@ -18,16 +17,16 @@ const SIZE: usize = 60 * MEBIBYTE;
 /// The data that keyhost needs besides the file: the runtime and a component.
 const BASE: usize = 16 * MEBIBYTE;
 
-/// Base64 is a third longer than what it stands for.
+/// Base64 is a third longer than the data that it encodes.
 const ENCRYPTED_SIZE: usize = SIZE / 3 * 4 + MEBIBYTE;
 
-/// Runs a command that prints; it is measured as it begins to.
-fn printing(scene: &Scene, arguments: &[&str]) -> (Vec<u8>, usize) {
-    printing_of(scene, arguments, Stdio::null())
+/// Returns a command's output, and its peak memory at the moment it starts to print.
+fn measure_at_output(fixture: &Fixture, arguments: &[&str]) -> (Vec<u8>, usize) {
+    measure_at_output_with(fixture, arguments, Stdio::null())
 }
 
-fn printing_of(scene: &Scene, arguments: &[&str], input: Stdio) -> (Vec<u8>, usize) {
-    let mut child = scene
+fn measure_at_output_with(fixture: &Fixture, arguments: &[&str], input: Stdio) -> (Vec<u8>, usize) {
+    let mut child = fixture
         .command(arguments)
         .stdin(input)
         .stdout(Stdio::piped())
@@ -36,15 +35,15 @@ fn printing_of(scene: &Scene, arguments: &[&str], input: Stdio) -> (Vec<u8>, usi
     let mut stdout = child.stdout.take().expect("stdout");
     let mut output = vec![0; 1];
     stdout.read_exact(&mut output).expect("output");
-    let peak = peak_data(&child).expect("it waits for its reader");
+    let peak = peak_data(&child).expect("the program is blocked on its output");
     stdout.read_to_end(&mut output).expect("output");
     assert!(child.wait().expect("the program ends").success());
     (output, peak)
 }
 
-/// Runs a command to its end, and looks at it all the while.
-fn watched(scene: &Scene, arguments: &[&str]) -> (Option<i32>, usize) {
-    let mut child = scene
+/// Polls a command's memory until it exits. Returns the exit code and the peak.
+fn measure_until_exit(fixture: &Fixture, arguments: &[&str]) -> (Option<i32>, usize) {
+    let mut child = fixture
         .command(arguments)
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -60,49 +59,52 @@ fn watched(scene: &Scene, arguments: &[&str]) -> (Option<i32>, usize) {
     }
 }
 
-fn within(what: &str, peak: usize, file: usize) {
+fn assert_peak(label: &str, peak: usize, file: usize) {
     let bound = file + BASE;
-    assert!(peak < bound, "{what}: {peak} bytes, at most {bound}");
-    assert!(peak > file / 2, "{what}: {peak} bytes were not all of it");
+    assert!(peak < bound, "{label}: {peak} bytes, at most {bound}");
+    assert!(
+        peak > file / 2,
+        "{label}: {peak} bytes is too low to be the peak"
+    );
 }
 
 #[test]
-fn a_long_state_takes_little_more_than_its_file() {
-    let scene = Scene::new(STATIC);
+fn a_large_state_needs_little_more_memory_than_its_size() {
+    let fixture = Fixture::new(STATIC);
     // The component is compiled before anything is measured.
-    done(scene.run_with(&["encrypt", "-"], b"{\"version\":4}"));
+    expect_success(fixture.run_with(&["encrypt", "-"], b"{\"version\":4}"));
     let mut state = b"{\"version\":4,\"serial\":9,\"outputs\":\"".to_vec();
     state.resize(SIZE - 2, b'x');
     state.extend_from_slice(b"\"}");
-    scene.write("a", &state);
-    let (encrypted, peak) = printing(&scene, &["encrypt", "a"]);
-    within("encrypt", peak, SIZE);
-    scene.write("a", &encrypted);
-    let (decrypted, peak) = printing(&scene, &["decrypt", "a"]);
-    within("decrypt", peak, ENCRYPTED_SIZE);
-    assert!(decrypted == state, "another state");
-    // How long a stream is shows at its end: the room for it doubles.
-    let stream = fs::File::open(scene.path("a")).expect("open");
-    let (decrypted, peak) = printing_of(&scene, &["decrypt", "-"], stream.into());
-    within("decrypt a stream", peak, 2 * ENCRYPTED_SIZE);
-    assert!(decrypted == state, "another state");
-    let (code, peak) = watched(&scene, &["rotate", "a"]);
+    fixture.write("a", &state);
+    let (encrypted, peak) = measure_at_output(&fixture, &["encrypt", "a"]);
+    assert_peak("encrypt", peak, SIZE);
+    fixture.write("a", &encrypted);
+    let (decrypted, peak) = measure_at_output(&fixture, &["decrypt", "a"]);
+    assert_peak("decrypt", peak, ENCRYPTED_SIZE);
+    assert!(decrypted == state, "the decrypted state differs");
+    // A stream's length is unknown until its end, so the buffer grows by doubling.
+    let stream = fs::File::open(fixture.path("a")).expect("open");
+    let (decrypted, peak) = measure_at_output_with(&fixture, &["decrypt", "-"], stream.into());
+    assert_peak("decrypt a stream", peak, 2 * ENCRYPTED_SIZE);
+    assert!(decrypted == state, "the decrypted state differs");
+    let (code, peak) = measure_until_exit(&fixture, &["rotate", "a"]);
     assert_eq!(code, Some(0));
-    within("rotate", peak, ENCRYPTED_SIZE);
-    let (code, peak) = watched(&scene, &["verify", "a"]);
+    assert_peak("rotate", peak, ENCRYPTED_SIZE);
+    let (code, peak) = measure_until_exit(&fixture, &["verify", "a"]);
     assert_eq!(code, Some(0));
-    within("verify", peak, ENCRYPTED_SIZE);
-    let (code, peak) = watched(&scene, &["inspect", "a"]);
+    assert_peak("verify", peak, ENCRYPTED_SIZE);
+    let (code, peak) = measure_until_exit(&fixture, &["inspect", "a"]);
     assert_eq!(code, Some(0));
-    within("inspect", peak, ENCRYPTED_SIZE);
+    assert_peak("inspect", peak, ENCRYPTED_SIZE);
 }
 
-/// The least that makes a reader take the most.
+/// Each file repeats a minimal pattern that maximizes a parser's memory use.
 #[test]
-fn hostile_files_take_no_more_than_states_of_their_size() {
-    let scene = Scene::new(STATIC);
+fn hostile_files_need_no_more_memory_than_states_of_their_size() {
+    let fixture = Fixture::new(STATIC);
     let size = 64 * MEBIBYTE;
-    for (what, start, repeated) in [
+    for (label, start, repeated) in [
         ("nesting", "{\"x\":", "["),
         ("objects", "{\"x\":", "{\"a\":"),
         (
@@ -117,17 +119,17 @@ fn hostile_files_take_no_more_than_states_of_their_size() {
         ("a name", "{\"", "\\/"),
         ("another type", "{\"serial\":\"", "\\/"),
     ] {
-        let mut file = fs::File::create(scene.path("hostile")).expect("create");
-        let piece = repeated.repeat(MEBIBYTE / repeated.len());
+        let mut file = fs::File::create(fixture.path("hostile")).expect("create");
+        let chunk = repeated.repeat(MEBIBYTE / repeated.len());
         file.write_all(start.as_bytes()).expect("write");
         for _ in 0..size / MEBIBYTE {
-            file.write_all(piece.as_bytes()).expect("write");
+            file.write_all(chunk.as_bytes()).expect("write");
         }
         drop(file);
         for command in ["inspect", "decrypt"] {
-            let (code, peak) = watched(&scene, &[command, "hostile"]);
-            assert_eq!(code, Some(1), "{what}");
-            assert!(peak < 2 * size + BASE, "{what}: {peak} bytes");
+            let (code, peak) = measure_until_exit(&fixture, &[command, "hostile"]);
+            assert_eq!(code, Some(1), "{label}");
+            assert!(peak < 2 * size + BASE, "{label}: {peak} bytes");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Another reader of the format, from its description alone: no code of keyhost,
-//! and other cryptography.
+//! An independent reader of the envelope format, written from its specification. It shares no code
+//! with keyhost, and uses a different cryptography library.
 
 use std::num::NonZeroU32;
 
@@ -9,14 +9,14 @@ use ring::aead::{AES_128_GCM, AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::pbkdf2::{PBKDF2_HMAC_SHA256, PBKDF2_HMAC_SHA512, derive};
 use serde_json::Value;
 
-/// An envelope, taken apart.
-pub(super) struct Read {
+/// An envelope's JSON fields and decoded ciphertext.
+pub(super) struct ParsedEnvelope {
     pub(super) fields: Value,
     data: Vec<u8>,
 }
 
-impl Read {
-    pub(super) fn of(envelope: &[u8]) -> Self {
+impl ParsedEnvelope {
+    pub(super) fn parse(envelope: &[u8]) -> Self {
         let fields: Value = serde_json::from_slice(envelope).expect("JSON");
         assert_eq!(fields["encryption_version"], "v0");
         let data = fields["encrypted_data"].as_str().expect("data");
@@ -26,22 +26,22 @@ impl Read {
         }
     }
 
-    /// The metadata under a key.
+    /// The metadata entry named `key`.
     fn metadata(&self, key: &str) -> Value {
         let text = self.fields["meta"][key].as_str().expect(key);
         let text = STANDARD.decode(text).expect("base64");
         serde_json::from_slice(&text).expect("JSON")
     }
 
-    /// What is there for runs repeats the others.
+    /// Omits the entries for `tofu` under `exec`, which duplicate the others.
     pub(super) fn metadata_keys(&self) -> Vec<&str> {
         let meta = self.fields["meta"].as_object().expect("meta");
-        let is_for_runs = |key: &&str| key.starts_with("key_provider.external.keyhost_");
+        let is_for_exec = |key: &&str| key.starts_with("key_provider.external.keyhost_");
         let keys = meta.keys().map(String::as_str);
-        keys.filter(|key| !is_for_runs(key)).collect()
+        keys.filter(|key| !is_for_exec(key)).collect()
     }
 
-    /// The key that a passphrase and the metadata under a key give.
+    /// Derives a key from a passphrase and the metadata entry named `key`.
     pub(super) fn derive(&self, key: &str, passphrase: &[u8]) -> Vec<u8> {
         let metadata = self.metadata(key);
         let number = |field: &str| metadata[field].as_u64().expect(field);
@@ -64,28 +64,30 @@ impl Read {
         derived
     }
 
-    /// What is inside; `None` where it does not authenticate.
-    pub(super) fn open(&self, key: &[u8], aad: &[u8]) -> Option<Vec<u8>> {
+    /// Returns the plaintext, or `None` if authentication fails.
+    pub(super) fn decrypt(&self, key: &[u8], aad: &[u8]) -> Option<Vec<u8>> {
         let algorithm = match key.len() {
             16 => &AES_128_GCM,
             32 => &AES_256_GCM,
             length => panic!("a key of {length} bytes"),
         };
         let key = LessSafeKey::new(UnboundKey::new(algorithm, key).expect("key"));
-        let (nonce, sealed) = self.data.split_at_checked(12)?;
+        let (nonce, ciphertext) = self.data.split_at_checked(12)?;
         let nonce = Nonce::try_assume_unique_for_key(nonce).expect("nonce");
-        let mut sealed = sealed.to_vec();
-        let opened = key.open_in_place(nonce, Aad::from(aad), &mut sealed).ok()?;
-        Some(opened.to_vec())
+        let mut ciphertext = ciphertext.to_vec();
+        let plaintext = key
+            .open_in_place(nonce, Aad::from(aad), &mut ciphertext)
+            .ok()?;
+        Some(plaintext.to_vec())
     }
 }
 
-/// The reader itself is right: it opens what real OpenTofu encrypted.
+/// Validates the reader itself against real OpenTofu output.
 #[test]
-fn the_reader_opens_what_opentofu_encrypted() {
+fn the_reader_decrypts_an_opentofu_state() {
     let (envelope, plaintext) = super::opentofu_state();
-    let read = Read::of(envelope.as_bytes());
-    let key = read.derive("key_provider.pbkdf2.old", super::OLD.as_bytes());
-    assert_eq!(read.open(&key, b""), Some(plaintext.into_bytes()));
-    assert_eq!(read.open(&key, b"other"), None);
+    let parsed = ParsedEnvelope::parse(envelope.as_bytes());
+    let key = parsed.derive("key_provider.pbkdf2.old", super::OLD.as_bytes());
+    assert_eq!(parsed.decrypt(&key, b""), Some(plaintext.into_bytes()));
+    assert_eq!(parsed.decrypt(&key, b"other"), None);
 }

@@ -1,26 +1,26 @@
-//! The recipes of docs/state-files.md, run as they stand there.
+//! Runs the recipes of `docs/state-files.md` as written.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::reader::Read;
-use super::{Scene, done};
+use super::reader::ParsedEnvelope;
+use super::{Fixture, expect_success};
 use crate::support::{self, data};
 
 const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/state-files.md");
 
-/// Begins each command's output in the script's; no output has it.
+/// Precedes each command's output in the script's output. No command prints it.
 const MARK: char = '\u{1e}';
 
 const PASSPHRASE: &str = "correct horse battery staple";
 const NEW_PASSPHRASE: &str = "a passphrase from 2031";
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
-/// A hundred would take a hundred times what one takes.
+/// The recipe has a hundred states, which would only make the test slower.
 const STATES: usize = 5;
 
-/// A command and what the document says that it prints.
+/// A command and its documented output.
 struct Step {
     command: String,
     output: Vec<String>,
@@ -59,22 +59,22 @@ impl Recipe {
         }
     }
 
-    /// The same with another number in the place of one.
-    fn with_number(mut self, told: usize, number: usize) -> Self {
+    /// Replaces the number `documented` with `number` in the expected output.
+    fn with_number(mut self, documented: usize, number: usize) -> Self {
         for line in self.steps.iter_mut().flat_map(|step| &mut step.output) {
-            *line = line.replace(&told.to_string(), &number.to_string());
+            *line = line.replace(&documented.to_string(), &number.to_string());
         }
         self
     }
 
     /// Runs the commands in one shell, which reads secrets from `input`.
-    fn run(&self, scene: &Scene, input: &str) {
-        scene.write("keyhost.hcl", &self.config);
+    fn run(&self, fixture: &Fixture, input: &str) {
+        fixture.write("keyhost.hcl", &self.config);
         let commands = self.steps.iter();
         let script: String = commands
             .map(|step| format!("printf '{MARK}'\n{}\n", step.command))
             .collect();
-        scene.write("recipe.sh", format!("exec 2>&1\n{script}"));
+        fixture.write("recipe.sh", format!("exec 2>&1\n{script}"));
         let program = Path::new(env!("CARGO_BIN_EXE_keyhost"));
         let path = format!(
             "{}:/usr/bin:/bin",
@@ -83,7 +83,7 @@ impl Recipe {
         let run = support::run(
             Command::new("bash")
                 .arg("recipe.sh")
-                .current_dir(scene.directory.path())
+                .current_dir(fixture.directory.path())
                 .env_clear()
                 .env("PATH", path)
                 .env(
@@ -94,16 +94,16 @@ impl Recipe {
         );
         let outputs: Vec<_> = run.stdout.split(MARK).skip(1).collect();
         assert_eq!(outputs.len(), self.steps.len(), "{}", run.stdout);
-        for (step, came) in self.steps.iter().zip(outputs) {
-            let came: Vec<_> = came.lines().collect();
-            let alike = came.len() == step.output.len()
-                && came
+        for (step, actual) in self.steps.iter().zip(outputs) {
+            let actual: Vec<_> = actual.lines().collect();
+            let is_match = actual.len() == step.output.len()
+                && actual
                     .iter()
                     .zip(&step.output)
-                    .all(|(came, told)| matches(told, came));
+                    .all(|(actual, expected)| matches(expected, actual));
             assert!(
-                alike,
-                "{}\ntold {:#?}\ncame {came:#?}",
+                is_match,
+                "{}\nexpected {:#?}\nactual {actual:#?}",
                 step.command, step.output
             );
         }
@@ -123,14 +123,14 @@ fn blocks(text: &str, language: &str) -> Vec<String> {
         .collect()
 }
 
-/// `…` stands for anything.
-fn matches(told: &str, came: &str) -> bool {
-    match told.split_once('…') {
-        None => told == came,
+/// Compares two lines. `…` in `expected` matches any text.
+fn matches(expected: &str, actual: &str) -> bool {
+    match expected.split_once('…') {
+        None => expected == actual,
         Some((before, after)) => {
-            came.len() >= before.len() + after.len()
-                && came.starts_with(before)
-                && came.ends_with(after)
+            actual.len() >= before.len() + after.len()
+                && actual.starts_with(before)
+                && actual.ends_with(after)
         }
     }
 }
@@ -151,59 +151,62 @@ fn vector(name: &str) -> (String, String) {
 }
 
 /// A directory with that state.
-fn scene() -> (Scene, String) {
-    let scene = Scene::new("");
+fn fixture() -> (Fixture, String) {
+    let fixture = Fixture::new("");
     let (envelope, plaintext) = opentofu_state();
-    scene.write("terraform.tfstate", envelope);
-    (scene, plaintext)
+    fixture.write("terraform.tfstate", envelope);
+    (fixture, plaintext)
 }
 
 #[test]
 fn read_a_state_in_an_emergency() {
-    let (scene, plaintext) = scene();
-    Recipe::of("Read a state in an emergency").run(&scene, &format!("{PASSPHRASE}\n"));
-    assert_eq!(scene.text("readable.json"), plaintext);
-    assert_eq!(scene.text("terraform.tfstate"), opentofu_state().0);
+    let (fixture, plaintext) = fixture();
+    Recipe::of("Read a state in an emergency").run(&fixture, &format!("{PASSPHRASE}\n"));
+    assert_eq!(fixture.text("readable.json"), plaintext);
+    assert_eq!(fixture.text("terraform.tfstate"), opentofu_state().0);
 }
 
 #[test]
 fn rotate_a_passphrase_over_a_hundred_states() {
-    let (scene, plaintext) = scene();
-    fs::create_dir(scene.path("states")).expect("directory");
+    let (fixture, plaintext) = fixture();
+    fs::create_dir(fixture.path("states")).expect("directory");
     let names: Vec<_> = (1..=STATES)
         .map(|number| format!("states/{number}.tfstate"))
         .collect();
     let (envelope, _) = vector("pbkdf2-sha256-16");
     for name in &names {
-        scene.write(name, &envelope);
+        fixture.write(name, &envelope);
     }
     let input = format!("{PASSPHRASE}\n{NEW_PASSPHRASE}\n{NEW_PASSPHRASE}\n");
     Recipe::of("Rotate a passphrase over a hundred states")
         .with_number(100, STATES)
-        .run(&scene, &input);
+        .run(&fixture, &input);
     for name in &names {
-        let read = Read::of(&scene.read(name));
-        assert_eq!(read.metadata_keys(), ["key_provider.pbkdf2.p2"]);
-        let key = read.derive("key_provider.pbkdf2.p2", NEW_PASSPHRASE.as_bytes());
-        assert_eq!(read.open(&key, b""), Some(plaintext.clone().into_bytes()));
+        let parsed = ParsedEnvelope::parse(&fixture.read(name));
+        assert_eq!(parsed.metadata_keys(), ["key_provider.pbkdf2.p2"]);
+        let key = parsed.derive("key_provider.pbkdf2.p2", NEW_PASSPHRASE.as_bytes());
+        assert_eq!(
+            parsed.decrypt(&key, b""),
+            Some(plaintext.clone().into_bytes())
+        );
     }
 }
 
 #[test]
 fn migrate_from_pbkdf2_to_another_provider() {
-    let (scene, plaintext) = scene();
+    let (fixture, plaintext) = fixture();
     let input = format!("{PASSPHRASE}\n{KEY}\n");
-    Recipe::of("Migrate from `pbkdf2` to another provider").run(&scene, &input);
-    let read = Read::of(&scene.read("terraform.tfstate"));
-    assert_eq!(read.metadata_keys(), ["key_provider.static.store"]);
+    Recipe::of("Migrate from `pbkdf2` to another provider").run(&fixture, &input);
+    let parsed = ParsedEnvelope::parse(&fixture.read("terraform.tfstate"));
+    assert_eq!(parsed.metadata_keys(), ["key_provider.static.store"]);
     let key: Vec<u8> = (0..32).collect();
-    assert_eq!(read.open(&key, b""), Some(plaintext.into_bytes()));
+    assert_eq!(parsed.decrypt(&key, b""), Some(plaintext.into_bytes()));
 }
 
 #[test]
 fn go_back_to_plain() {
-    let (scene, plaintext) = scene();
-    Recipe::of("Go back to plain").run(&scene, &format!("{PASSPHRASE}\n"));
-    assert_eq!(scene.text("terraform.tfstate"), plaintext);
-    done(scene.run(&["inspect", "terraform.tfstate"]));
+    let (fixture, plaintext) = fixture();
+    Recipe::of("Go back to plain").run(&fixture, &format!("{PASSPHRASE}\n"));
+    assert_eq!(fixture.text("terraform.tfstate"), plaintext);
+    expect_success(fixture.run(&["inspect", "terraform.tfstate"]));
 }

@@ -1,37 +1,37 @@
-//! Encrypting and rotating; what comes out is opened by another reader.
+//! Encryption and rotation, verified with the independent reader.
 
-use super::reader::Read;
-use super::{NEW, OLD, ROTATION, STATIC, Scene, done, failed, opentofu_state};
+use super::reader::ParsedEnvelope;
+use super::{Fixture, NEW, OLD, ROTATION, STATIC, expect_failure, expect_success, opentofu_state};
 
 const NEW_KEY: &str = "key_provider.pbkdf2.new";
 
 #[test]
-fn a_rotated_state_opens_with_the_new_passphrase_alone() {
-    let scene = Scene::new(ROTATION);
+fn a_rotated_state_decrypts_only_with_the_new_passphrase() {
+    let fixture = Fixture::new(ROTATION);
     let (envelope, plaintext) = opentofu_state();
-    scene.write("terraform.tfstate", &envelope);
-    let run = scene.run(&["rotate", "terraform.tfstate"]);
+    fixture.write("terraform.tfstate", &envelope);
+    let run = fixture.run(&["rotate", "terraform.tfstate"]);
     assert_eq!(
         run.stderr,
         "1 of 1 files rotated, 1 decrypted by a fallback\n"
     );
-    assert_eq!(done(run), "");
-    let read = Read::of(&scene.read("terraform.tfstate"));
-    assert_eq!(read.metadata_keys(), [NEW_KEY]);
-    let key = read.derive(NEW_KEY, NEW.as_bytes());
-    assert_eq!(read.open(&key, b""), Some(plaintext.into_bytes()));
-    let old = read.derive(NEW_KEY, OLD.as_bytes());
-    assert_eq!(read.open(&old, b""), None);
-    assert_eq!(read.fields["serial"], 7);
+    assert_eq!(expect_success(run), "");
+    let parsed = ParsedEnvelope::parse(&fixture.read("terraform.tfstate"));
+    assert_eq!(parsed.metadata_keys(), [NEW_KEY]);
+    let key = parsed.derive(NEW_KEY, NEW.as_bytes());
+    assert_eq!(parsed.decrypt(&key, b""), Some(plaintext.into_bytes()));
+    let old = parsed.derive(NEW_KEY, OLD.as_bytes());
+    assert_eq!(parsed.decrypt(&old, b""), None);
+    assert_eq!(parsed.fields["serial"], 7);
     assert_eq!(
-        read.fields["lineage"],
+        parsed.fields["lineage"],
         "3f1c9a52-8c7e-4a61-9d0b-6a4d3f0d9c11"
     );
 }
 
 #[test]
 fn encrypts_with_every_provider_of_a_chain() {
-    let scene = Scene::new(
+    let fixture = Fixture::new(
         r#"
   key_provider "static" "upstream" {
     key = "00112233445566778899aabbccddeeff"
@@ -53,33 +53,33 @@ fn encrypts_with_every_provider_of_a_chain() {
 "#,
     );
     let state = r#"{"version":4,"lineage":"<a&b>","serial":12}"#;
-    scene.write("plain", state);
-    let written = done(scene.run(&["encrypt", "plain"]));
+    fixture.write("plain", state);
+    let written = expect_success(fixture.run(&["encrypt", "plain"]));
     assert!(
         written.starts_with(
             r#"{"serial":12,"lineage":"\u003ca\u0026b\u003e","meta":{"an alias \u003c\u0026\u003e":""#
         ),
         "{written}"
     );
-    let read = Read::of(written.as_bytes());
+    let parsed = ParsedEnvelope::parse(written.as_bytes());
     assert_eq!(
-        read.metadata_keys(),
+        parsed.metadata_keys(),
         ["an alias <&>", "key_provider.static.upstream"]
     );
     let upstream: Vec<u8> = (0..16).map(|byte| byte * 0x11).collect();
-    let key = read.derive("an alias <&>", &upstream);
-    assert_eq!(read.open(&key, &[1, 2, 255]), Some(state.into()));
-    let again = scene.run_with(&["decrypt", "-"], written.as_bytes());
-    assert_eq!(done(again), state);
-    assert_eq!(scene.text("plain"), state);
+    let key = parsed.derive("an alias <&>", &upstream);
+    assert_eq!(parsed.decrypt(&key, &[1, 2, 255]), Some(state.into()));
+    let again = fixture.run_with(&["decrypt", "-"], written.as_bytes());
+    assert_eq!(expect_success(again), state);
+    assert_eq!(fixture.text("plain"), state);
 }
 
-/// The storage may be encrypted by the same method: its key would be one that the state's
-/// author knows.
+/// A store may use the same method. The encrypted state could then be planted as the store's key,
+/// which the state's author would know.
 #[test]
-fn what_could_become_the_key_of_a_storage_is_not_encrypted() {
-    let scene = Scene::new(STATIC);
-    scene.write("plain", r#"{"keyhost_storage_key":"00","version":4}"#);
-    let said = failed(scene.run(&["encrypt", "plain"]), 1);
-    assert!(said.contains("plain cannot be encrypted"), "{said}");
+fn a_state_that_resembles_a_store_key_is_not_encrypted() {
+    let fixture = Fixture::new(STATIC);
+    fixture.write("plain", r#"{"keyhost_storage_key":"00","version":4}"#);
+    let stderr = expect_failure(fixture.run(&["encrypt", "plain"]), 1);
+    assert!(stderr.contains("plain cannot be encrypted"), "{stderr}");
 }

@@ -1,5 +1,5 @@
-//! Whole encryption blocks, valid and invalid: as OpenTofu was given them, in
-//! `TF_ENCRYPTION`, and in a file.
+//! Complete `encryption` blocks, valid and invalid. Each is tested in `TF_ENCRYPTION`, where
+//! OpenTofu received it, and in a file.
 
 use std::sync::Mutex;
 
@@ -11,7 +11,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::{Target, TargetName};
 use serde_json::Value;
 
-use super::{Deviations, each, shows_no_secret};
+use super::{Deviations, check_no_secret, each};
 use crate::support::{config, config_in_environment, data, key_providers};
 
 /// The targets that a configuration has.
@@ -20,7 +20,7 @@ fn targets(config: &Config) -> Result<Vec<Target>, ConfigError> {
     for name in [TargetName::State, TargetName::Plan] {
         match config.target(&name) {
             Ok(target) => targets.push(target),
-            // Without one there is nothing to set up.
+            // A missing target needs no setup.
             Err(error) if error.message().contains(&format!("no {name} block")) => {}
             Err(error) => return Err(error),
         }
@@ -28,7 +28,7 @@ fn targets(config: &Config) -> Result<Vec<Target>, ConfigError> {
     Ok(targets)
 }
 
-/// What OpenTofu does before it encrypts: read, build, derive.
+/// Performs OpenTofu's setup before encryption: obtains each target's key and checks its length.
 fn set_up(config: &Config, targets: &[Target]) -> Result<(), String> {
     for target in targets {
         let Method::AesGcm { keys, .. } = &target.methods[0].method else {
@@ -45,35 +45,39 @@ fn set_up(config: &Config, targets: &[Target]) -> Result<(), String> {
             }
         };
         if !matches!(key.len(), 16 | 24 | 32) {
-            return Err(format!("AES-GCM takes no key of {} bytes", key.len()));
+            return Err(format!("invalid AES-GCM key length: {} bytes", key.len()));
         }
     }
     Ok(())
 }
 
-/// The line of OpenTofu's first diagnostic, where it says one.
+/// The line number of OpenTofu's first diagnostic, if it has one.
 fn line(vector: &Value) -> Option<usize> {
     let subject = vector["diagnostics"][0]["subject"].as_str()?;
-    let place = subject.strip_prefix("TF_ENCRYPTION:")?;
-    let line = place.split_once(',')?.0.parse().ok()?;
+    let position = subject.strip_prefix("TF_ENCRYPTION:")?;
+    let line = position.split_once(',')?.0.parse().ok()?;
     (line > 0).then_some(line)
 }
 
 fn check(vector: &Value, outcome: &str) -> Result<(), String> {
     let encryption = vector["config"].as_str().ok_or("no config")?;
-    let read = config_in_environment(encryption)
+    let in_environment = config_in_environment(encryption)
         .and_then(|config| targets(&config).map(|targets| (config, targets)));
     let in_file = config(encryption).and_then(|config| targets(&config));
-    // An inside with a whole block in it is a mistake in a file alone.
-    if vector["name"] != "structure/wrapped-in-terraform-block" && read.is_ok() != in_file.is_ok() {
-        return Err(format!("otherwise in a file: {in_file:?}"));
+    // A `terraform` block inside the `encryption` body is an error only in a file.
+    if vector["name"] != "structure/wrapped-in-terraform-block"
+        && in_environment.is_ok() != in_file.is_ok()
+    {
+        return Err(format!("the outcome differs in a file: {in_file:?}"));
     }
-    let done = match &read {
+    let result = match &in_environment {
         Ok((config, targets)) => set_up(config, targets),
         Err(error) => {
             let text = error.to_string();
             if !text.starts_with("TF_ENCRYPTION:") || text.contains("\n ") {
-                return Err(format!("it is not told where: {text}"));
+                return Err(format!(
+                    "expected one line that starts with the location: {text}"
+                ));
             }
             if let (Some(theirs), Some(ours)) = (line(vector), error.line())
                 && theirs != ours
@@ -83,22 +87,22 @@ fn check(vector: &Value, outcome: &str) -> Result<(), String> {
             Err(text)
         }
     };
-    match (done, outcome) {
+    match (result, outcome) {
         (Ok(()), "accepted") => Ok(()),
-        (Err(message), "error") => shows_no_secret(&message),
+        (Err(message), "error") => check_no_secret(&message),
         (Ok(()), _) => Err("accepted".to_owned()),
         (Err(message), _) => Err(message),
     }
 }
 
 #[test]
-fn every_configuration_ends_as_expected() {
+fn every_configuration_has_the_expected_outcome() {
     let deviations = Mutex::new(Deviations::of("negative_configs.json"));
     each(&data("vectors/negative_configs.json"), |vector: &Value| {
         let outcome = deviations.lock().expect("lock").outcome(vector);
         check(vector, &outcome)
     });
-    deviations.into_inner().expect("lock").all_seen();
+    deviations.into_inner().expect("lock").assert_all_seen();
 }
 
 /// Where OpenTofu 1.11 and its main branch disagree, keyhost follows 1.11 unless that panics.

@@ -1,4 +1,4 @@
-//! Keys and new metadata, on a first call and with metadata fed back.
+//! Keys and new metadata, on the first call and on a call with stored metadata.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,15 +11,15 @@ use serde_json::Value;
 use super::each;
 use crate::support::{config, data, key_providers};
 
-/// Works with a provider of a configuration.
+/// Parses a configuration, and calls `action` with its providers and the parsed address.
 fn with_provider<T>(
     encryption: &str,
     address: &str,
-    work: impl FnOnce(&KeyProviders<'_>, &Address) -> keyhost::Result<T>,
+    action: impl FnOnce(&KeyProviders<'_>, &Address) -> keyhost::Result<T>,
 ) -> Result<T, String> {
     let config = config(encryption).map_err(|error| error.to_string())?;
     let address: Address = address.parse().map_err(|_| "address".to_owned())?;
-    work(&key_providers(&config), &address).map_err(|error| error.to_string())
+    action(&key_providers(&config), &address).map_err(|error| error.to_string())
 }
 
 /// Whether a key, or the salt that it is derived with, is too short for new data.
@@ -32,7 +32,7 @@ fn is_weak(key: &str, metadata: &StoredMetadata) -> bool {
     short_salt || key.len() < 32
 }
 
-/// Metadata maps of a vector's call.
+/// Converts the metadata map of a vector's call.
 fn map(value: &Value) -> StoredMetadata {
     let fields = value.as_object().into_iter().flatten();
     fields
@@ -44,8 +44,8 @@ fn text<'a>(value: &'a Value, field: &str) -> Result<&'a str, String> {
     value[field].as_str().ok_or_else(|| format!("no {field}"))
 }
 
-/// The same but for the salt: field names, their order and other values.
-fn same_form(ours: &str, theirs: &str) -> Result<(), String> {
+/// Compares field names, their order and all values except the salt.
+fn check_equal_except_salt(ours: &str, theirs: &str) -> Result<(), String> {
     let without_salt = |text: &str| -> Result<String, String> {
         let metadata: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
         match metadata["salt"].as_str() {
@@ -61,8 +61,9 @@ fn same_form(ours: &str, theirs: &str) -> Result<(), String> {
     }
 }
 
-/// Feeds back stored metadata, and wants its key and new metadata of a form.
-fn opens(
+/// Checks that `stored` yields the decryption key `key`, and new metadata that equals `new` except
+/// for the salt.
+fn check_stored_metadata(
     encryption: &str,
     address: &str,
     stored: &StoredMetadata,
@@ -84,24 +85,25 @@ fn opens(
         Err(error) if is_weak(key, new) && error.contains("may not encrypt new data") => {
             return Ok(());
         }
-        Ok(_) if is_weak(key, new) => return Err("a weak key for new data".to_owned()),
+        Ok(_) if is_weak(key, new) => return Err("a weak key was accepted for new data".to_owned()),
         output => output?,
     };
     if output.metadata.keys().ne(new.keys()) {
         return Err(format!("metadata of {:?}", output.metadata.keys()));
     }
     for (key, theirs) in new {
-        same_form(&output.metadata[key], theirs)?;
+        check_equal_except_salt(&output.metadata[key], theirs)?;
     }
     Ok(())
 }
 
-/// Both calls of a vector: what OpenTofu stored opens with OpenTofu's keys.
-fn both_calls(vector: &Value, encryption: &str, address: &str) -> Result<(), String> {
+/// Checks that the metadata that OpenTofu stored in each of a vector's two calls yields OpenTofu's
+/// key.
+fn check_both_calls(vector: &Value, encryption: &str, address: &str) -> Result<(), String> {
     for call in ["first", "second"] {
         let call = &vector[call];
         let new = map(&call["meta_out_map"]);
-        opens(
+        check_stored_metadata(
             encryption,
             address,
             &new,
@@ -119,17 +121,17 @@ fn pbkdf2() {
         let encryption = format!("key_provider \"pbkdf2\" \"p\" {{\n{body}\n}}");
         let address = "key_provider.pbkdf2.p";
         let second = &vector["second"];
-        let of =
+        let metadata_of =
             |field| Ok::<_, String>([(address.to_owned(), text(second, field)?.to_owned())].into());
-        let (stored, new) = (of("meta_in")?, of("meta_out")?);
-        opens(
+        let (stored, new) = (metadata_of("meta_in")?, metadata_of("meta_out")?);
+        check_stored_metadata(
             &encryption,
             address,
             &stored,
             text(second, "decryption_key_hex")?,
             &new,
         )?;
-        opens(
+        check_stored_metadata(
             &encryption,
             address,
             &new,
@@ -143,7 +145,7 @@ fn pbkdf2() {
 fn chains_of_pbkdf2() {
     each(&data("vectors/pbkdf2_chain.json"), |vector| {
         let address = format!("key_provider.{}", text(vector, "provider")?);
-        both_calls(vector, text(vector, "config")?, &address)
+        check_both_calls(vector, text(vector, "config")?, &address)
     });
 }
 
@@ -152,7 +154,7 @@ fn static_and_xor() {
     each(&data("vectors/static_xor.json"), |vector| {
         let provider = vector["provider"].as_str().unwrap_or("xor.x");
         let address = format!("key_provider.{provider}");
-        let result = both_calls(vector, text(vector, "config")?, &address);
+        let result = check_both_calls(vector, text(vector, "config")?, &address);
         // OpenTofu accepts a key of zeros.
         if vector["name"] != "xor-equal-keys" {
             return result;
@@ -165,7 +167,7 @@ fn static_and_xor() {
 }
 
 #[test]
-fn first_calls_give_an_encryption_key_alone() {
+fn first_calls_return_only_an_encryption_key() {
     for file in ["vectors/static_xor.json", "vectors/pbkdf2_chain.json"] {
         each(&data(file), |vector| {
             if vector["name"] == "xor-equal-keys" {
@@ -183,7 +185,7 @@ fn first_calls_give_an_encryption_key_alone() {
                 output => output.map_err(|error| error.to_string())?,
             };
             if output.keys.decryption_key.is_some() {
-                return Err("a decryption key".to_owned());
+                return Err("unexpected decryption key".to_owned());
             }
             if output.keys.encryption_key.len() != length {
                 return Err(format!("{} bytes", output.keys.encryption_key.len()));

@@ -10,10 +10,10 @@ use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use serde_json::Value;
 
-use super::{Deviations, each, shows_no_secret};
+use super::{Deviations, check_no_secret, each};
 use crate::support::{config, data, key_providers};
 
-/// A vector's configuration, with the keys of upstream providers written out.
+/// A vector's configuration, with the keys of upstream providers inlined as literals.
 fn encryption(vector: &Value) -> (String, Address) {
     let kind = vector["provider"].as_str().expect("provider");
     let body = vector["config"].as_str().unwrap_or_default();
@@ -37,7 +37,7 @@ fn encryption(vector: &Value) -> (String, Address) {
     )
 }
 
-fn is_ours(vector: &Value) -> bool {
+fn is_not_external(vector: &Value) -> bool {
     vector["provider"] != "external"
 }
 
@@ -46,7 +46,7 @@ fn stored_metadata() {
     let deviations = Mutex::new(Deviations::of("negative_metadata.json"));
     let vectors: Vec<_> = data("vectors/negative_metadata.json")
         .into_iter()
-        .filter(is_ours)
+        .filter(is_not_external)
         .collect();
     each(&vectors, |vector| {
         let outcome = deviations.lock().expect("lock").outcome(vector);
@@ -54,7 +54,7 @@ fn stored_metadata() {
         let config = config(&encryption).map_err(|error| error.to_string())?;
         let mut stored = StoredMetadata::new();
         let metadata = vector["meta_in"].as_str();
-        // The vectors leave out empty texts.
+        // The vectors omit empty strings.
         let name = vector["name"].as_str().unwrap_or_default();
         if let Some(metadata) = metadata.or(name.ends_with("empty-string").then_some("")) {
             stored.insert(address.to_string(), metadata.to_owned());
@@ -72,21 +72,21 @@ fn stored_metadata() {
             }
             (Err(error), "error") => {
                 let message = error.to_string();
-                if !is_typed(&error) {
-                    return Err(format!("of the wrong type: {message}"));
+                if !is_expected_kind(&error) {
+                    return Err(format!("wrong error kind: {message}"));
                 }
-                shows_no_secret(&message)
+                check_no_secret(&message)
             }
             (Ok(_), _) => Err("accepted".to_owned()),
             (Err(error), _) => Err(error.to_string()),
         }
     });
-    deviations.into_inner().expect("lock").all_seen();
+    deviations.into_inner().expect("lock").assert_all_seen();
 }
 
-/// Bad metadata is told as such, or as a limit, and keys that do not fit as such;
-/// nothing else may happen.
-fn is_typed(error: &Error) -> bool {
+/// Invalid metadata must be reported as a metadata, configuration or limit error, and an unsuitable
+/// key as a key error. Any other kind of error is a failure.
+fn is_expected_kind(error: &Error) -> bool {
     match error {
         Error::Config(_) | Error::Key { .. } | Error::Weak { .. } => true,
         Error::Metadata { cause, .. } => !matches!(cause, MetadataError::Missing { .. }),
@@ -106,7 +106,7 @@ fn is_typed(error: &Error) -> bool {
 fn refused_configurations_are_invalid_configurations() {
     let vectors: Vec<_> = data("vectors/build_error_types.json")
         .into_iter()
-        .filter(is_ours)
+        .filter(is_not_external)
         .collect();
     each(&vectors, |vector| {
         let (encryption, address) = encryption(vector);
@@ -119,13 +119,13 @@ fn refused_configurations_are_invalid_configurations() {
                         message,
                     },
                 ..
-            }) => shows_no_secret(&message),
-            // What components do not see, the host checks.
+            }) => check_no_secret(&message),
+            // The host checks the values that components cannot see.
             Err(error @ (Error::Config(_) | Error::Key { .. } | Error::Weak { .. })) => {
-                shows_no_secret(&error.to_string())
+                check_no_secret(&error.to_string())
             }
-            Err(other) => Err(format!("of the wrong type: {other}")),
-            // Looked at when something is decrypted.
+            Err(other) => Err(format!("wrong error kind: {other}")),
+            // The decryption key is checked only on decryption.
             Ok(_) if vector["name"] == "pbkdf2/chain-dec-short" => Ok(()),
             Ok(_) => Err("accepted".to_owned()),
         }

@@ -1,4 +1,5 @@
-//! Encrypted states, whole, damaged, after rotations, and made here.
+//! Decrypts intact, damaged and rotated states from OpenTofu, and compares keyhost's encrypted
+//! output with OpenTofu's.
 
 use std::sync::Mutex;
 
@@ -11,13 +12,13 @@ use keyhost_secrets::secret::Secret;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{Deviations, each, shows_no_secret};
+use super::{Deviations, check_no_secret, each};
 use crate::support::{config, data, key_providers};
 
 fn decrypt(encryption: &str, envelope: &str) -> Result<(String, bool), String> {
     let contents = Contents::of(Zeroizing::new(envelope.as_bytes().to_vec()));
     let contents = contents.map_err(|error| error.to_string())?;
-    let opened = work(encryption, |state| state.open(contents, Kind::State))?;
+    let opened = with_encryption(encryption, |state| state.open(contents, Kind::State))?;
     let text =
         String::from_utf8(opened.plaintext.expose().to_vec()).map_err(|error| error.to_string())?;
     Ok((text, opened.by_fallback))
@@ -25,7 +26,7 @@ fn decrypt(encryption: &str, envelope: &str) -> Result<(String, bool), String> {
 
 fn encrypt(encryption: &str, plaintext: &str) -> Result<String, String> {
     let plaintext = Secret::from(plaintext.as_bytes());
-    let sealed = work(encryption, |state| state.seal(plaintext, Kind::State))?;
+    let sealed = with_encryption(encryption, |state| state.seal(plaintext, Kind::State))?;
     let mut bytes = Vec::new();
     sealed
         .write(&mut bytes)
@@ -33,19 +34,19 @@ fn encrypt(encryption: &str, plaintext: &str) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|error| error.to_string())
 }
 
-fn work<T>(
+fn with_encryption<T>(
     encryption: &str,
-    work: impl FnOnce(&StateEncryption<'_>) -> keyhost::Result<T>,
+    action: impl FnOnce(&StateEncryption<'_>) -> keyhost::Result<T>,
 ) -> Result<T, String> {
     let config = config(encryption).map_err(|error| error.to_string())?;
     let providers = key_providers(&config);
     let target = config.target(&TargetName::State);
     let target = target.map_err(|error| error.to_string())?;
-    work(&StateEncryption::new(target, &providers)).map_err(|error| error.to_string())
+    action(&StateEncryption::new(target, &providers)).map_err(|error| error.to_string())
 }
 
-/// keyhost runs no external program: the key that this vector's program gave,
-/// written out.
+/// Replaces the vector's `external` provider with the literal key that its program returned, so
+/// that no program runs.
 fn with_external_key(vector: &Value) -> String {
     let key: Vec<u8> = (1..=16).collect();
     let config = vector["config"].as_str().expect("config");
@@ -56,7 +57,7 @@ fn with_external_key(vector: &Value) -> String {
 }
 
 #[test]
-fn every_state_decrypts_to_its_very_bytes() {
+fn every_state_decrypts_to_the_exact_plaintext() {
     let vectors = data("vectors/envelopes.json");
     let json_envelope = vectors
         .iter()
@@ -68,8 +69,8 @@ fn every_state_decrypts_to_its_very_bytes() {
             Some("external") => with_external_key(vector),
             _ => vector["config"].as_str().ok_or("no config")?.to_owned(),
         };
-        // OpenTofu refuses this spelling of a reference; the state is that of
-        // the other spelling.
+        // OpenTofu refuses one spelling of a reference, so that vector has no envelope. It uses the
+        // envelope of the other spelling.
         let envelope = vector["envelope"]
             .as_str()
             .or(json_envelope.as_str())
@@ -83,18 +84,19 @@ fn every_state_decrypts_to_its_very_bytes() {
     });
 }
 
-/// Salts and nonces are random; all else is as OpenTofu writes it.
+/// Replaces the salts and the ciphertext, which are random, with their lengths. Everything else
+/// must match OpenTofu's output.
 fn without_random_bytes(envelope: &str) -> Result<String, String> {
     let mut envelope: Value = serde_json::from_str(envelope).map_err(|error| error.to_string())?;
     let data = decoded(&envelope["encrypted_data"])?;
     envelope["encrypted_data"] = data.len().into();
     let metadata = envelope["meta"].as_object_mut().ok_or("no meta")?;
-    // What is there for runs repeats the others.
+    // The entries for `tofu` under `exec` duplicate the other metadata.
     metadata.retain(|key, _| !key.starts_with("key_provider.external.keyhost_"));
     for (key, metadata) in metadata {
         let text = String::from_utf8(decoded(metadata)?).map_err(|error| error.to_string())?;
         let mut fields: Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-        // Compact and in the order of its fields.
+        // The JSON must be compact. Reserializing preserves the field order.
         let compact = fields.to_string();
         if compact != text {
             return Err(format!("{key} is {text}"));
@@ -104,12 +106,12 @@ fn without_random_bytes(envelope: &str) -> Result<String, String> {
         }
         *metadata = fields.to_string().into();
     }
-    // A text: values are equal in any order of their fields.
+    // Returns a string, because comparing `Value`s ignores the field order.
     Ok(envelope.to_string())
 }
 
 fn decoded(value: &Value) -> Result<Vec<u8>, String> {
-    let text = value.as_str().ok_or("no text")?;
+    let text = value.as_str().ok_or("not a string")?;
     STANDARD.decode(text).map_err(|error| error.to_string())
 }
 
@@ -125,15 +127,15 @@ fn every_plaintext_encrypts_as_opentofu_encrypts_it() {
         let plaintext = vector["plaintext"].as_str().ok_or("no plaintext")?;
         let theirs = vector["envelope"].as_str().ok_or("no envelope")?;
         let ours = encrypt(encryption, plaintext)?;
-        // The same fields in the same order, and nothing between them.
+        // The same fields in the same order, without whitespace.
         let compact = serde_json::from_str::<Value>(&ours).map_err(|error| error.to_string())?;
         let compact = compact.to_string();
         if compact != ours {
             return Err(format!("not compact: {ours}"));
         }
-        let (expected, came) = (without_random_bytes(theirs)?, without_random_bytes(&ours)?);
-        if expected != came {
-            return Err(format!("expected {expected}, came {came}"));
+        let (expected, actual) = (without_random_bytes(theirs)?, without_random_bytes(&ours)?);
+        if expected != actual {
+            return Err(format!("expected {expected}, got {actual}"));
         }
         match decrypt(encryption, &ours)? {
             (text, false) if text == plaintext => Ok(()),
@@ -143,7 +145,7 @@ fn every_plaintext_encrypts_as_opentofu_encrypts_it() {
 }
 
 #[test]
-fn what_opentofu_encrypts_and_refuses_to_encrypt() {
+fn encryption_succeeds_and_fails_as_in_opentofu() {
     let vectors = data("vectors/rotation_and_envelope_errors.json");
     let vectors: Vec<_> = vectors
         .into_iter()
@@ -157,7 +159,7 @@ fn what_opentofu_encrypts_and_refuses_to_encrypt() {
         if vector["outcome"] == "error" {
             return match ours {
                 Ok(_) => Err("accepted".to_owned()),
-                Err(message) => shows_no_secret(&message),
+                Err(message) => check_no_secret(&message),
             };
         }
         let (ours, theirs) = (ours?, vector["envelope"].as_str().ok_or("no envelope")?);
@@ -168,11 +170,11 @@ fn what_opentofu_encrypts_and_refuses_to_encrypt() {
                 Err(format!("not passed through: {ours}"))
             };
         }
-        let (expected, came) = (without_random_bytes(theirs)?, without_random_bytes(&ours)?);
-        if expected == came {
+        let (expected, actual) = (without_random_bytes(theirs)?, without_random_bytes(&ours)?);
+        if expected == actual {
             Ok(())
         } else {
-            Err(format!("expected {expected}, came {came}"))
+            Err(format!("expected {expected}, got {actual}"))
         }
     });
 }
@@ -205,16 +207,16 @@ fn rotations_and_damaged_envelopes() {
                 }
                 Ok(())
             }
-            (Err(message), "error") => shows_no_secret(&message),
+            (Err(message), "error") => check_no_secret(&message),
             (Ok(_), _) => Err("accepted".to_owned()),
             (Err(message), _) => Err(message),
         }
     });
-    deviations.into_inner().expect("lock").all_seen();
+    deviations.into_inner().expect("lock").assert_all_seen();
 }
 
 #[test]
-fn a_renamed_provider_is_told_which_metadata_there_is() {
+fn the_error_for_a_renamed_provider_lists_the_stored_metadata() {
     let vectors = data("vectors/rotation_and_envelope_errors.json");
     let vector = vectors
         .iter()
