@@ -69,7 +69,7 @@ fn parse_json() -> Config {
     parse(JSON, Syntax::Json)
 }
 
-/// Evaluates a block and decodes it by what its component declares.
+/// Evaluates a block and decodes it with its component's descriptor.
 #[divan::bench]
 fn decode(bencher: Bencher<'_, '_>) {
     let config = parse(HCL, Syntax::Hcl);

@@ -1,4 +1,4 @@
-//! PBKDF2, by the host and by the plain crate.
+//! The host's PBKDF2 implementation, compared with the `pbkdf2` crate.
 
 use divan::Bencher;
 use keyhost_secrets::crypto::HashFunction;

@@ -1,4 +1,4 @@
-//! Components, compiled and loaded, and calls of them on fresh instances.
+//! Compiling and loading components, and calling them on fresh instances.
 
 mod guests;
 
@@ -11,19 +11,19 @@ fn main() {
     divan::main();
 }
 
-/// As a command has it that makes a few calls, and as one that makes many.
+/// How instance memory is allocated: on demand for a command with few calls, pooled for many.
 #[derive(Clone, Copy, Debug)]
-enum Memories {
+enum Allocation {
     OnDemand,
     Pooled,
 }
 
-const MEMORIES: [Memories; 2] = [Memories::OnDemand, Memories::Pooled];
+const ALLOCATIONS: [Allocation; 2] = [Allocation::OnDemand, Allocation::Pooled];
 
-fn loaded(memories: Memories) -> Component {
-    let engine = match memories {
-        Memories::OnDemand => Engine::new(),
-        Memories::Pooled => Engine::pooling(),
+fn loaded(allocation: Allocation) -> Component {
+    let engine = match allocation {
+        Allocation::OnDemand => Engine::new(),
+        Allocation::Pooled => Engine::pooling(),
     };
     guests::load("static", &engine.expect("engine"), &Cache::none())
 }
@@ -51,23 +51,23 @@ fn load_warm(bencher: Bencher<'_, '_>, name: &str) {
 }
 
 /// Instantiation, and the cheapest call.
-#[divan::bench(args = MEMORIES)]
-fn describe(bencher: Bencher<'_, '_>, memories: Memories) {
-    let component = loaded(memories);
+#[divan::bench(args = ALLOCATIONS)]
+fn describe(bencher: Bencher<'_, '_>, allocation: Allocation) {
+    let component = loaded(allocation);
     bencher.bench(|| component.describe().expect("descriptor"));
 }
 
 /// Instantiation and `provide`.
-#[divan::bench(args = MEMORIES, threads = [1, 2])]
-fn provide(bencher: Bencher<'_, '_>, memories: Memories) {
-    let component = loaded(memories);
+#[divan::bench(args = ALLOCATIONS, threads = [1, 2])]
+fn provide(bencher: Bencher<'_, '_>, allocation: Allocation) {
+    let component = loaded(allocation);
     let block = guests::static_block();
     bencher.bench(|| component.provide(&block, false, None).expect("keys"));
 }
 
-#[divan::bench(args = MEMORIES)]
-fn provide_with_metadata(bencher: Bencher<'_, '_>, memories: Memories) {
-    let component = loaded(memories);
+#[divan::bench(args = ALLOCATIONS)]
+fn provide_with_metadata(bencher: Bencher<'_, '_>, allocation: Allocation) {
+    let component = loaded(allocation);
     let block = guests::static_block();
     let metadata = Some(r#"{"magic":"Hello world!"}"#);
     bencher.bench(|| component.provide(&block, false, metadata).expect("keys"));

@@ -1,5 +1,5 @@
-//! Thousands of calls of each kind in one process, which no other test shares. `make endurance`
-//! makes a hundred thousand.
+//! Checks for resource leaks over thousands of calls of each plugin kind, in a process that no
+//! other test shares. `make endurance` makes 100,000 calls.
 
 #![allow(missing_docs)]
 
@@ -16,12 +16,12 @@ use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::{Component, Given};
 use serde_json::json;
 
-/// Of each kind, unless `KEYHOST_CALLS` says otherwise.
+/// The number of calls per plugin kind, unless `KEYHOST_CALLS` overrides it.
 const CALLS: usize = 1_000;
 
-/// What memory may grow by over all calls, in bytes: less than a page a call
-/// would make it.
-const SLACK: u64 = 8 << 20;
+/// The allowed memory growth over all calls, in bytes. With enough calls, a leak of one page per
+/// call exceeds it.
+const MAX_GROWTH: u64 = 8 << 20;
 
 /// Resident memory in bytes, open files and threads.
 fn usage() -> (u64, usize, usize) {
@@ -58,11 +58,11 @@ fn check(engine: &Engine) {
     let host = "example.com".parse().expect("host");
     let kinds: [&(dyn Fn() + Sync); 3] = [
         &|| drop(provider.provide(&with_key, false, None).expect("a key")),
-        &|| drop(helper.get(&Given::default(), &host).expect("an answer")),
+        &|| drop(helper.get(&Given::default(), &host).expect("a response")),
         &|| {
             let opened = resource.open(&configured, 1_800_000_000).expect("a value");
             let private = &opened.answer.lease.private;
-            resource.close(private).expect("it closes");
+            resource.close(private).expect("close");
         },
     ];
     for call in kinds {
@@ -71,7 +71,7 @@ fn check(engine: &Engine) {
         (0..calls).for_each(|_| call());
         let now = usage();
         let grown = now.0.saturating_sub(resident);
-        assert!(grown < SLACK, "memory grew by {grown} bytes");
+        assert!(grown < MAX_GROWTH, "memory grew by {grown} bytes");
         assert_eq!((now.1, now.2), (files, threads), "open files and threads");
         thread::scope(|scope| {
             for _ in 0..4 {
@@ -81,9 +81,9 @@ fn check(engine: &Engine) {
     }
 }
 
-/// One after the other: both look at the memory of the process.
+/// Both engines run sequentially in one test, because each measures the whole process.
 #[test]
-fn keep_memory_flat_on_demand_and_in_a_pool() {
+fn memory_stays_flat_with_on_demand_and_pooled_allocation() {
     check(&Engine::new().expect("engine"));
     check(&Engine::pooling().expect("engine"));
 }

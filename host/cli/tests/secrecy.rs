@@ -50,13 +50,13 @@ impl LogSink for ThreadLog {
     }
 }
 
-/// A program, and what else is the same in both runs.
+/// A program, and the other inputs that are identical in both runs.
 struct Program {
     seed: u64,
     is_for_resources: bool,
     text: String,
     stored: Option<String>,
-    /// Which secrets are given.
+    /// Which of the secrets `passphrase`, `key`, `a` and `b` are configured.
     given: [bool; 4],
 }
 
@@ -80,7 +80,7 @@ impl Program {
             _ => Some("[".to_owned()),
         };
         let mut given = [(); 4].map(|()| random.random_bool(0.7));
-        // Without any key there is nothing to do.
+        // A program needs at least one secret.
         given[0] |= !given.contains(&true);
         Self {
             seed,
@@ -94,11 +94,11 @@ impl Program {
     /// The configuration in one run.
     fn settings(&self, run: u64) -> Settings {
         let random = &mut StdRng::seed_from_u64(self.seed ^ (run << 63));
-        // The host makes no HMAC with a key that is shorter than the digest, and tells the
-        // operator alone.
-        let least = if self.is_for_resources { 32 } else { 16 };
+        // The host refuses an HMAC key that is shorter than the digest, and reports that only to
+        // the operator.
+        let minimum_length = if self.is_for_resources { 32 } else { 16 };
         let mut secret = || -> Vec<u8> {
-            let length = random.random_range(least..40);
+            let length = random.random_range(minimum_length..40);
             (0..length).map(|_| random.random()).collect()
         };
         let text = |bytes: Vec<u8>| Secret::from(hex::encode(bytes));
@@ -145,23 +145,23 @@ impl Runner {
         }
     }
 
-    /// All that leaves the component in one run.
+    /// Returns everything that the component outputs in one run, including its log.
     fn run(&self, program: &Program, run: u64) -> String {
         LOG.take();
         let component = self.component.clone().with_seed(program.seed);
-        let alone = LoneComponent::new(&component, &self.descriptor);
+        let standalone = LoneComponent::new(&component, &self.descriptor);
         let settings = program.settings(run);
-        let said = match self.component.kind() {
-            PluginKind::EphemeralResource => match alone.open(&settings, 0) {
+        let output = match self.component.kind() {
+            PluginKind::EphemeralResource => match standalone.open(&settings, 0) {
                 Ok((outputs, lease)) => format!("Some {:?} {lease:?}", outputs.values),
                 Err(error) => error.to_string(),
             },
-            _ => match alone.provide(&settings, program.stored.as_deref()) {
+            _ => match standalone.provide(&settings, program.stored.as_deref()) {
                 Ok(provided) => format!("{:?} {:?}", provided.metadata, provided.usage),
                 Err(error) => error.to_string(),
             },
         };
-        said + &LOG.take()
+        output + &LOG.take()
     }
 }
 
@@ -193,11 +193,11 @@ fn no_program_sees_a_secret() {
         }
     });
     let succeeded = succeeded.into_inner();
-    println!("{programs} programs in 2 runs, {succeeded} to their end: no difference");
+    println!("{programs} programs in 2 runs, {succeeded} ran to completion: no difference");
     assert!(succeeded > programs / 10, "most programs end early");
 }
 
-/// The positive control: with `reveal`, the guest lets one bit of a secret out.
+/// The positive control: with `reveal`, the guest leaks one bit of a secret.
 #[test]
 fn a_planted_leak_is_found() {
     let runner = Runner::load(&Engine::new().expect("engine"), GRANTED);

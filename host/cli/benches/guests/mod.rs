@@ -36,7 +36,7 @@ pub(crate) fn load(name: &str, engine: &Engine, cache: &Cache) -> Component {
     Component::load(engine, cache, "guest", &request, Arc::new(NoLog)).expect("component")
 }
 
-/// What `static` is asked with.
+/// The configuration passed to the `static` guest.
 pub(crate) fn static_block() -> Given {
     Given {
         keys: vec!["key".to_owned()],

@@ -87,7 +87,7 @@ impl Findings {
     }
 }
 
-/// Searches new keys, and the keys of forged metadata.
+/// Searches for public keys among new keys, and among keys derived from forged metadata.
 fn search(combiner_grants: &str) -> [Findings; 2] {
     let configs = ["0102", "0403"].map(|secret| config(secret, combiner_grants));
     let logs = [(); 2].map(|()| Arc::new(Log::default()));

@@ -1,5 +1,5 @@
-//! A KMS component that logs every input sees the same with any data key and token, even if
-//! the service repeats them.
+//! A KMS component that logs all its inputs observes the same values for any data key and token,
+//! even if the service echoes them.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -17,7 +17,7 @@ use super::{LOG, Runner};
 struct Service {
     seed: u64,
     token: String,
-    /// Repeats secrets backwards, which the host cannot recognise.
+    /// Echoes secrets reversed, which the host cannot recognise.
     has_planted_leak: bool,
 }
 
