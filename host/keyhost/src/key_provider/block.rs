@@ -20,19 +20,19 @@ use super::secret_attribute;
 use super::weakness::KeyError;
 use crate::error::{Error, Result};
 
-/// A component's block, read by the host.
+/// A component's block, after the host has extracted its secrets.
 #[derive(Clone, Default)]
 pub(crate) struct Block {
     /// The attributes that the component sees.
     pub(crate) attributes: Map<String, Value>,
-    /// The attributes that it gets as handles.
+    /// The secret attributes and keys, which the component receives only as handles.
     pub(crate) keys: Vec<Input>,
 }
 
 impl Block {
     /// The arguments of a call to the component.
     pub(crate) fn given(&self, component: &Component, keyring: &Keyring) -> Given {
-        let reveal = self.revealer(component, keyring);
+        let reveal = self.reveal_callback(component, keyring);
         Given {
             attributes: self.attributes.clone(),
             keys: self.keys.iter().map(|(name, _)| name.clone()).collect(),
@@ -41,7 +41,7 @@ impl Block {
         }
     }
 
-    /// Asks a key provider for a new key, or for the key of stored data.
+    /// Requests a new key, or the key of stored data, from a key provider component.
     pub(crate) fn provide(
         &self,
         component: &Component,
@@ -49,18 +49,18 @@ impl Block {
         is_new: bool,
         metadata: Option<&str>,
     ) -> std::result::Result<KeyResponse, CallError> {
-        let reveal = self.revealer(component, keyring);
+        let reveal = self.reveal_callback(component, keyring);
         component.provide_recipe(&self.given(component, keyring), reveal, is_new, metadata)
     }
 
-    /// Computes keys during a call, if the component may see them.
-    fn revealer(&self, component: &Component, keyring: &Keyring) -> Option<RevealKey> {
+    /// A callback that computes keys during a call, if the component has the `secrets` grant.
+    fn reveal_callback(&self, component: &Component, keyring: &Keyring) -> Option<RevealKey> {
         let keyring = component.grants().secrets.then(|| keyring.clone())?;
-        let given: Vec<_> = self.keys.iter().map(|(_, key)| *key).collect();
+        let inputs: Vec<_> = self.keys.iter().map(|(_, key)| *key).collect();
         let derived = DerivedKeys::default();
         Some(Arc::new(move |recipe, key| {
             let mut keyring = keyring.clone();
-            let keys = keyring.add_recipe(recipe, &given);
+            let keys = keyring.add_recipe(recipe, &inputs);
             Ok(keyring.reveal(keys[key.index()], &derived)?)
         }))
     }

@@ -1,5 +1,5 @@
-//! The evaluator: asks each provider after those it refers to, and builds the derivation graph.
-//! No key is derived until the whole graph has been checked.
+//! Calls each provider after those it refers to, and builds the derivation graph. No key is derived
+//! until the whole graph has been checked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use super::provider::{Provider, Request, Response, Trust};
 use super::weakness::{KeyError, Weakness};
 use crate::error::{Error, Result};
 
-/// How many independent providers are asked at once. Each may wait for a remote service.
+/// How many independent providers are called in parallel. Each may wait for a remote service.
 const MAXIMUM_THREADS: usize = 8;
 
 /// One block of a chain.
@@ -36,7 +36,7 @@ pub(super) struct Node<'a> {
 }
 
 impl Node<'_> {
-    /// Whether its key needs more than the keys of other providers.
+    /// Whether the block contributes a secret of its own, besides the keys of other providers.
     pub(super) fn adds_secret(&self) -> bool {
         let Decoded { secrets, keys, .. } = &self.decoded;
         keys.is_empty() || !secrets.is_empty() || self.references().count() < keys.len()
@@ -61,7 +61,7 @@ pub(super) struct Chain<'a> {
     pub(super) levels: Vec<Vec<Node<'a>>>,
 }
 
-/// Whether a key must be fit to encrypt new data.
+/// Whether a key must be strong enough to encrypt new data.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Strength {
     Required,
@@ -74,7 +74,7 @@ pub(super) struct Evaluation {
     pub(super) keyring: Keyring,
     keys: BTreeMap<Address, RingKey>,
     pub(super) responses: BTreeMap<Address, Arc<Response>>,
-    /// The metadata that leads to the key.
+    /// The metadata from which the key can be derived again.
     pub(super) metadata: StoredMetadata,
 }
 
@@ -123,7 +123,7 @@ impl<'a> Chain<'a> {
     }
 
     /// A provider whose metadata can be forged from public data.
-    pub(super) fn with_public_keys(&self) -> Option<&Address> {
+    pub(super) fn forgeable_provider(&self) -> Option<&Address> {
         let node = self.nodes().find(|node| node.provider.has_public_keys());
         node.map(|node| &node.address)
     }
@@ -152,12 +152,12 @@ impl<'a> Chain<'a> {
         digests
     }
 
-    /// Calls `ask` once for every node, and applies the host's rules to each response.
+    /// Runs `call` once for every node, and applies the host's rules to each response.
     pub(super) fn evaluate(
         &self,
         request: Request<'_>,
         strength: Strength,
-        ask: impl Fn(&Node<'_>, &[Input], &Keyring) -> Result<Arc<Response>> + Sync,
+        call: impl Fn(&Node<'_>, &[Input], &Keyring) -> Result<Arc<Response>> + Sync,
     ) -> Result<Evaluation> {
         let mut evaluation = Evaluation::new(self.root.clone(), request);
         for level in &self.levels {
@@ -169,7 +169,7 @@ impl<'a> Chain<'a> {
                 calls.push((node, self.inputs(node, request, &mut evaluation)?));
             }
             let responses = threads::map(&calls, MAXIMUM_THREADS, |(node, inputs)| {
-                ask(node, inputs, &evaluation.keyring)
+                call(node, inputs, &evaluation.keyring)
             });
             for ((node, inputs), response) in calls.into_iter().zip(responses) {
                 evaluation.add(node, request, &inputs, response?)?;
@@ -205,7 +205,7 @@ impl Evaluation {
             root,
             keyring: match request {
                 Request::New => Keyring::default(),
-                Request::Stored(_) => Keyring::of_stored_data(),
+                Request::Stored(_) => Keyring::for_stored_data(),
             },
             keys: BTreeMap::new(),
             responses: BTreeMap::new(),
@@ -232,7 +232,7 @@ impl Evaluation {
         for address in node.references() {
             match self.keyring.weakness(self.keys[address]) {
                 None => {}
-                // The host still checks how the receiver stretches it.
+                // The host still checks how the receiving component stretches the passphrase.
                 Some(Weakness::Passphrase) if node.provider.trust() != Trust::AllKeys => {}
                 Some(weakness) => return Err(weak(address, weakness)),
             }
@@ -249,7 +249,7 @@ impl Evaluation {
     ) -> Result<()> {
         let (address, trust) = (node.address.clone(), node.provider.trust());
         let key = response.key.add_to(&mut self.keyring, inputs, trust);
-        // Otherwise forged metadata could select the one input that the forger knows.
+        // Otherwise forged metadata could select the one input that an attacker knows.
         if let (Request::Stored(_), Trust::None) = (request, trust)
             && let Some(name) = self.keyring.unused_input(key, inputs)
         {

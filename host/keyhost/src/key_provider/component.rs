@@ -21,12 +21,12 @@ pub(super) struct ComponentProvider {
     pub(super) loaded: Arc<Loaded>,
     pub(super) is_bundled: bool,
     pub(super) attributes: Map<String, Value>,
-    /// The attributes that the component's `check` has accepted.
-    pub(super) accepted: Arc<Accepted>,
+    /// Caches successful results of the component's `check`.
+    pub(super) checked_blocks: Arc<CheckedBlocks>,
 }
 
 /// Blocks that passed `check`, with their plain attributes.
-pub(super) type Accepted = Cache<(Address, Map<String, Value>), ()>;
+pub(super) type CheckedBlocks = Cache<(Address, Map<String, Value>), ()>;
 
 impl Provider for ComponentProvider {
     fn provide(
@@ -48,13 +48,13 @@ impl Provider for ComponentProvider {
         };
         let check = || component.check(&block.given(component, keyring));
         let id = (self.address.clone(), self.attributes.clone());
-        let accepted = self.accepted.get_or_try_insert(&id, check);
-        accepted.map_err(|cause| self.failed(cause))?;
+        let checked = self.checked_blocks.get_or_try_insert(&id, check);
+        checked.map_err(|cause| self.failed(cause))?;
 
         let is_new = matches!(request, Request::New);
-        let answered = block.provide(component, keyring, is_new, stored.as_deref());
-        let answered = answered.map_err(|cause| self.failed(cause))?;
-        let metadata = match (request, answered.metadata) {
+        let response = block.provide(component, keyring, is_new, stored.as_deref());
+        let response = response.map_err(|cause| self.failed(cause))?;
+        let metadata = match (request, response.metadata) {
             (_, None) => None,
             (Request::New, Some(text)) => Some(self.check_new(text)?),
             // A provider that keeps metadata cannot have found the right key without it.
@@ -64,8 +64,8 @@ impl Provider for ComponentProvider {
             }
         };
         let key = ProvidedKey::Recipe {
-            recipe: answered.recipe,
-            key: answered.key,
+            recipe: response.recipe,
+            key: response.key,
         };
         Ok(Response { key, metadata })
     }

@@ -1,8 +1,8 @@
-//! Data that is encrypted with a mistyped or left-over passphrase is lost. So before a secret
-//! encrypts anything, it is compared with a second reading of its `file` or `command`.
+//! Data that is encrypted with a mistyped or stale passphrase is lost. So before a secret encrypts
+//! anything, its `file` or `command` is read again and the two values are compared.
 //!
-//! A command may prompt, so it is not run again if the secret is the one confirmed last time, or
-//! if the secret came from the environment and nobody could answer.
+//! A command may prompt, so it is not run again if the secret is the one confirmed last time, or if
+//! the secret came from the environment and prompting is impossible.
 
 mod passphrase;
 mod verifier;
@@ -21,11 +21,11 @@ use super::resolve::Implementation;
 use crate::error::Result;
 
 impl KeyProviders<'_> {
-    /// Runs `generate`, and returns its key only if the secrets behind it may encrypt new data.
+    /// Runs `generate`, and returns its key only if the key's secrets may encrypt new data.
     ///
     /// # Errors
-    /// Those of `generate`, and [`Error::Config`](crate::Error::Config) for a secret that differs
-    /// from its source or is an unresolved reference to a password manager.
+    /// The errors of `generate`, and [`Error::Config`](crate::Error::Config) for a secret that
+    /// differs from its source or is an unresolved reference to a password manager.
     pub fn confirmed<T: Send>(
         &self,
         address: &Address,
@@ -74,9 +74,10 @@ impl KeyProviders<'_> {
         self.confirm_secrets(&others, None)
     }
 
-    /// The secrets behind a provider's key that were given in place of their `command` or `file`.
+    /// The secrets of a provider's chain whose value came from the environment or the command line
+    /// instead of their `command` or `file`.
     pub(crate) fn given_secrets(&self, address: &Address) -> Result<Vec<KeySecret>> {
-        // A given secret needs no reading, so this shortcut misses none.
+        // Such a secret is known without reading its source, so this shortcut misses none.
         if !self
             .config
             .key_secrets()?
@@ -110,7 +111,7 @@ impl KeyProviders<'_> {
         secrets
             .iter()
             .try_for_each(|secret| self.confirm_secret(secret, provider))?;
-        // A method's own secrets, such as its `aad`, do not enter the provider's key.
+        // A method's own secrets, such as its `aad`, are not inputs of the provider's key.
         self.config
             .method_secrets()?
             .iter()
@@ -136,13 +137,14 @@ impl KeyProviders<'_> {
         Ok(result.clone()?)
     }
 
-    /// Whether a block only computes, and sends no request.
+    /// Whether a block derives its key locally, without any request.
     pub(super) fn is_offline(&self, address: &Address) -> bool {
         let component = || self.config.component(address);
         self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
     }
 
-    /// The secrets of other providers are credentials, which may differ on every reading.
+    /// Whether a block is a derivation component. The secrets of other providers are credentials,
+    /// which may differ each time they are read.
     fn derives_keys(&self, address: &Address) -> bool {
         matches!(
             self.provider_type(address),

@@ -10,10 +10,10 @@ use super::cache::Cache;
 /// A derivation and its secret input.
 pub(super) type Job = (Kdf, Secret);
 
-/// The size of salt and info above which a derivation is not kept, in bytes.
+/// The size of salt and info above which a derivation is not cached, in bytes.
 const MAXIMUM_CACHED_SIZE: usize = 16 << 10;
 
-/// Recent derivations and their keys.
+/// A cache of recent derivations and their keys.
 #[derive(Default)]
 pub struct DerivedKeys(Cache<Job, Secret>);
 

@@ -1,4 +1,4 @@
-//! Keeps the keys that other programs receive from becoming a cheap passphrase verifier.
+//! Prevents keys that are shared with other programs from making passphrase guesses cheap.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -10,7 +10,7 @@ use super::cache::lock;
 use super::metadata::MetadataError;
 use super::weakness::Weakness;
 
-/// Refuses derivations that cost less than those of a new key.
+/// Refuses derivations below the minimum cost of a new key.
 pub(super) fn check_cost(derivations: &[&Kdf]) -> Result<(), MetadataError> {
     match derivations.iter().copied().find_map(Weakness::of_cost) {
         None => Ok(()),
@@ -28,7 +28,7 @@ pub(super) struct Disclosed(Mutex<BTreeMap<Digest, u32>>);
 
 impl Disclosed {
     /// Records the derivations, and refuses a known salt with another iteration count.
-    pub(super) fn admit(&self, derivations: &[&Kdf]) -> Result<(), MetadataError> {
+    pub(super) fn record(&self, derivations: &[&Kdf]) -> Result<(), MetadataError> {
         let mut counts = lock(&self.0);
         for kdf in derivations {
             if let Algorithm::Pbkdf2 { iterations, .. } = kdf.algorithm

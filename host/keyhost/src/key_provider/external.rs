@@ -85,7 +85,7 @@ impl KeyProvider for External {
         key.ok_or_else(|| self.missing("decryption_key"))
     }
 
-    /// An argument may be a credential.
+    /// The arguments are hashed, because one may be a credential.
     fn service(&self) -> String {
         let arguments = Digest::of(self.arguments.join("\0").as_bytes());
         format!("{} sha256:{arguments}", self.program.display())
@@ -98,7 +98,7 @@ impl KeyProvider for External {
 
 impl External {
     fn request(&self, external_data: &str) -> Result<Response> {
-        // Scripts are used to OpenTofu's form: one line, no spaces, sorted fields.
+        // Scripts may rely on OpenTofu's formatting: one line, no spaces, sorted fields.
         let data = serde_json::from_str::<serde_json::Value>(external_data);
         let mut data = data.map_err(|error| Error::Metadata(error.to_string()))?;
         data.sort_all_objects();

@@ -1,5 +1,5 @@
-//! The keys of a chain: secrets, and how components have others made of them.
-//! Here alone the steps of components meet the bytes of secrets.
+//! The derivation graph of a chain: its secrets, and the operations that components apply to them.
+//! Only this graph combines a component's recipe with the bytes of secrets.
 
 mod explain;
 
@@ -13,84 +13,84 @@ use keyhost_secrets::secret::Secret;
 use super::sources::Sources;
 use super::weakness::{MINIMUM_LENGTH, Weakness, stretches};
 
-/// A key of the ring.
+/// A handle to a key: the index of its entry in a [`Keyring`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RingKey(pub(super) usize);
 
 /// A key that a component receives, and the name of its attribute.
 pub(crate) type Input = (String, RingKey);
 
-/// Secrets of a chain, and what is made of them. Entries refer to earlier ones.
+/// A chain's secrets and the keys derived from them. Entries refer only to earlier entries.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keyring {
     pub(super) entries: Vec<Entry>,
-    /// Whether salts are those of stored data.
+    /// Whether the salts come from stored metadata.
     is_stored: bool,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
-    pub(super) made: Made,
-    /// Why it may not encrypt new data.
+    pub(super) origin: Origin,
+    /// Why the key may not encrypt new data.
     weakness: Option<Weakness>,
     sources: Sources,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Made {
-    /// By the operator: what it is called.
+pub(super) enum Origin {
+    /// A key from the configuration or a native provider, and its description.
     Given(Secret, String),
-    /// A string that only PBKDF2 and Argon2id accept.
+    /// A passphrase and its description. Only PBKDF2 and Argon2id accept it as input.
     Passphrase(Secret, String),
-    /// By a component that may.
+    /// Bytes that a component chose.
     Concealed(Secret),
     Derived(usize, Kdf),
     Xor(usize, usize),
 }
 
 impl Keyring {
-    /// For keys of stored data: their salts are not new.
-    pub(crate) fn of_stored_data() -> Self {
+    /// A keyring for the keys of stored data, whose salts need not be freshly generated.
+    pub(crate) fn for_stored_data() -> Self {
         Self {
             is_stored: true,
             ..Self::default()
         }
     }
 
-    /// Adds a key that the operator wrote.
+    /// Adds a key from the configuration or a native provider.
     pub(crate) fn add_key(&mut self, key: Secret, name: String) -> RingKey {
         let weakness = (key.len() < MINIMUM_LENGTH).then(|| Weakness::Length(key.len()));
         let sources = self.source(&key);
-        self.add(Made::Given(key, name), weakness, sources)
+        self.add(Origin::Given(key, name), weakness, sources)
     }
 
-    /// Adds a passphrase that the operator wrote.
+    /// Adds a passphrase from the configuration.
     pub(crate) fn add_passphrase(&mut self, text: Secret, name: String) -> RingKey {
         let sources = self.source(&text);
         let weakness = Some(Weakness::Passphrase);
-        self.add(Made::Passphrase(text, name), weakness, sources)
+        self.add(Origin::Passphrase(text, name), weakness, sources)
     }
 
-    /// The entry that stands for a secret. What was written twice is one secret, and
-    /// HMAC fills keys up with zeros.
+    /// Identifies a secret by the first entry that holds it, so that equal values count as one
+    /// secret. Trailing zeros are ignored, because HMAC pads its key with zeros.
     fn source(&self, secret: &Secret) -> Sources {
-        let significant = |secret: &Secret| {
+        let trim_zeros = |secret: &Secret| {
             let zeros = secret.expose().iter().rev().take_while(|byte| **byte == 0);
             Secret::new(secret.expose()[..secret.len() - zeros.count()].to_vec())
         };
-        let secret = significant(secret);
-        let same = self.entries.iter().position(|entry| match &entry.made {
-            Made::Given(other, _) | Made::Passphrase(other, _) | Made::Concealed(other) => {
-                significant(other) == secret
+        let secret = trim_zeros(secret);
+        let same = self.entries.iter().position(|entry| match &entry.origin {
+            Origin::Given(other, _) | Origin::Passphrase(other, _) | Origin::Concealed(other) => {
+                trim_zeros(other) == secret
             }
             _ => false,
         });
         Sources::one(same.unwrap_or(self.entries.len()))
     }
 
-    fn add(&mut self, made: Made, weakness: Option<Weakness>, sources: Sources) -> RingKey {
+    fn add(&mut self, origin: Origin, weakness: Option<Weakness>, sources: Sources) -> RingKey {
         self.entries.push(Entry {
-            made,
+            origin,
             weakness,
             sources,
         });
@@ -98,22 +98,22 @@ impl Keyring {
     }
 
     /// Adds a component's operations on its inputs, and returns the key of each.
-    pub(crate) fn add_recipe(&mut self, recipe: &Recipe, given: &[RingKey]) -> Vec<RingKey> {
+    pub(crate) fn add_recipe(&mut self, recipe: &Recipe, input_keys: &[RingKey]) -> Vec<RingKey> {
         let mut keys: Vec<RingKey> = Vec::with_capacity(recipe.operations.len());
         for operation in &recipe.operations {
-            let of = |key: &Key| keys[key.index()].0;
+            let entry_of = |key: &Key| keys[key.index()].0;
             let key = match operation {
-                Operation::Given(index) => given[*index],
+                Operation::Given(index) => input_keys[*index],
                 Operation::Concealed(index) => {
-                    let made = Made::Concealed(recipe.concealed[*index].clone());
-                    self.add(made, Some(Weakness::Concealed), Sources::default())
+                    let origin = Origin::Concealed(recipe.concealed[*index].clone());
+                    self.add(origin, Some(Weakness::Concealed), Sources::default())
                 }
-                Operation::Xor(a, b) => self.add_xor(of(a), of(b)),
+                Operation::Xor(a, b) => self.add_xor(entry_of(a), entry_of(b)),
                 Operation::Derive {
                     input,
                     kdf,
                     salt_is_random,
-                } => self.add_derived(of(input), kdf, *salt_is_random),
+                } => self.add_derived(entry_of(input), kdf, *salt_is_random),
                 _ => unreachable!("the sandbox crate is pinned to this version"),
             };
             keys.push(key);
@@ -129,42 +129,42 @@ impl Keyring {
         inputs: &[Input],
         chooses_keys: bool,
     ) -> RingKey {
-        let given: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
-        let key = self.add_recipe(recipe, &given)[key.index()];
+        let input_keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
+        let key = self.add_recipe(recipe, &input_keys)[key.index()];
         let mut entry = self.entries[key.0].clone();
         // Concealed bytes are a secret of their own, which later components must not drop.
-        if let Made::Concealed(secret) = &entry.made {
+        if let Origin::Concealed(secret) = &entry.origin {
             entry.sources = self.source(secret);
         } else if !recipe.concealed.is_empty() {
             entry.sources = entry.sources.xor(&Sources::one(self.entries.len()));
         }
-        let key = self.add(entry.made, entry.weakness, entry.sources);
+        let key = self.add(entry.origin, entry.weakness, entry.sources);
         match chooses_keys {
             true => self.allow(key),
-            false => self.demand(key, inputs),
+            false => self.require_all_inputs(key, inputs),
         }
     }
 
     fn add_xor(&mut self, a: usize, b: usize) -> RingKey {
         let (one, other) = (&self.entries[a], &self.entries[b]);
-        let twice = one.sources.overlaps(&other.sources);
+        let overlaps = one.sources.overlaps(&other.sources);
         let weakness = one.weakness.clone().or_else(|| other.weakness.clone());
-        let weakness = weakness.or(twice.then_some(Weakness::Twice));
+        let weakness = weakness.or(overlaps.then_some(Weakness::Twice));
         let sources = one.sources.xor(&other.sources);
-        self.add(Made::Xor(a, b), weakness, sources)
+        self.add(Origin::Xor(a, b), weakness, sources)
     }
 
     fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> RingKey {
         let entry = &self.entries[input];
-        let inherited = match (&entry.made, &entry.weakness) {
-            (Made::Passphrase(..), Some(Weakness::Passphrase)) if stretches(kdf) => None,
+        let inherited = match (&entry.origin, &entry.weakness) {
+            (Origin::Passphrase(..), Some(Weakness::Passphrase)) if stretches(kdf) => None,
             (_, weakness) => weakness.clone(),
         };
         let weakness = inherited
             .or_else(|| Weakness::of(kdf, salt_is_random || self.is_stored))
             .or_else(|| Weakness::of_rounding(kdf).filter(|_| !self.is_stored));
         let sources = entry.sources.clone();
-        self.add(Made::Derived(input, kdf.clone()), weakness, sources)
+        self.add(Origin::Derived(input, kdf.clone()), weakness, sources)
     }
 
     /// Why a key may not encrypt new data, if it may not.
@@ -172,24 +172,32 @@ impl Keyring {
         self.entries[key.0].weakness.clone()
     }
 
-    /// Lets a key encrypt new data, whatever it is.
+    /// Returns a copy of a key that may encrypt new data, regardless of its weakness.
     pub(crate) fn allow(&mut self, key: RingKey) -> RingKey {
         self.with_weakness(key, None)
     }
 
-    /// Demands that a key depends on all that others depend on.
-    pub(crate) fn demand(&mut self, key: RingKey, others: &[(String, RingKey)]) -> RingKey {
-        match (self.left_out(key, others), self.weakness(key)) {
-            // What is derived of a passphrase may be strong: this has to last.
-            (Some(left_out), None | Some(Weakness::Passphrase)) => {
-                self.with_weakness(key, Some(left_out))
+    /// Returns the key, marked as weak unless it depends on every secret of `inputs`.
+    pub(crate) fn require_all_inputs(
+        &mut self,
+        key: RingKey,
+        inputs: &[(String, RingKey)],
+    ) -> RingKey {
+        match (self.missing_input_weakness(key, inputs), self.weakness(key)) {
+            // A KDF clears `Weakness::Passphrase`, so replace it with this weakness, which stays.
+            (Some(weakness), None | Some(Weakness::Passphrase)) => {
+                self.with_weakness(key, Some(weakness))
             }
             _ => key,
         }
     }
 
     /// The weakness of a key that does not depend on every input.
-    pub(crate) fn left_out(&self, key: RingKey, inputs: &[Input]) -> Option<Weakness> {
+    pub(crate) fn missing_input_weakness(
+        &self,
+        key: RingKey,
+        inputs: &[Input],
+    ) -> Option<Weakness> {
         let name = self.unused_input(key, inputs)?;
         Some(Weakness::Without(name.to_owned()))
     }
@@ -208,22 +216,24 @@ impl Keyring {
         let (mut seen, mut pending) = (BTreeSet::new(), vec![key.0]);
         let mut derivations = Vec::new();
         while let Some(entry) = pending.pop() {
-            match &self.entries[entry].made {
+            match &self.entries[entry].origin {
                 _ if !seen.insert(entry) => {}
-                Made::Derived(password, derivation) => {
+                Origin::Derived(password, derivation) => {
                     derivations.push(derivation);
                     pending.push(*password);
                 }
-                Made::Xor(a, b) => pending.extend([*a, *b]),
-                Made::Given(..) | Made::Passphrase(..) | Made::Concealed(_) => {}
+                Origin::Xor(a, b) => pending.extend([*a, *b]),
+                Origin::Given(..) | Origin::Passphrase(..) | Origin::Concealed(_) => {}
             }
         }
         derivations
     }
 
     fn with_weakness(&mut self, key: RingKey, weakness: Option<Weakness>) -> RingKey {
-        let Entry { made, sources, .. } = self.entries[key.0].clone();
-        self.add(made, weakness, sources)
+        let Entry {
+            origin, sources, ..
+        } = self.entries[key.0].clone();
+        self.add(origin, weakness, sources)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Metadata on its way to and from components: hostile until checked.
+//! Validates the metadata that providers receive and return. It is untrusted until checked.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,20 @@ use serde_json::value::RawValue;
 
 use super::weakness::{MINIMUM_ITERATIONS, Weakness};
 
-/// Stored metadata by its key (address or alias), each a JSON text, kept byte
-/// for byte.
+/// Stored metadata by its key (address or alias). Each value is JSON, preserved byte for byte.
 pub type StoredMetadata = BTreeMap<String, String>;
 
-/// The field in which OpenTofu stores the metadata of external programs. Who reads a
-/// file takes it off.
+/// The field in which OpenTofu wraps the metadata of external programs. It is removed when a file
+/// is read.
 const WRAPPER: &str = "external_data";
 
 /// The largest metadata of a native provider, in bytes. It fits `age` with 200 RSA recipients.
 pub const MAXIMUM_NATIVE_SIZE: usize = 512 << 10;
 
-/// What keys are wanted for.
+/// The purpose for which keys are requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// New data alone: there is nothing to decrypt yet.
+    /// Only new data: there is nothing to decrypt yet.
     Encrypt,
     /// Existing data, with the metadata stored beside it, and new data.
     Decrypt(StoredMetadata),
@@ -38,46 +37,46 @@ impl Purpose {
     }
 }
 
-/// Metadata cannot be used.
+/// Why metadata cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MetadataError {
-    /// There is none where decryption needs it.
-    #[error("missing metadata \"{key}\"; {}", have(found))]
+    /// Metadata that decryption needs is missing.
+    #[error("missing metadata \"{key}\"; {}", describe_found(found))]
     Missing {
         /// The key that was looked for.
         key: String,
-        /// The keys that there are.
+        /// The keys that are present.
         found: Vec<String>,
     },
-    /// It is not a JSON object.
+    /// The metadata is not a valid JSON object.
     #[error("the metadata {key} is {reason}")]
     Malformed {
-        /// The key that it stands under.
+        /// The key that the metadata is stored under.
         key: String,
         /// What is wrong with it.
         reason: String,
     },
-    /// It is too large or too deep.
+    /// The metadata is too large or too deeply nested.
     #[error("the metadata {key}: {exceeded}")]
     Limit {
-        /// The key that it stands under.
+        /// The key that the metadata is stored under.
         key: String,
         /// The limit.
         exceeded: LimitExceeded,
     },
-    /// It makes a key by which the passphrase could be guessed.
+    /// The metadata specifies so few iterations that its key would make passphrase guesses cheap.
     #[error(
         "`keyhost exec` refuses to share a weak key\n  the stored metadata specifies {0} iterations, but the minimum is {MINIMUM_ITERATIONS}\n\
          help: if you trust the file, re-encrypt it with `keyhost state rotate`"
     )]
     Cheap(u32),
-    /// It reuses the salt of an earlier key with another iteration count.
+    /// The metadata reuses the salt of an earlier key with another iteration count.
     #[error(
         "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
     )]
     ReusedSalt,
-    /// It asks for another derivation that would make the passphrase cheap to guess.
+    /// The metadata specifies another kind of derivation that would make passphrase guesses cheap.
     #[error(
         "`keyhost exec` refuses to share a weak key\n  {0}\n\
          help: if you trust the file, re-encrypt it with `keyhost state rotate`"
@@ -85,10 +84,10 @@ pub enum MetadataError {
     Weak(Weakness),
 }
 
-/// The most metadata keys that an error names.
-const MAXIMUM_NAMED: usize = 5;
+/// The maximum number of metadata keys that an error lists.
+const MAXIMUM_LISTED_KEYS: usize = 5;
 
-fn have(found: &[String]) -> String {
+fn describe_found(found: &[String]) -> String {
     if found.is_empty() {
         return "no metadata is stored".to_owned();
     }
@@ -104,27 +103,26 @@ fn have(found: &[String]) -> String {
     format!("found only {}\nhelp: {help}", listed(found))
 }
 
-/// Metadata keys, fit to be shown; of many the first.
+/// Joins sanitized metadata keys for a message. A long list is truncated.
 pub(crate) fn listed(keys: &[String]) -> String {
-    let more = match keys.len().saturating_sub(MAXIMUM_NAMED) {
+    let more = match keys.len().saturating_sub(MAXIMUM_LISTED_KEYS) {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    let named = keys.iter().take(MAXIMUM_NAMED);
-    let named: Vec<_> = named
+    let shown = keys.iter().take(MAXIMUM_LISTED_KEYS);
+    let shown: Vec<_> = shown
         .map(|key| keyhost_secrets::shown_text::fit(key))
         .collect();
-    named.join(", ") + &more
+    shown.join(", ") + &more
 }
 
-/// Checks the shape that every provider's metadata has: a JSON object within
-/// the limits.
+/// Checks that metadata is a JSON object within the limits, as every provider's must be.
 pub fn check(key: &str, text: &str, limits: &Limits) -> Result<(), MetadataError> {
     parse(key, text, limits).map(drop)
 }
 
-/// As [`check`], for a component to read: without doubled fields, of which the last
-/// counts for OpenTofu. All else stays byte for byte.
+/// As [`check`], but returns the metadata for a component. Of duplicate top-level fields only the
+/// last is kept, as in OpenTofu. Values are preserved byte for byte.
 pub(crate) fn for_component(
     key: &str,
     text: &str,
@@ -139,7 +137,7 @@ pub(crate) fn for_component(
     })
 }
 
-/// As [`check`], for what a component returns to be stored.
+/// As [`check`], for new metadata that a component returns.
 pub(super) fn check_new(key: &str, text: &str, limits: &Limits) -> Result<(), MetadataError> {
     if parse(key, text, limits)?.get(WRAPPER).is_none() {
         return Ok(());
@@ -193,7 +191,7 @@ pub(super) fn require<'a>(key: &str, stored: &'a StoredMetadata) -> Result<&'a s
 }
 
 fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError> {
-    let within = |limit, value| {
+    let check_limit = |limit, value| {
         limits
             .check(limit, value)
             .map_err(|exceeded| MetadataError::Limit {
@@ -205,9 +203,9 @@ fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError>
         key: key.to_owned(),
         reason,
     };
-    within(Limit::Metadata, text.len() as u64)?;
+    check_limit(Limit::Metadata, text.len() as u64)?;
     let value: Value = serde_json::from_str(text).map_err(|error| {
-        // The parser's own words can show the text.
+        // The parser's error message may quote the input.
         let text = error.to_string();
         let reason = if text.starts_with("recursion limit") {
             "nested too deeply"
@@ -222,18 +220,18 @@ fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError>
     if !value.is_object() {
         return Err(malformed("not a JSON object".to_owned()));
     }
-    within(Limit::MetadataDepth, depth(&value))?;
+    check_limit(Limit::MetadataDepth, depth(&value))?;
     Ok(value)
 }
 
-/// The levels of nesting; `{}` has one. The parser bounds the recursion.
+/// The nesting depth, which is 1 for `{}`. The parser's own depth limit bounds the recursion.
 fn depth(value: &Value) -> u64 {
-    let below = match value {
+    let deepest = match value {
         Value::Array(elements) => elements.iter().map(depth).max(),
         Value::Object(fields) => fields.values().map(depth).max(),
         _ => return 0,
     };
-    below.unwrap_or(0) + 1
+    deepest.unwrap_or(0) + 1
 }
 
 #[cfg(test)]
@@ -253,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_everything_else() {
+    fn refuses_invalid_json_and_non_objects() {
         for text in [
             "",
             "null",
@@ -272,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn components_get_each_field_once() {
+    fn duplicate_fields_are_removed_for_components() {
         let read = |text| for_component("k", text, &Limits::default());
         let text = r#"{ "a": 1, "b": [ 1e3, {"c":1,"c":2} ], "\u0061": 1000.0 }"#;
         let once = r#"{"a":1000.0,"b":[ 1e3, {"c":1,"c":2} ]}"#;
@@ -281,19 +279,19 @@ mod tests {
     }
 
     #[test]
-    fn new_metadata_is_not_taken_for_that_of_a_program() {
+    fn new_metadata_may_not_use_the_external_data_wrapper() {
         let new = |text| check_new("k", text, &Limits::default());
         assert_eq!(new("{\"external\":{}}"), Ok(()));
         assert!(new("{\"external_data\":{\"salt\":1}}").is_err());
     }
 
     #[test]
-    fn names_the_limit() {
+    fn the_error_names_the_exceeded_limit() {
         let deep = format!("{{\"a\":{}{}}}", "[".repeat(32), "]".repeat(32));
         let huge = format!("{{\"a\":\"{}\"}}", "x".repeat(65_536));
         for (text, limit) in [(deep, Limit::MetadataDepth), (huge, Limit::Metadata)] {
             let Some(MetadataError::Limit { exceeded, .. }) = error(&text) else {
-                panic!("no limit");
+                panic!("expected a limit error");
             };
             assert_eq!(exceeded.limit, limit);
         }

@@ -20,7 +20,7 @@ impl KeyProviders<'_> {
     ///
     /// # Errors
     /// [`Error::Unrecoverable`] or [`Error::Contract`] if the key does not round-trip, and
-    /// [`Error::Weak`] if others could know it.
+    /// [`Error::Weak`] if an attacker could know it.
     pub fn new_key(&self, address: &Address) -> Result<Output> {
         match self.generate(address)? {
             (output, Recovery::Verified) => Ok(output),
@@ -57,7 +57,7 @@ impl KeyProviders<'_> {
         self.with_decryption_key(address, purpose, || Ok(self.generate(address)?.0))
     }
 
-    /// Why this user cannot recover a key that was generated for `address`, if there is one.
+    /// Why this user cannot recover a key that was generated for `address`, if that is the case.
     pub fn encrypt_only(&self, address: &Address) -> Option<String> {
         lock(&self.encrypt_only).get(address).cloned()
     }
@@ -117,8 +117,8 @@ impl KeyProviders<'_> {
         if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
             lock(&self.encrypt_only).insert(address.clone(), cause.to_string());
         }
-        // Only recorded: no caller chooses the parameters of a new key.
-        let _ = self.disclosed.admit(&new.keyring.derivations(new.key()));
+        // A conflict is ignored here, because no caller chooses the parameters of a new key.
+        let _ = self.disclosed.record(&new.keyring.derivations(new.key()));
         let mut output = Output {
             keys: KeyPair {
                 encryption_key: key,

@@ -1,10 +1,10 @@
-//! What a chain of key providers gives.
+//! The results of evaluating a chain of key providers.
 
 use keyhost_secrets::secret::{KeyPair, Secret};
 
 use super::metadata::StoredMetadata;
 
-/// Keys, and the metadata to store beside what is encrypted with them.
+/// Keys, and the metadata to store beside the data that they encrypt.
 #[derive(Clone, Debug)]
 pub struct Output {
     /// The keys.
@@ -19,12 +19,12 @@ pub struct Output {
 pub struct DecryptionKey {
     /// The key.
     pub key: Secret,
-    /// The metadata keys by which it was made.
+    /// The keys of the metadata entries that were used to derive it.
     pub metadata_keys: Vec<String>,
 }
 
 impl DecryptionKey {
-    /// The key, and of the metadata what it was made by.
+    /// Returns the key, and only those entries of `metadata` that were used to derive it.
     pub fn with_metadata(self, mut metadata: StoredMetadata) -> (Secret, StoredMetadata) {
         metadata.retain(|key, _| self.metadata_keys.contains(key));
         (self.key, metadata)

@@ -1,4 +1,4 @@
-//! Derives a stored key before anybody asks for it.
+//! Derives a stored key before it is requested.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The interface through which a chain asks every key provider, sandboxed or native.
+//! The interface through which a chain calls every key provider, sandboxed or native.
 
 use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::Recipe;
@@ -19,7 +19,7 @@ pub(crate) enum Request<'a> {
 
 /// A configured `key_provider` block.
 pub(super) trait Provider: Send + Sync {
-    /// Answers a request. `inputs` are the block's secrets and the keys that it refers to.
+    /// Handles a request. `inputs` are the block's secrets and the keys that it refers to.
     fn provide(
         &self,
         request: Request<'_>,
@@ -64,13 +64,13 @@ pub(super) trait Provider: Send + Sync {
 pub(crate) enum Trust {
     /// A third-party component without grants.
     None,
-    /// Part of the program, or granted `secrets`.
+    /// Built in, bundled, or granted `secrets`.
     DecryptionKeys,
     /// Granted `choose_keys`.
     AllKeys,
 }
 
-/// A provider's answer.
+/// A provider's response.
 pub(super) struct Response {
     pub(super) key: ProvidedKey,
     /// The metadata to store, if the provider keeps any.

@@ -12,7 +12,7 @@ use keyhost_secrets::sha256::Digest;
 
 use super::cache::Cache;
 use super::chain::Node;
-use super::component::Accepted;
+use super::component::CheckedBlocks;
 use super::derived::DerivedKeys;
 use super::disclosure::Disclosed;
 use super::native::NativeProvider;
@@ -27,7 +27,7 @@ use crate::error::Result;
 use crate::loaded::{Components, Loaded};
 use crate::recovery::RecoveryIdentity;
 
-/// The key providers of one configuration, for any number of threads.
+/// The key providers of one configuration. Threads can share them.
 pub struct KeyProviders<'a> {
     pub(crate) config: &'a Config,
     pub(crate) components: Components<'a>,
@@ -37,7 +37,7 @@ pub struct KeyProviders<'a> {
     pub(super) teams: Cache<Address, Arc<Team>>,
     pub(crate) unlocked: Unlocked,
     pub(super) allows_retired: bool,
-    pub(super) accepted: Arc<Accepted>,
+    pub(super) checked_blocks: Arc<CheckedBlocks>,
     /// Responses to requests for stored keys, by fingerprint.
     responses: Cache<Digest, Arc<Response>>,
     pub(super) session_keys: Cache<Address, Output>,
@@ -47,9 +47,9 @@ pub struct KeyProviders<'a> {
     pub(super) recovery_identity: Option<RecoveryIdentity>,
     pub(crate) remote: Option<Arc<dyn RemoteKeys>>,
     pub(super) callbacks: Arc<dyn Callbacks>,
-    /// By variable, whether its secret matches its source.
+    /// For each variable, whether its secret matches its source.
     pub(super) confirmations: Mutex<BTreeMap<String, std::result::Result<(), ConfigError>>>,
-    /// The subjects of the warnings so far.
+    /// Identifies the warnings that were already shown, so that none repeats.
     pub(super) warned: Mutex<BTreeSet<String>>,
 }
 
@@ -65,7 +65,7 @@ impl<'a> KeyProviders<'a> {
             teams: Cache::default(),
             unlocked: Unlocked::default(),
             allows_retired: false,
-            accepted: Arc::default(),
+            checked_blocks: Arc::default(),
             responses: Cache::default(),
             session_keys: Cache::default(),
             disclosed: Arc::default(),
@@ -117,8 +117,8 @@ impl<'a> KeyProviders<'a> {
         Self { callbacks, ..self }
     }
 
-    /// Shares the unlocked team keys. It also applies the rule of one iteration count per salt to
-    /// both, since they may have the same passphrase.
+    /// Shares the unlocked team keys and the record of PBKDF2 salts with `other`. Both may use the
+    /// same passphrase, so the rule of one iteration count per salt must span them.
     pub(crate) fn sharing_with(self, other: &KeyProviders<'_>) -> Self {
         Self {
             disclosed: Arc::clone(&other.disclosed),
@@ -149,13 +149,13 @@ impl<'a> KeyProviders<'a> {
             .is_some_and(|remote| remote.is_available())
     }
 
-    /// The component of a block, loaded.
+    /// Loads the component of a block.
     pub(crate) fn load(&self, address: &Address) -> Result<Arc<Loaded>> {
         let configured = self.config.component(address)?;
         self.components.load(configured, address.plugin())
     }
 
-    /// Asks a provider for a stored key, unless it has answered the same request before.
+    /// Requests a stored key from a provider, unless the response is cached.
     pub(super) fn cached_response(
         &self,
         node: &Node<'_>,

@@ -1,4 +1,4 @@
-//! Keys from another process, which has the secrets.
+//! Requests keys from the agent, a separate process that holds the secrets.
 
 use keyhost_config::reference::Address;
 

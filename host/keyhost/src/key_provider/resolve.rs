@@ -1,4 +1,4 @@
-//! From the blocks of a configuration to a chain of providers.
+//! Resolves the blocks of a configuration into a chain of providers.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use super::team::TeamProvider;
 use crate::error::{Error, Result};
 use crate::loaded::Loaded;
 
-/// What implements the type of a block.
+/// The implementation of a block's type.
 pub(crate) enum Implementation {
     Native(ProviderType),
     Component(Arc<Loaded>),
@@ -37,7 +37,7 @@ impl KeyProviders<'_> {
         if !loaded.component.is_kms() {
             return Ok(Implementation::Component(loaded));
         }
-        // The host does all the secret work of a KMS component, so it counts as native.
+        // The host handles all secrets for a KMS component, so the provider counts as native.
         let component = KmsComponent::new(&loaded.component, &loaded.descriptor);
         let component = component.map_err(|error| kms::provider::block_error(address, error))?;
         let grants = &self.config.component(address)?.kms_grants;
@@ -87,7 +87,7 @@ impl KeyProviders<'_> {
                         self.native(address, &metadata_key, inner)
                     })?,
                 };
-                // Its secrets are credentials, and do not enter the key.
+                // A native provider's secrets are credentials, not inputs of the key.
                 (provider, native.descriptor, Decoded::default())
             }
             Implementation::Component(loaded) => {
@@ -99,7 +99,7 @@ impl KeyProviders<'_> {
                     loaded,
                     is_bundled: self.config.component(address)?.official.is_some(),
                     attributes: decoded.attributes.clone(),
-                    accepted: Arc::clone(&self.accepted),
+                    checked_blocks: Arc::clone(&self.checked_blocks),
                 });
                 (provider as Arc<dyn Provider>, descriptor, decoded)
             }

@@ -1,4 +1,4 @@
-//! The rule against lockouts: a new key is recovered from its metadata before it is used.
+//! Prevents lockouts by recovering each new key from its metadata before it is used.
 
 use std::sync::{Arc, Mutex};
 
@@ -42,7 +42,8 @@ impl KeyProviders<'_> {
         let denied = Mutex::new(None);
         let stored = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
             let provide = || node.provider.provide(request, inputs, keyring);
-            // A response that rests on an assumed input must not be cached.
+            // After a denial or a mirrored literal key, inputs are assumed rather than recovered,
+            // so the response must not be cached.
             let response =
                 match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
                     true => provide().map(Arc::new),
@@ -87,7 +88,8 @@ impl KeyProviders<'_> {
     }
 }
 
-/// Makes every literal key pair decrypt with its encryption key, and reports one that did not.
+/// Sets the decryption key of every literal key pair to its encryption key. Returns
+/// [`Recovery::OneWay`] if that changed a pair.
 fn mirror_literal_keys(chain: &mut Chain<'_>) -> Option<Recovery> {
     let mut outcome = None;
     for node in chain.levels.iter_mut().flatten() {

@@ -1,4 +1,4 @@
-//! Secret attributes: the host reads them, since components see none.
+//! Reads secret attributes into the keyring. Components receive only handles to them.
 
 use keyhost_policy::descriptor::{AttributeType, Descriptor};
 use keyhost_secrets::crypto::encoding;
@@ -10,20 +10,20 @@ use super::weakness::MINIMUM_LENGTH;
 /// The longest key, in bytes.
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 
-/// Reads the secrets of a block; `shown` is what people see an attribute called. The
-/// error is an attribute and what is wrong with it, without any of it.
+/// Reads the secrets of a block. `describe` returns an attribute's name for messages. An error
+/// holds the attribute's name and the problem, but no part of the value.
 pub(crate) fn read_all(
     keyring: &mut Keyring,
     descriptor: &Descriptor,
     secrets: &[(String, Secret)],
-    shown: impl Fn(&str) -> String,
+    describe: impl Fn(&str) -> String,
 ) -> Result<Vec<(String, RingKey)>, (String, String)> {
     let mut keys = Vec::new();
     for (name, text) in secrets {
         let Some(attribute) = descriptor.attribute(name) else {
             continue;
         };
-        let key = read(keyring, attribute.kind, text, shown(name));
+        let key = read(keyring, attribute.kind, text, describe(name));
         keys.push((
             name.clone(),
             key.map_err(|problem| (name.clone(), problem))?,

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The secrets behind a key, each identified by its entry in the keyring.
+/// The secrets that a key depends on, each identified by its entry in the keyring.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sources {
-    /// Every secret that enters the computation.
+    /// Every secret that the computation uses.
     used: Arc<BTreeSet<usize>>,
-    /// Those that cannot have cancelled out.
+    /// The secrets that cannot have cancelled out.
     effective: Arc<BTreeSet<usize>>,
 }
 
@@ -21,7 +21,7 @@ impl Sources {
 
     /// The sources of the XOR of two keys.
     pub(super) fn xor(&self, other: &Self) -> Self {
-        // A lone secret can only cancel to all zeros, which the computation refuses.
+        // Keys from one and the same secret can only cancel to all zeros, which is refused later.
         if self.used.len() == 1 && self.used == other.used {
             return self.clone();
         }
@@ -33,7 +33,7 @@ impl Sources {
         }
     }
 
-    /// Whether a secret enters both keys.
+    /// Whether both keys use a common secret.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
         !self.used.is_disjoint(&other.used)
     }

@@ -29,11 +29,11 @@ impl KeyProviders<'_> {
         {
             return Ok(key);
         }
-        self.own_stored_key(address, stored)
+        self.local_stored_key(address, stored)
     }
 
-    /// The key from the provider itself, whatever agent or recovery identity there is.
-    pub(super) fn own_stored_key(
+    /// Requests the key from the provider itself, bypassing any agent or recovery identity.
+    pub(super) fn local_stored_key(
         &self,
         address: &Address,
         stored: &StoredMetadata,
@@ -54,7 +54,7 @@ impl KeyProviders<'_> {
             return Ok(key);
         }
         let chain = self.chain(address)?;
-        if let Some(forgeable) = chain.with_public_keys() {
+        if let Some(forgeable) = chain.forgeable_provider() {
             return Err(Error::PublicKeys(forgeable.clone()));
         }
         self.share(
@@ -92,7 +92,7 @@ impl KeyProviders<'_> {
 
     /// Whether public data suffices to forge data for a provider.
     pub(crate) fn is_forgeable(&self, address: &Address) -> Result<bool> {
-        Ok(self.chain(address)?.with_public_keys().is_some())
+        Ok(self.chain(address)?.forgeable_provider().is_some())
     }
 
     fn shared_provider_key(
@@ -127,10 +127,10 @@ impl KeyProviders<'_> {
     }
 
     fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
-        let admitted = self
+        let recorded = self
             .disclosed
-            .admit(&evaluation.keyring.derivations(evaluation.key()));
-        admitted.map_err(|cause| refused(address, cause))?;
+            .record(&evaluation.keyring.derivations(evaluation.key()));
+        recorded.map_err(|cause| refused(address, cause))?;
         self.finish(evaluation)
     }
 

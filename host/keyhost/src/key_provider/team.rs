@@ -80,7 +80,7 @@ impl TeamBlock {
     }
 }
 
-/// A block with its key file, which is authenticated only once it is unlocked.
+/// A block and its key file. The file is not authenticated until it is unlocked.
 pub(crate) struct Team {
     pub(crate) block: TeamBlock,
     pub(crate) file: KeyFile,
@@ -89,12 +89,12 @@ pub(crate) struct Team {
 
 impl Team {
     fn secrets(&self, providers: &KeyProviders<'_>) -> Result<Arc<Secrets>> {
-        let mut known = lock(&self.secrets);
-        if let Some(secrets) = &*known {
+        let mut cached = lock(&self.secrets);
+        if let Some(secrets) = &*cached {
             return Ok(Arc::clone(secrets));
         }
         let secrets = providers.unlock(&self.block, &self.file, Effort::Any)?;
-        Ok(Arc::clone(known.insert(Arc::new(secrets))))
+        Ok(Arc::clone(cached.insert(Arc::new(secrets))))
     }
 }
 
@@ -120,7 +120,7 @@ impl KeyProviders<'_> {
         self.team_of_method(self.config.target(target).ok()?.methods.first()?)
     }
 
-    /// Whether a provider can only be a member of a team key, so that most users never need it.
+    /// Whether a provider is used at most as a member of a team key, so most users never need it.
     #[doc(hidden)]
     pub fn is_only_member(&self, address: &Address) -> bool {
         let mut blocks = self.config.addresses(address.plugin());

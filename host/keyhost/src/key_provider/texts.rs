@@ -1,4 +1,4 @@
-//! Secret texts, made of the ring's keys.
+//! Computes a component's secret output strings from the keys in its keyring.
 
 use keyhost_sandbox::derivation::{Key, Made, Text, TextStep};
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
@@ -9,47 +9,48 @@ use super::derived::DerivedKeys;
 use super::keyring::{Keyring, RingKey};
 use super::weakness::KeyError;
 
-/// The secret texts of one call. Each is made when it is used.
+/// The secret strings of one call. Each is computed on demand.
 pub(crate) struct Texts {
     keyring: Keyring,
     /// The secrets of the block, by attribute.
-    given: Vec<(String, RingKey)>,
+    inputs: Vec<(String, RingKey)>,
     /// The key of each step.
     keys: Vec<RingKey>,
     made: Made,
     /// The type of the block, which separates subkeys.
     kind: String,
-    /// Whether any key is good enough.
+    /// Whether the component has the `choose_keys` grant, which allows weak keys.
     chooses_keys: bool,
 }
 
 impl Texts {
-    /// What a component had made of the keys that it was given.
+    /// Adds the steps that a component recorded in `made` to the keyring that holds its `inputs`.
     pub(crate) fn new(
         mut keyring: Keyring,
-        given: Vec<(String, RingKey)>,
+        inputs: Vec<(String, RingKey)>,
         made: Made,
         kind: &str,
         chooses_keys: bool,
     ) -> Self {
-        let keys: Vec<_> = given.iter().map(|(_, key)| *key).collect();
+        let keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
         Self {
             keys: keyring.add_recipe(&(&made).into(), &keys),
             keyring,
-            given,
+            inputs,
             made,
             kind: kind.to_owned(),
             chooses_keys,
         }
     }
 
-    /// Makes a text.
+    /// Computes one secret string.
     pub(crate) fn compute(&self, text: Text) -> Result<Secret, KeyError> {
-        let spell = |bytes: Vec<u8>, encoding: Encoding| encode(&Secret::new(bytes), encoding);
+        let encode_bytes =
+            |bytes: Vec<u8>, encoding: Encoding| encode(&Secret::new(bytes), encoding);
         Ok(match &self.made.texts[text.index()] {
             TextStep::Concealed(number) => self.made.concealed[*number].clone(),
             TextStep::Random { length, encoding } => {
-                spell(random::bytes(*length as usize)?, *encoding)
+                encode_bytes(random::bytes(*length as usize)?, *encoding)
             }
             TextStep::Hmac {
                 key,
@@ -62,7 +63,7 @@ impl Texts {
                 if found < needed {
                     return Err(KeyError::Hmac { needed, found });
                 }
-                spell(mac::hmac(&key, message, *hash)?, *encoding)
+                encode_bytes(mac::hmac(&key, message, *hash)?, *encoding)
             }
             TextStep::Hkdf {
                 key,
@@ -79,11 +80,11 @@ impl Texts {
         })
     }
 
-    /// A key that may encrypt new data.
+    /// Computes a key. Without `choose_keys`, it must be strong and depend on every input.
     fn key(&self, key: Key) -> Result<Secret, KeyError> {
         let key = self.keys[key.index()];
         let weakness = self.keyring.weakness(key);
-        match weakness.or_else(|| self.keyring.left_out(key, &self.given)) {
+        match weakness.or_else(|| self.keyring.missing_input_weakness(key, &self.inputs)) {
             Some(weakness) if !self.chooses_keys => Err(KeyError::Weak(weakness)),
             _ => self.keyring.compute_key(key, &DerivedKeys::default()),
         }
@@ -98,12 +99,12 @@ mod tests {
     use super::{KeyError, Keyring, Texts};
     use crate::key_provider::weakness::Weakness;
 
-    /// What is made of one of them alone may be made of what is public.
+    /// Otherwise a component could use only an input whose value is public.
     #[test]
-    fn a_secret_text_depends_on_every_secret_of_its_block() {
+    fn a_secret_string_depends_on_every_secret_of_its_block() {
         let mut keyring = Keyring::default();
         let key = |byte| Secret::new(vec![byte; 32]);
-        let given = [
+        let inputs = [
             (
                 "one".to_owned(),
                 keyring.add_key(key(1), "`one`".to_owned()),
@@ -116,9 +117,9 @@ mod tests {
         let mut made = Made::default();
         let [one, other] = [0, 1].map(|number| made.add(Step::Given(number)));
         let both = made.add(Step::Xor(one, other));
-        let texts = Texts::new(keyring, given.to_vec(), made, "session", false);
-        let left_out = KeyError::Weak(Weakness::Without("other".to_owned()));
-        assert_eq!(texts.key(one), Err(left_out));
+        let texts = Texts::new(keyring, inputs.to_vec(), made, "session", false);
+        let missing = KeyError::Weak(Weakness::Without("other".to_owned()));
+        assert_eq!(texts.key(one), Err(missing));
         assert_eq!(texts.key(both).map(|key| key.len()), Ok(32));
     }
 }

@@ -1,4 +1,4 @@
-//! Recognizes the last confirmed secret by 16 bits in the cache.
+//! Recognizes the last confirmed secret by a 16-bit check value, stored in the cache.
 //!
 //! The bits come from a key of the configured provider, so testing a guess against them costs as
 //! much as testing it against a state.
@@ -80,7 +80,7 @@ impl KeyProviders<'_> {
     }
 }
 
-/// Depends on the key alone, so that a process that is given the key learns nothing from it.
+/// Depends only on the key, so a process that already has the key learns nothing from it.
 fn check(key: &Secret) -> [u8; 2] {
     let input = Zeroizing::new([b"keyhost verifier".as_slice(), key.expose()].concat());
     let [first, second, ..] = *Digest::of(&input).as_bytes();

@@ -1,5 +1,5 @@
-//! What OpenTofu's external key provider and method protocols share: a program reads a request
-//! on standard input, and writes a header line and a JSON body to standard output.
+//! The common part of OpenTofu's external key provider and method protocols: a program reads a
+//! request on standard input, and writes a header line and a JSON body to standard output.
 
 use std::io::BufRead;
 use std::process::{Command, ExitStatus, Stdio};
@@ -23,7 +23,7 @@ const MAXIMUM_HEADER_LENGTH: usize = 4 << 10;
 pub(crate) struct Protocol<T> {
     pub(crate) name: &'static str,
     pub(crate) magic: &'static str,
-    /// Its errors are constant, because the body holds secrets.
+    /// Returns only static error messages, because the body holds secrets.
     pub(crate) parse_body: fn(&[u8]) -> Result<T, &'static str>,
 }
 
@@ -126,7 +126,7 @@ impl<T> Protocol<T> {
     }
 }
 
-/// Appends, and wipes what is left behind when the buffer moves.
+/// Appends `bytes`, and wipes the old allocation if the buffer has to grow.
 fn append(buffer: &mut Zeroizing<Vec<u8>>, bytes: &[u8]) {
     let length = buffer.len() + bytes.len();
     if length > buffer.capacity() {

@@ -4,32 +4,32 @@ use keyhost_policy::limits::with_commas;
 use keyhost_secrets::crypto::kdf::Algorithm;
 use keyhost_secrets::shown_text;
 
-use super::{Keyring, Made, RingKey};
+use super::{Keyring, Origin, RingKey};
 
-/// A component can nest operations without end, so descriptions are cut off.
-const MAXIMUM_EXPLAINED: u32 = 200;
+/// The maximum number of entries in a description, since a component can nest operations deeply.
+const MAXIMUM_ENTRIES: u32 = 200;
 
 impl Keyring {
-    /// How a key is made, for people.
+    /// Describes a key's derivation for the user.
     pub(crate) fn explain(&self, key: RingKey) -> String {
-        self.explain_entry(key.0, &mut { MAXIMUM_EXPLAINED })
+        self.explain_entry(key.0, &mut { MAXIMUM_ENTRIES })
     }
 
-    fn explain_entry(&self, entry: usize, left: &mut u32) -> String {
-        let Some(less) = left.checked_sub(1) else {
+    fn explain_entry(&self, entry: usize, budget: &mut u32) -> String {
+        let Some(remaining) = budget.checked_sub(1) else {
             return "…".to_owned();
         };
-        *left = less;
-        match &self.entries[entry].made {
-            Made::Given(_, name) | Made::Passphrase(_, name) => name.clone(),
-            Made::Concealed(_) => "bytes that the component chose".to_owned(),
-            Made::Xor(a, b) => format!(
+        *budget = remaining;
+        match &self.entries[entry].origin {
+            Origin::Given(_, name) | Origin::Passphrase(_, name) => name.clone(),
+            Origin::Concealed(_) => "bytes that the component chose".to_owned(),
+            Origin::Xor(a, b) => format!(
                 "the XOR of {} and {}",
-                self.explain_entry(*a, left),
-                self.explain_entry(*b, left)
+                self.explain_entry(*a, budget),
+                self.explain_entry(*b, budget)
             ),
-            Made::Derived(input, kdf) => {
-                let input = self.explain_entry(*input, left);
+            Origin::Derived(input, kdf) => {
+                let input = self.explain_entry(*input, budget);
                 format!("{}, of {input}", describe(&kdf.algorithm))
             }
         }

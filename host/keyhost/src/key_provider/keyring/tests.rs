@@ -25,8 +25,8 @@ impl Keyring {
     }
 }
 
-/// What a component has made of one key that it was given, and of itself.
-fn made(given: impl FnOnce(&mut Keyring) -> RingKey, steps: Vec<Step>) -> (Keyring, RingKey) {
+/// Runs `steps` on one input and one concealed secret, and returns the key of the last step.
+fn run_steps(given: impl FnOnce(&mut Keyring) -> RingKey, steps: Vec<Step>) -> (Keyring, RingKey) {
     let mut keyring = Keyring::default();
     let given = [given(&mut keyring)];
     let concealed = [Secret::new(vec![7; 32])];
@@ -43,7 +43,7 @@ fn passphrase(keyring: &mut Keyring) -> RingKey {
     keyring.add_passphrase(Secret::new(vec![b'p'; 16]), "`passphrase`".to_owned())
 }
 
-/// The first steps: what was given, and a derivation of it that may encrypt.
+/// Steps that derive a strong key from the input, with `change` applied to the parameters.
 fn derivation(change: impl FnOnce(&mut Pbkdf2)) -> Vec<Step> {
     let mut steps = Made::default();
     let password = steps.add(Step::Given(0));
@@ -60,7 +60,7 @@ fn derivation(change: impl FnOnce(&mut Pbkdf2)) -> Vec<Step> {
     steps.steps
 }
 
-/// The exclusive or of the last key with another one.
+/// Appends `with`, and the XOR of its key with the previous one.
 fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
     let mut all = Made::default();
     let mut last = None;
@@ -72,9 +72,10 @@ fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
     all.steps
 }
 
-/// Each row of the table "Which key may encrypt", from both sides of its bounds.
+/// The PBKDF2 and XOR rules of "Keys that may encrypt" in `docs/threat-model.md`, on both sides of
+/// each bound.
 #[test]
-fn which_key_may_encrypt() {
+fn only_strong_keys_may_encrypt() {
     let given = || vec![Step::Given(0)];
     type Given = Box<dyn FnOnce(&mut Keyring) -> RingKey>;
     let cases: Vec<(&str, Given, Vec<Step>, Option<Weakness>)> = vec![
@@ -122,7 +123,7 @@ fn which_key_may_encrypt() {
             Some(Weakness::Length(15)),
         ),
         (
-            "a salt of the component's",
+            "a salt that the component chose",
             Box::new(passphrase),
             derivation(|derivation| derivation.salt_is_random = false),
             Some(Weakness::Salt),
@@ -136,45 +137,45 @@ fn which_key_may_encrypt() {
             Some(Weakness::Salt),
         ),
         (
-            "bytes of the component's",
+            "concealed bytes",
             Box::new(key(32)),
             vec![Step::Concealed(0)],
             Some(Weakness::Concealed),
         ),
         (
-            "a derivation combined with what it is derived from",
+            "a derivation combined with its own input",
             Box::new(key(16)),
             xored(derivation(|_| {}), Step::Given(0)),
             Some(Weakness::Twice),
         ),
         (
-            "a derivation combined with bytes of the component's",
+            "a derivation combined with concealed bytes",
             Box::new(key(16)),
             xored(derivation(|_| {}), Step::Concealed(0)),
             Some(Weakness::Concealed),
         ),
     ];
     for (name, given, steps, expected) in cases {
-        let (mut keyring, key) = made(given, steps);
+        let (mut keyring, key) = run_steps(given, steps);
         assert_eq!(keyring.weakness(key), expected, "{name}");
-        // A chain hands it on, and a grant ends it.
+        // A weakness propagates along a chain, and the `choose_keys` grant clears it.
         let mut next = keyring.clone();
         let further = next.add_steps(&derivation(|_| {}), &[key], &[]);
-        let handed_on = expected.filter(|weakness| *weakness != Weakness::Passphrase);
-        assert_eq!(next.weakness(further[1]), handed_on, "{name}, in a chain");
+        let inherited = expected.filter(|weakness| *weakness != Weakness::Passphrase);
+        assert_eq!(next.weakness(further[1]), inherited, "{name}, in a chain");
         let allowed = keyring.allow(key);
         assert_eq!(keyring.weakness(allowed), None, "{name}, allowed");
     }
 }
 
-/// Who cancels a secret out, or leaves it out, could encrypt with what is none.
+/// A component that cancels or omits a secret could encrypt with a public value.
 #[test]
 fn a_key_that_encrypts_depends_on_every_secret() {
     let mut keyring = Keyring::default();
     let key = |byte, length| Secret::new([vec![byte; 16], vec![0; length]].concat());
     let one = keyring.add_key(key(1, 0), "`one`".to_owned());
     let other = keyring.add_key(key(2, 0), "`other`".to_owned());
-    // HMAC takes it for the first.
+    // HMAC pads keys with zeros, so this key is equivalent to the first.
     let padded = keyring.add_key(key(1, 8), "`padded`".to_owned());
     let given = [one, other, padded];
     let mut steps = Made::default();
@@ -190,62 +191,62 @@ fn a_key_that_encrypts_depends_on_every_secret() {
         (twice, Some(Weakness::Twice)),
         (padded, Some(Weakness::Twice)),
     ] {
-        let key = keyring.demand(keys[key.index()], &given);
+        let key = keyring.require_all_inputs(keys[key.index()], &given);
         assert_eq!(keyring.weakness(key), expected);
     }
 }
 
-/// A derivation ends that a key is a passphrase, and nothing else.
+/// A derivation clears only `Weakness::Passphrase`.
 #[test]
-fn what_a_passphrase_leaves_out_is_left_out_of_what_is_derived_of_it() {
+fn a_missing_input_stays_a_weakness_after_a_passphrase_is_stretched() {
     let mut keyring = Keyring::default();
     let public = keyring.add_passphrase(Secret::new(vec![b'p'; 16]), "`public`".to_owned());
     let secret = keyring.add_key(Secret::new(vec![1; 32]), "`secret`".to_owned());
     let given = [("public".to_owned(), public), ("secret".to_owned(), secret)];
-    let answer = keyring.demand(public, &given);
-    let next = keyring.add_steps(&derivation(|_| {}), &[answer], &[]);
-    let left_out = Weakness::Without("secret".to_owned());
-    assert_eq!(keyring.weakness(next[1]), Some(left_out));
+    let returned = keyring.require_all_inputs(public, &given);
+    let next = keyring.add_steps(&derivation(|_| {}), &[returned], &[]);
+    let missing = Weakness::Without("secret".to_owned());
+    assert_eq!(keyring.weakness(next[1]), Some(missing));
 }
 
-/// Whatever else is wrong with it.
+/// The low cost is reported even if the key has other weaknesses.
 #[test]
-fn few_iterations_are_found_within_a_key() {
+fn a_low_iteration_count_is_found_in_a_nested_derivation() {
     let cheap = derivation(|derivation| {
         derivation.iterations = 1;
         derivation.salt = vec![2];
     });
-    let (keyring, last) = made(passphrase, xored(cheap, Step::Concealed(0)));
+    let (keyring, last) = run_steps(passphrase, xored(cheap, Step::Concealed(0)));
     assert_eq!(
         check_cost(&keyring.derivations(last)),
         Err(MetadataError::Cheap(1))
     );
-    let (keyring, last) = made(key(16), vec![Step::Given(0)]);
+    let (keyring, last) = run_steps(key(16), vec![Step::Given(0)]);
     assert_eq!(check_cost(&keyring.derivations(last)), Ok(()));
 }
 
 #[test]
-fn what_cannot_be_computed_is_named() {
+fn a_key_that_cannot_be_computed_reports_the_cause() {
     let derived = DerivedKeys::default();
     for (name, keyring, expected) in [
         (
             "equal keys",
-            made(key(16), xored(vec![Step::Given(0)], Step::Given(0))),
+            run_steps(key(16), xored(vec![Step::Given(0)], Step::Given(0))),
             KeyError::Zeros,
         ),
         (
             "keys of two lengths",
-            made(key(16), xored(vec![Step::Given(0)], Step::Concealed(0))),
+            run_steps(key(16), xored(vec![Step::Given(0)], Step::Concealed(0))),
             KeyError::Lengths(16, 32),
         ),
         (
             "a passphrase",
-            made(passphrase, vec![Step::Given(0)]),
+            run_steps(passphrase, vec![Step::Given(0)]),
             KeyError::Passphrase,
         ),
         (
             "a derivation of 15 bytes",
-            made(key(15), derivation(|_| {})),
+            run_steps(key(15), derivation(|_| {})),
             KeyError::Password(15),
         ),
     ] {
@@ -255,14 +256,14 @@ fn what_cannot_be_computed_is_named() {
     }
 }
 
-/// `hashlib.pbkdf2_hmac` and the exclusive or of Python.
+/// The expected key was computed in Python, with `hashlib.pbkdf2_hmac` and XOR.
 #[test]
-fn computes_what_the_steps_say() {
+fn a_recipe_yields_the_expected_key_and_description() {
     let steps = xored(
         derivation(|derivation| derivation.iterations = 1000),
         Step::Given(0),
     );
-    let (keyring, last) = made(key(16), steps);
+    let (keyring, last) = run_steps(key(16), steps);
     let key = keyring.compute_key(last, &DerivedKeys::default());
     let key = key.expect("a key");
     assert_eq!(
@@ -275,7 +276,7 @@ fn computes_what_the_steps_say() {
     );
 }
 
-/// Steps without end neither grow in what is said of them nor exhaust the stack.
+/// A long recipe neither produces a long description nor overflows the stack.
 #[test]
 fn many_steps_are_bounded() {
     let mut steps = Made::default();
@@ -283,7 +284,7 @@ fn many_steps_are_bounded() {
     for _ in 0..30_000 {
         last = steps.add(Step::Xor(last, last));
     }
-    let (keyring, key) = made(key(16), steps.steps);
+    let (keyring, key) = run_steps(key(16), steps.steps);
     assert!(keyring.explain(key).len() < 10_000);
     let computed = keyring.compute_key(key, &DerivedKeys::default());
     assert_eq!(computed, Err(KeyError::Zeros));

@@ -1,4 +1,4 @@
-//! The blocks that use a KMS component, each with the requests that it describes for them.
+//! Finds the blocks that use a KMS component, and the requests that it describes for each.
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -31,12 +31,12 @@ pub(super) fn configure(
 }
 
 /// The attributes that a block sets, and whether each is a constant.
-pub(super) struct Written {
+pub(super) struct BlockAttributes {
     pub(super) address: Address,
     attributes: Vec<(String, bool)>,
 }
 
-impl Written {
+impl BlockAttributes {
     pub(super) fn of(config: &Config, address: &Address) -> Self {
         Self {
             address: address.clone(),

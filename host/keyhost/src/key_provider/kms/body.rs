@@ -1,5 +1,5 @@
-//! Request bodies. Those with a secret are joined in one allocation, so that no copy is left
-//! unwiped.
+//! Builds request bodies. A body with a secret is assembled in one allocation, so that no unwiped
+//! copy remains.
 
 use keyhost_policy::kms::Service;
 use keyhost_secrets::secret::Secret;

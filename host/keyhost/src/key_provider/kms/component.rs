@@ -13,12 +13,12 @@ use super::response::MAX_KEY;
 use super::scheme::Scheme;
 use super::{attributes, description};
 
-/// A component of the KMS world whose declarations are valid.
+/// A KMS component whose declarations have been validated.
 #[derive(Clone)]
 pub struct KmsComponent {
     component: Component,
     pub(super) declared: Descriptor,
-    /// At least one.
+    /// The declared authentication schemes. Never empty.
     pub(super) schemes: Vec<Scheme>,
     is_bundled: bool,
 }
@@ -132,8 +132,8 @@ impl KmsComponent {
 
 fn check_attributes(declared: &Descriptor, interface: Interface) -> Result<(), Error> {
     let mut reserved = attributes::of(&Scheme::all(interface));
-    // The first interface predates `login`, so a component may have its own.
-    reserved.retain(|attribute| interface == Interface::Second || attribute.name != "login");
+    // The v1 interface predates `login`, so a v1 component may declare that attribute itself.
+    reserved.retain(|attribute| interface == Interface::V2 || attribute.name != "login");
     if let Some(attribute) = reserved
         .iter()
         .find_map(|reserved| declared.attribute(&reserved.name))

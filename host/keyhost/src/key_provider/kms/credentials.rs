@@ -32,7 +32,7 @@ pub(super) enum Credentials {
     Signer(Signer),
 }
 
-/// Obtains tokens that expire.
+/// A source of tokens that expire.
 pub(super) enum Source {
     Command(Vec<String>, PathBuf),
     Login(Box<Login>),
@@ -40,8 +40,8 @@ pub(super) enum Source {
 
 pub(super) struct Token {
     pub(super) value: Secret,
-    /// When to get a new one, if the service said how long it lasts. The wall clock also advances
-    /// while the machine sleeps.
+    /// When to renew the token, if the service reported its lifetime. This uses the wall clock,
+    /// which keeps advancing while the machine sleeps.
     pub(super) renew_at: Option<SystemTime>,
 }
 
@@ -157,7 +157,7 @@ impl Credentials {
     }
 }
 
-/// Equal logins share one token in a process, because a credential may be valid only once.
+/// Identical logins share one token per process, because a credential may be single-use.
 fn login_cache(settings: &Settings) -> TokenCache {
     static CACHES: Mutex<BTreeMap<String, TokenCache>> = Mutex::new(BTreeMap::new());
     let login = &settings.attributes["login"];
@@ -200,7 +200,7 @@ impl Basic {
         Secret::new([b"Basic ", encode(&pair, Encoding::Base64).expose()].concat())
     }
 
-    /// What a response must not repeat.
+    /// The secrets that a response must not echo.
     pub(super) fn secrets(&self) -> [Secret; 2] {
         let encoded = Secret::from(&self.header().expose()["Basic ".len()..]);
         [self.password.clone(), encoded]

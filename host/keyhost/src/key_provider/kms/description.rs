@@ -1,6 +1,6 @@
 //! Validates the service that a component describes.
 //!
-//! Every name that decides where the data key goes comes from a list here. With a free name, a
+//! Every name that decides where the data key goes must be on an allowlist here. Otherwise a
 //! component could put the key into a field that the service logs.
 
 use keyhost_policy::kms::Service;
@@ -26,8 +26,8 @@ const KEY_FIELDS: [(&str, &str); 9] = [
     ("plaintext", "result"),
 ];
 
-/// How many of [`KEY_FIELDS`] the first interface has. It may use the others as ordinary names.
-const FIRST_KEY_FIELDS: usize = 3;
+/// How many of [`KEY_FIELDS`] the v1 interface supports. It treats the rest as ordinary names.
+const V1_KEY_FIELD_COUNT: usize = 3;
 
 /// The objects that enclose the wrap and the unwrap request.
 const REQUEST_OBJECTS: [(&str, &str); 2] = [("Key", "Key"), ("encryptRequest", "decryptRequest")];
@@ -55,8 +55,8 @@ pub(super) fn check(
     attributes: &Map<String, Value>,
 ) -> Result<(Endpoints, Encoding), Error> {
     let key_fields = match interface {
-        Interface::First => &KEY_FIELDS[..FIRST_KEY_FIELDS],
-        Interface::Second => &KEY_FIELDS,
+        Interface::V1 => &KEY_FIELDS[..V1_KEY_FIELD_COUNT],
+        Interface::V2 => &KEY_FIELDS,
     };
     let encoding = check_key_field(service, key_fields)?;
     check_objects(service)?;
@@ -64,7 +64,7 @@ pub(super) fn check(
     let endpoints = Endpoints::new(&service.wrap_url, &service.unwrap_url)?;
     check_fields(service, &endpoints, key_fields)?;
     fixed::check_version(service, &endpoints, attributes)?;
-    if interface == Interface::Second {
+    if interface == Interface::V2 {
         fixed::check_description(service, &endpoints)?;
     }
     signer::check_requests(service, &endpoints)?;
@@ -90,7 +90,7 @@ fn check_key_field(service: &Service, known: &[(&str, &str)]) -> Result<Encoding
 }
 
 fn check_objects(service: &Service) -> Result<(), Error> {
-    if let Some(known) = unlisted(
+    if let Some(known) = expected_pairs(
         &service.wrap_object,
         &service.unwrap_object,
         &REQUEST_OBJECTS,
@@ -122,7 +122,7 @@ fn check_headers(service: &Service) -> Result<(), Error> {
             )));
         }
     }
-    match unlisted(
+    match expected_pairs(
         &service.wrap_media_type,
         &service.unwrap_media_type,
         &MEDIA_TYPES,
@@ -167,8 +167,9 @@ fn check_fields(
     Ok(())
 }
 
-/// Lists the known pairs, unless both values are unset or form one of them.
-fn unlisted(
+/// Returns the allowed pairs for an error message, unless both values are unset or form such a
+/// pair.
+fn expected_pairs(
     wrap: &Option<String>,
     unwrap: &Option<String>,
     known: &[(&str, &str)],
@@ -182,7 +183,7 @@ fn unlisted(
     }
 }
 
-/// `a, b or c`
+/// Joins items as `a, b or c`.
 pub(super) fn either(items: impl IntoIterator<Item = String>) -> String {
     let mut items: Vec<_> = items.into_iter().collect();
     let last = items.pop().unwrap_or_default();

@@ -145,7 +145,7 @@ fn opposites(segment: &str) -> impl Iterator<Item = String> {
     pairs.map(move |(_, opposite)| format!("{name}{opposite}"))
 }
 
-/// The usual one of [`opposites`].
+/// The first of [`opposites`], which is the usual one.
 pub(super) fn opposite(segment: &str) -> Option<String> {
     opposites(segment).next()
 }
@@ -173,7 +173,7 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
         [.., "versions", number, _] if number.parse::<u64>().is_ok() => path[index] = number,
         _ => return Err(misplaced()),
     }
-    // A key that is named like a verb must not stand in for the verb.
+    // A key that is named like a verb must not be mistaken for the verb.
     match wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
         true => Err(misplaced()),
         false => Ok(true),
@@ -195,7 +195,7 @@ fn parse_origin(text: &str) -> Result<Url, Error> {
     }
 }
 
-/// Whether a request to `url` is hidden from the network.
+/// Whether a request to `url` is safe from eavesdropping: it uses HTTPS or a loopback address.
 pub(super) fn is_confidential(url: &Url) -> bool {
     let is_loopback = match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
@@ -206,7 +206,7 @@ pub(super) fn is_confidential(url: &Url) -> bool {
     url.scheme() == "https" || url.scheme() == "http" && is_loopback
 }
 
-/// Accepts only URLs that the operator, this parser and the server all read alike.
+/// Accepts only URLs that the operator, this parser and the server all interpret the same way.
 fn parse(text: &str) -> Result<Url, Error> {
     if text.len() > MAX_URL {
         return Err(Rule::Urls.violated(format!("the URL is longer than {MAX_URL} bytes")));

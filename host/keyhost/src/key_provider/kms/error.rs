@@ -23,7 +23,7 @@ pub enum Rule {
     KeyField,
     /// The two URLs differ only in verb and version.
     Urls,
-    /// The wrap URL, whose response the component sees, encrypts.
+    /// The wrap URL must have an encryption verb, because the component sees its response.
     Verbs,
     /// A version stays within its own path segment.
     Version,
@@ -70,7 +70,7 @@ pub enum Error {
     /// The component returned an error or was stopped.
     #[error(transparent)]
     Component(#[from] CallError),
-    /// The host refused what the component described.
+    /// The component or the service violated one of the host's rules.
     #[error("{1} (rule {id})", id = .0.check_id())]
     Violation(Rule, String),
     /// The block is invalid.

@@ -1,4 +1,4 @@
-//! Field names that a server cannot confuse, and what a name reveals about its field.
+//! Rejects field names that a server could confuse, and classifies fields by name.
 
 use std::collections::BTreeSet;
 

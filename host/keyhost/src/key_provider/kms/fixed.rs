@@ -1,4 +1,4 @@
-//! Keeps an unwrap request on the approved key and algorithm, whatever stored metadata says.
+//! Restricts an unwrap request to the approved key and algorithm, regardless of stored metadata.
 
 use std::num::NonZeroU64;
 
@@ -12,7 +12,8 @@ use super::error::{Error, Rule};
 use super::fields::{names_algorithm, names_key, names_version, normalize};
 use super::interface::Interface;
 
-/// A component of the second interface declares which unwrap fields are fixed.
+/// Checks that a v2 component declares the unwrap fields that select the key or algorithm as fixed,
+/// and that they match the wrap request.
 pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
     let wrap = service.wrap_values();
     let in_wrap = |name: &str| {
@@ -30,13 +31,13 @@ pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
         }
     }
     let keys = keys_in_body(service);
-    let is_the_key = |id: &Value| match keys.is_empty() {
+    let is_wrap_key = |id: &Value| match keys.is_empty() {
         true => id.as_str().is_some_and(|id| endpoints.mentions(id)),
         false => keys.contains(id),
     };
     for (name, value) in &service.fixed_unwrap_fields {
         if in_wrap(name).is_some_and(|other| other != value)
-            || names_key(name) && !is_the_key(value)
+            || names_key(name) && !is_wrap_key(value)
         {
             return Err(Rule::FixedFields.violated(format!(
                 "the fixed unwrap field `{name}` does not match the wrap request"
@@ -44,7 +45,7 @@ pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
         }
     }
     if let Some((name, id)) = &service.key_id
-        && !(selects_key(name) && is_the_key(&id.as_str().into()))
+        && !(selects_key(name) && is_wrap_key(&id.as_str().into()))
     {
         return Err(Rule::KeyId.violated(
             "`key_id_field` must be a field that names a key, and `key_id` the key of the wrap request",
@@ -82,7 +83,8 @@ pub(super) fn check_version(
 }
 
 /// The values that stored metadata may repeat: those of the wrap request, or of another grant of
-/// the same block. The first interface cannot fix a field, and neither can fix part of a JWE header.
+/// the same block. This is needed because the v1 interface cannot declare fixed fields, and neither
+/// interface can declare part of a JWE header as fixed.
 #[derive(Clone, Debug)]
 pub(super) struct ApprovedValues {
     fields: Vec<(String, String)>,
@@ -93,13 +95,13 @@ pub(super) struct ApprovedValues {
 impl ApprovedValues {
     pub(super) fn new(service: &Service, interface: Interface) -> Self {
         // The service resolves a version such as `0` or `latest`, so no grant has the stored one.
-        let is_free = |(name, value): &(String, Value)| {
+        let allows_any_version = |(name, value): &(String, Value)| {
             let is_number = value
                 .as_str()
                 .is_some_and(|text| text.parse::<NonZeroU64>().is_ok());
-            names_version(name) && (interface == Interface::Second || !is_number)
+            names_version(name) && (interface == Interface::V2 || !is_number)
         };
-        let versions = service.wrap_values().into_iter().filter(is_free);
+        let versions = service.wrap_values().into_iter().filter(allows_any_version);
         let mut values = Self {
             fields: Vec::new(),
             versions: versions.map(|(name, _)| normalize(&name)).collect(),
@@ -116,7 +118,7 @@ impl ApprovedValues {
         }
     }
 
-    /// The values that an unwrap field may have. Without any, stored metadata controls it.
+    /// The values that an unwrap field may have. If there are none, stored metadata controls it.
     pub(super) fn of(&self, name: &str) -> Vec<&str> {
         let values = |is_match: &dyn Fn(&str) -> bool| {
             let fields = self.fields.iter().filter(|(other, _)| is_match(other));
@@ -128,7 +130,8 @@ impl ApprovedValues {
         }
     }
 
-    /// Refuses other values, and names the key if the component left it out.
+    /// Refuses unapproved values, and adds the field that names the key if the component omitted
+    /// it.
     pub(super) fn enforce(
         &self,
         service: &Service,
@@ -182,7 +185,7 @@ fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Erro
         .collect())
 }
 
-/// For a field that cannot hold a ciphertext.
+/// As [`names_key`], but also matches a bare `key`. Only for fields that cannot hold a ciphertext.
 pub(super) fn selects_key(name: &str) -> bool {
     names_key(name) || normalize(name) == "key"
 }
@@ -209,7 +212,7 @@ mod tests {
         service.wrap_fields = pairs(wrap);
         service.unwrap_field_names = vec!["key_id".to_owned()];
         let mut fields = pairs(stored);
-        let approved = ApprovedValues::new(&service, Interface::First);
+        let approved = ApprovedValues::new(&service, Interface::V1);
         approved
             .enforce(&service, &mut fields)
             .ok()
@@ -237,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_the_service_resolves_is_not_fixed() {
+    fn a_version_alias_allows_any_stored_version() {
         for (wrap, stored, is_accepted) in [
             ("0", "7", true),
             ("latest", "7", true),
@@ -250,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn an_omitted_key_is_named() {
+    fn an_omitted_key_name_is_added() {
         let sent = enforce(&[("key_id", "main")], &[("iv", "any")]);
         assert_eq!(sent, Some(pairs(&[("iv", "any"), ("key_id", "main")])));
     }

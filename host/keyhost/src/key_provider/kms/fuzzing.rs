@@ -8,15 +8,15 @@ use super::interface::{self, Interface};
 pub use super::response::parse_all as response;
 use super::{body, description, login};
 
-/// Reads the two JSON results of a component of the second interface. If the host accepts them,
-/// returns the service and the bodies of both requests.
+/// Parses the two JSON results of a v2 component. If the host accepts them, returns the service and
+/// the bodies of both requests.
 pub fn requests(
     description: &str,
     unwrap: &str,
     key: &Secret,
 ) -> Option<(Service, Secret, String)> {
     let service = Service::from_description(description).ok()?;
-    description::check(&service, Interface::Second, &Default::default()).ok()?;
+    description::check(&service, Interface::V2, &Default::default()).ok()?;
     let request = interface::parse_unwrap(unwrap).ok()?;
     let unwrap = body::unwrap(&service, &request.fields).ok()?;
     let wrap = body::wrap(&service, key);

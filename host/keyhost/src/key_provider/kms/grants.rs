@@ -9,16 +9,16 @@ use keyhost_config::reference::Address;
 use keyhost_policy::kms::Service;
 use serde_json::Value;
 
-use super::block::{self, Written};
+use super::block::{self, BlockAttributes};
 use super::component::KmsComponent;
 use super::fixed::keys_in_body;
 use super::protocol::Protocol;
 
 /// The grants of a component, as one block sees them.
 pub(crate) struct BlockGrants {
-    written: Written,
+    attributes: BlockAttributes,
     all: Vec<Service>,
-    /// The grants that are not another block's.
+    /// The grants that do not belong to another block.
     own: Vec<Service>,
 }
 
@@ -44,23 +44,23 @@ impl BlockGrants {
             }
         }
         Self {
-            written: Written::of(config, address),
+            attributes: BlockAttributes::of(config, address),
             all: all.to_vec(),
             own,
         }
     }
 
-    /// Explains why no grant approves the block's requests.
+    /// Checks that a grant approves the block's requests. The error explains why none does.
     pub(super) fn check(&self, protocol: &Protocol) -> Result<(), String> {
-        let wanted = self.written.grant(protocol);
-        if is_granted(&self.all, &wanted) {
+        let required = self.attributes.grant(protocol);
+        if is_granted(&self.all, &required) {
             return Ok(());
         }
-        let usable = usable(&self.all, &wanted).into_iter();
+        let usable = usable(&self.all, &required).into_iter();
         let closest = usable
-            .map(|grant| grant.differences(&wanted))
+            .map(|grant| grant.differences(&required))
             .min_by_key(Vec::len);
-        let has_own = self.all.iter().any(|grant| grant.block == wanted.block);
+        let has_own = self.all.iter().any(|grant| grant.block == required.block);
         Err(match closest {
             Some(names) => format!("the closest `kms` grant differs in {}", names.join(", ")),
             None if has_own => "the block has no `kms` grant for its current attributes".to_owned(),
@@ -74,7 +74,7 @@ impl BlockGrants {
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
         let (keys, is_variable) = (
             keys_in_body(&protocol.service),
-            self.written.has_variable_key(protocol),
+            self.attributes.has_variable_key(protocol),
         );
         self.own.iter().filter(move |grant| {
             let is_explicit = grant.unwrap_only && grant.block.is_some();
@@ -82,7 +82,7 @@ impl BlockGrants {
         })
     }
 
-    /// Lets stored metadata repeat the wrap fields of those grants.
+    /// Lets stored metadata repeat the wrap fields of the [`BlockGrants::earlier`] grants.
     pub(super) fn approve_earlier_values(&self, protocol: &mut Protocol) {
         let earlier = self.earlier(protocol).collect::<Vec<_>>();
         if let Some(values) = &mut protocol.approved_values {
@@ -91,21 +91,21 @@ impl BlockGrants {
     }
 }
 
-pub(super) fn is_granted(grants: &[Service], wanted: &Service) -> bool {
-    usable(grants, wanted)
+pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
+    usable(grants, required)
         .iter()
-        .any(|grant| is_same(grant, wanted))
+        .any(|grant| is_same(grant, required))
 }
 
 /// A block that has a grant for its current attributes cannot use a less specific one.
-fn usable<'a>(grants: &'a [Service], wanted: &Service) -> Vec<&'a Service> {
-    let name = wanted.block.as_deref().unwrap_or_default();
+fn usable<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
+    let name = required.block.as_deref().unwrap_or_default();
     let own = grants
         .iter()
         .filter(|grant| !grant.unwrap_only && may_belong_to(grant, name));
     let exact: Vec<_> = own
         .clone()
-        .filter(|grant| grant.block_attributes == wanted.block_attributes)
+        .filter(|grant| grant.block_attributes == required.block_attributes)
         .collect();
     match exact.is_empty() {
         true => own
@@ -120,10 +120,10 @@ pub(super) fn is_unbound(grant: &Service) -> bool {
     grant.block_attributes.is_none() && !grant.unwrap_only
 }
 
-/// Binds each unbound grant to the blocks that use it. `used` has the [`Written::grant`] of each
-/// block. Returns the new grants, and those that no block uses.
+/// Binds each unbound grant to the blocks that use it. `used` has the [`BlockAttributes::grant`] of
+/// each block. Returns the new grants, and the unbound ones that no block uses.
 ///
-/// Those may belong to another workspace, so they approve no more requests. One with wrap fields
+/// An unused grant may belong to another workspace, so it is withdrawn. If it has wrap fields, it
 /// stays as `unwrap_only`, since stored metadata may still have its values.
 pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<Service>) {
     let (mut bound, mut withdrawn) = (Vec::new(), Vec::new());

@@ -137,7 +137,7 @@ impl HttpTransport {
         ))
     }
 
-    /// A later header replaces an earlier one, so the operator has the last word.
+    /// A later header replaces an earlier one, so the operator's headers take precedence.
     fn public_headers(&self, url: &str) -> Vec<(String, String)> {
         let media_type = match url == self.wrap_url {
             true => &self.service.wrap_media_type,

@@ -1,4 +1,4 @@
-//! Finds attributes that reach no request, by changing them and describing the service again.
+//! Finds attributes that affect no request, by changing them and describing the service again.
 
 use serde_json::{Map, Value};
 
@@ -7,9 +7,8 @@ use super::grants::is_same;
 use super::protocol::Protocol;
 
 impl KmsComponent {
-    /// Whether another value of an attribute changes or prevents a request.
-    /// `others` are values to try
-    /// besides generated ones, and `stored` is example metadata for the unwrap request.
+    /// Whether another value of an attribute changes or prevents a request. `others` are values to
+    /// try besides generated ones, and `stored` is example metadata for the unwrap request.
     ///
     /// Returns `None` if the component does not see the attribute, accepts no other value, or
     /// may have a reason to ignore it.
@@ -25,11 +24,11 @@ impl KmsComponent {
         // A default may be overridden by another attribute, and an option may only label metadata.
         let is_label = stored.is_some_and(|stored| stored.contains(&value.to_string()));
         let is_required = self.declared.attribute(name)?.required;
-        let is_judged = is_required || !is_label && !self.is_default(name, value);
+        let must_have_effect = is_required || !is_label && !self.is_default(name, value);
         let original = self.configure(attributes).ok()?;
         let parts = |protocol: &Protocol| Some(protocol.stored_parts(stored?).ok()?.0);
         let stored_values = parts(&original);
-        let mut verdict = None;
+        let mut has_effect = None;
         for other in variations(value)
             .iter()
             .chain(others)
@@ -43,9 +42,9 @@ impl KmsComponent {
             if !is_same(&original.service, &changed.service) || parts(&changed) != stored_values {
                 return Some(true);
             }
-            verdict = is_judged.then_some(false);
+            has_effect = must_have_effect.then_some(false);
         }
-        verdict
+        has_effect
     }
 }
 
@@ -87,7 +86,8 @@ fn variations(value: &Value) -> Vec<Value> {
     }
 }
 
-/// Keeps digits, hexadecimal and case as they are.
+/// Replaces one character with another of its class, so that digits, hexadecimal and case stay
+/// valid.
 fn change_character(text: &str, index: usize) -> String {
     let replacement = match text.as_bytes()[index] {
         b'1' => '2',

@@ -13,9 +13,9 @@ use super::error::{Error, Rule};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Interface {
     /// `kms-provider`
-    First,
+    V1,
     /// `kms-provider-v2`
-    Second,
+    V2,
 }
 
 /// The parts of an unwrap request that come from stored metadata.
@@ -31,26 +31,26 @@ pub struct StoredParts {
 impl Interface {
     pub(super) fn of(component: &Component) -> Self {
         match component.contents().interface.is_kms_v2() {
-            true => Self::Second,
-            false => Self::First,
+            true => Self::V2,
+            false => Self::V1,
         }
     }
 }
 
 pub(super) fn scheme_names(component: &Component) -> Result<Vec<String>, CallError> {
     match Interface::of(component) {
-        Interface::First => Ok(vec![component.authentication_scheme()?]),
-        Interface::Second => component.authentication_schemes(),
+        Interface::V1 => Ok(vec![component.authentication_scheme()?]),
+        Interface::V2 => component.authentication_schemes(),
     }
 }
 
-/// `scheme` is the only scheme of a component of the first interface.
+/// Describes the service. `scheme` applies only to a v1 component, which has a single scheme.
 pub(super) fn service(
     component: &Component,
     given: &Given,
     scheme: &str,
 ) -> Result<Service, Error> {
-    if Interface::of(component) == Interface::First {
+    if Interface::of(component) == Interface::V1 {
         let mut service = component.describe_service(given)?;
         scheme.clone_into(&mut service.authentication);
         return Ok(service);
@@ -66,8 +66,8 @@ pub(super) fn metadata(
     response: &str,
 ) -> Result<Answered<String>, CallError> {
     match Interface::of(component) {
-        Interface::First => component.wrap_metadata(given, response),
-        Interface::Second => component.wrap_metadata_v2(given, response),
+        Interface::V1 => component.wrap_metadata(given, response),
+        Interface::V2 => component.wrap_metadata_v2(given, response),
     }
 }
 
@@ -76,7 +76,7 @@ pub(super) fn unwrap(
     given: &Given,
     metadata: &str,
 ) -> Result<(StoredParts, Usage), Error> {
-    if Interface::of(component) == Interface::Second {
+    if Interface::of(component) == Interface::V2 {
         let result = component.unwrap_request_v2(given, metadata)?;
         return Ok((parse_unwrap(&result.answer)?, result.usage));
     }

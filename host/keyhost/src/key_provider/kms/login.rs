@@ -1,5 +1,5 @@
-//! The `login` attribute: one request that exchanges a credential for a token. The operator writes
-//! it, and the component takes no part.
+//! The `login` attribute: one request that exchanges a credential for a token. The operator
+//! configures it, and the component is not involved.
 
 mod jwt;
 mod object;
@@ -23,7 +23,8 @@ use super::response::{Response, field};
 use jwt::Jwt;
 use object::Object;
 
-/// A token is renewed this long before it expires, or halfway through a shorter life.
+/// A token is renewed this long before it expires, or halfway through its lifetime if that is
+/// later.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(60);
 
 pub(super) struct Login {
@@ -32,7 +33,7 @@ pub(super) struct Login {
     headers: Vec<(String, String)>,
     basic: Option<Basic>,
     jwt: Option<Jwt>,
-    token: TokenPlace,
+    token: TokenLocation,
     expires_in_field: Option<String>,
 }
 
@@ -42,7 +43,7 @@ enum Body {
     Form(Vec<(String, String)>),
 }
 
-enum TokenPlace {
+enum TokenLocation {
     /// Names of nested fields, separated by dots.
     Field(String),
     Header(String),
@@ -86,8 +87,8 @@ impl Login {
             (None, None) => Body::Empty,
         };
         let token = match (login.string("token_field")?, login.string("token_header")?) {
-            (Some(path), None) => TokenPlace::Field(path.to_owned()),
-            (None, Some(name)) => TokenPlace::Header(name.to_owned()),
+            (Some(path), None) => TokenLocation::Field(path.to_owned()),
+            (None, Some(name)) => TokenLocation::Header(name.to_owned()),
             _ => {
                 return Err(login.invalid(
                     "token_field",
@@ -124,8 +125,10 @@ impl Login {
             )
         })?;
         let header = match &self.token {
-            TokenPlace::Header(name) => response.header(name).map(|value| value.as_bytes().into()),
-            TokenPlace::Field(_) => None,
+            TokenLocation::Header(name) => {
+                response.header(name).map(|value| value.as_bytes().into())
+            }
+            TokenLocation::Field(_) => None,
         };
         self.token(
             &Response::new(response.status.as_u16(), response.body, secrets),
@@ -134,7 +137,7 @@ impl Login {
         )
     }
 
-    /// Also returns every value that the request has, since any of them may be secret.
+    /// Builds the request. Also returns every value in it, since any of them may be secret.
     fn request(
         &self,
         now: SystemTime,
@@ -202,10 +205,10 @@ impl Login {
             )
         };
         let value = match &self.token {
-            TokenPlace::Header(name) => {
+            TokenLocation::Header(name) => {
                 header.ok_or_else(|| missing("token", name, "token_header"))?
             }
-            TokenPlace::Field(path) => find(path)
+            TokenLocation::Field(path) => find(path)
                 .and_then(|json| serde_json::from_slice::<Zeroizing<String>>(json).ok())
                 .filter(|token| !token.is_empty())
                 .map(|token| token.as_bytes().into())

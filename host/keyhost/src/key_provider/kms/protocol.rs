@@ -61,7 +61,7 @@ impl Protocol {
         self.endpoints.wrap.as_str()
     }
 
-    /// Describes how new keys are made.
+    /// Describes how new keys are generated.
     pub fn explain(&self) -> String {
         format!(
             "a random {}-byte key, sent to {}",
@@ -127,7 +127,7 @@ impl Protocol {
         Ok((url, body::unwrap(&self.service, &parts.fields)?, usage))
     }
 
-    /// What the component takes from stored metadata, before the host validates it.
+    /// The values that the component extracts from stored metadata, before the host validates them.
     #[doc(hidden)]
     pub fn stored_parts(&self, stored: &str) -> Result<(StoredParts, Usage), Error> {
         let stored =
@@ -142,7 +142,8 @@ impl Protocol {
         }
     }
 
-    /// For the compliance suite, whose cases may hold values that an earlier grant would approve.
+    /// Disables the check of stored values. This is for the compliance suite, whose cases may hold
+    /// values that an earlier grant would approve.
     #[doc(hidden)]
     pub fn approve_any_stored_value(&mut self) {
         self.approved_values = None;

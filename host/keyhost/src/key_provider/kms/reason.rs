@@ -26,13 +26,13 @@ const REASONS: [&str; 11] = [
 /// The base64 length of a 16-byte key.
 const MIN_ENCODED_KEY: usize = 22;
 
-/// What a reason must not show, besides the credentials.
+/// The secrets that a reason must not show, besides the credentials.
 #[derive(Clone, Copy)]
 pub(super) enum Hidden<'a> {
     /// The key of a wrap request.
     Key(&'a Secret),
-    /// Anything that could encode a key or a token, because the host does not know it yet. What
-    /// the service's description has anyway is public.
+    /// Anything that could encode a key or a token, because the host does not know the key yet.
+    /// Values from the service's description are public, and stay visible.
     AnyKey(&'a Service),
     /// Anything that could be a token. A login's values include ordinary words such as a role's
     /// name, so they are masked where possible, and the rest of the reason stays.
@@ -68,7 +68,7 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
     let mut redactions = Redactions::default();
     for secret in secrets {
         redactions.remember(secret);
-        // The start of a JWT also occurs in ciphertexts, so only its own search is precise.
+        // A JWT's prefix also occurs in ciphertexts, so its encodings would match by accident.
         if secret.len() >= MINIMUM_LENGTH && !secret.expose().starts_with(b"eyJ") {
             redactions.remember(&encode(secret, Encoding::Base64));
             redactions.remember(&encode(secret, Encoding::Base64Url));

@@ -1,4 +1,4 @@
-//! Responses of a KMS: what the component, the host and the user may each see of them.
+//! Parses KMS responses, and limits what the component, the host and the user each see of them.
 
 use std::collections::BTreeMap;
 
@@ -106,8 +106,9 @@ impl Response {
     }
 }
 
-/// A false match would make the provider unusable. A short token such as `vault` may also
-/// be an ordinary word, and a JWT starts like the JWE that some services return.
+/// Whether a response echoes a credential. Matching is narrow, since a false positive would make
+/// the provider unusable: a short token such as `vault` may also be an ordinary word, and a JWT
+/// starts like the JWE that some services return.
 fn echoes_credential(json: &str, credential: &[u8]) -> bool {
     const TAIL: usize = 32;
     if credential.len() < MINIMUM_LENGTH {
@@ -182,9 +183,8 @@ mod tests {
                     r#"{"data":"@"}"#,
                     "\"@",
                 ] {
-                    for spelling in [echo, &escaped] {
-                        let visible =
-                            parse_all(shape.replace('@', spelling).as_bytes(), &key, &token);
+                    for form in [echo, &escaped] {
+                        let visible = parse_all(shape.replace('@', form).as_bytes(), &key, &token);
                         assert!(!visible.contains(&echo[..8]), "{shape}: {visible}");
                     }
                 }

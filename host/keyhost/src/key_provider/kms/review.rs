@@ -1,4 +1,4 @@
-//! What `keyhost pin` shows and writes for a KMS component.
+//! The summary that `keyhost pin` shows for a KMS component, and the grants that it writes.
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
@@ -7,7 +7,7 @@ use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::Component;
 use serde_json::Value;
 
-use super::block::{self, Written};
+use super::block::{self, BlockAttributes};
 use super::component::KmsComponent;
 use super::grants::{self, BlockGrants};
 use super::provider::block_error;
@@ -44,10 +44,10 @@ impl Review {
                 false => blocks.push((address, component, protocol)),
             }
         }
-        let wanted = blocks
+        let required = blocks
             .iter()
-            .map(|(address, _, protocol)| Written::of(config, address).grant(protocol));
-        let wanted: Vec<_> = wanted.collect();
+            .map(|(address, _, protocol)| BlockAttributes::of(config, address).grant(protocol));
+        let required: Vec<_> = required.collect();
         let (mut all, mut withdrawn) = (configured.kms_grants.clone(), Vec::new());
         let mut approved = all.clone();
         if is_upgrade {
@@ -55,9 +55,9 @@ impl Review {
             // unbound grant. Such a grant is no evidence that the requests are unchanged.
             approved
                 .retain(|grant| !grants::is_unbound(grant) || (all.len(), blocks.len()) == (1, 1));
-            (all, withdrawn) = grants::bind(&all, &wanted);
+            (all, withdrawn) = grants::bind(&all, &required);
         }
-        for grant in &wanted {
+        for grant in &required {
             if !grants::is_granted(&all, grant) {
                 all.retain(|old| {
                     !(old.unwrap_only && old.block.is_none() && grants::is_same(old, grant))
@@ -65,7 +65,7 @@ impl Review {
                 all.push(grant.clone());
             }
         }
-        for ((address, component, mut protocol), grant) in blocks.into_iter().zip(&wanted) {
+        for ((address, component, mut protocol), grant) in blocks.into_iter().zip(&required) {
             let status = match grants::is_granted(&approved, grant) {
                 true => "already granted",
                 false => "new grant",
@@ -77,8 +77,8 @@ impl Review {
         }
         // Another workspace may need a grant that no block uses here.
         let is_used = |grant: &Service| {
-            let mut wanted = wanted.iter();
-            wanted.any(|wanted| grants::is_granted(std::slice::from_ref(grant), wanted))
+            let mut required = required.iter();
+            required.any(|required| grants::is_granted(std::slice::from_ref(grant), required))
         };
         for grant in all
             .iter()

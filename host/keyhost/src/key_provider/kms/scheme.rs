@@ -30,10 +30,10 @@ pub(super) enum Scheme {
 }
 
 impl Scheme {
-    /// The schemes that components of an interface know.
+    /// The schemes that an interface supports.
     pub(super) fn all(interface: Interface) -> Vec<Self> {
         let mut all = vec![Self::None, Self::Bearer, Self::Header("x-auth-token")];
-        if interface == Interface::Second {
+        if interface == Interface::V2 {
             all.extend([
                 Self::Header("x-api-key"),
                 Self::Header("x-ncp-ocapi-token"),
@@ -79,7 +79,8 @@ impl Scheme {
         }
     }
 
-    /// These tokens work for any request, so they are not trusted to a third-party description.
+    /// Whether only bundled components may use the scheme. Its tokens authorize any request, so a
+    /// third-party component must not direct them.
     pub(super) fn is_reserved(self) -> bool {
         matches!(self, Self::Google | Self::Azure)
     }

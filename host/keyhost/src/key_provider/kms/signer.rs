@@ -19,17 +19,17 @@ pub(super) enum Signer {
     Oracle(Box<oracle::ApiKey>),
 }
 
-/// What a signature adds to a request.
+/// The headers that a signature adds to a request.
 pub(super) struct Signed {
     pub(super) authorization: Secret,
     pub(super) headers: Vec<(String, String)>,
-    /// What a response must not repeat.
+    /// The secrets that a response must not echo.
     pub(super) secrets: Vec<Secret>,
 }
 
-/// The requests of a vendor.
+/// The shape of a vendor's wrap and unwrap requests.
 struct Api {
-    /// The path of the wrap request. `*` stands for one segment.
+    /// The path of the wrap request. `*` matches one segment.
     path: &'static str,
     /// The fields that a component may send, besides the data key in `plaintext`.
     fields: &'static [&'static str],

@@ -56,7 +56,7 @@ pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
     text
 }
 
-/// Everything that a grant approves.
+/// One row for each detail that a grant approves.
 pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     let service = &protocol.service;
     let mut rows = Vec::new();
@@ -160,7 +160,7 @@ pub(super) fn unbound(grants: &[Service]) -> String {
     grants.iter().map(line).collect()
 }
 
-/// Tells a grant from others with the same URL.
+/// A name that distinguishes a grant from others with the same URL.
 pub(super) fn grant_name(grant: &Service) -> String {
     let fields = grant.wrap_values().into_iter();
     let fields = fields.map(|(name, value)| format!(", {name} = {:.60}", value.to_string()));

@@ -1,11 +1,11 @@
-//! What replacing a KMS component means for the blocks that use it.
+//! Determines how replacing a KMS component affects the blocks that use it.
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
 
-use super::block::{self, Written};
+use super::block::{self, BlockAttributes};
 use super::component::KmsComponent;
 use super::fields::normalize;
 use super::grants::{self, BlockGrants};
@@ -29,8 +29,8 @@ pub struct Upgrade {
 }
 
 impl Upgrade {
-    /// Compares the requests of two releases. Reads no secret and sends no request. `old` is
-    /// absent if the installed release is unavailable or is no KMS component.
+    /// Compares the requests of two releases. Reads no secret and sends no request. `old` is absent
+    /// if the installed release is unavailable or is not a KMS component.
     ///
     /// Fails if older grants have to be bound, and a block works with neither release.
     pub fn new(
@@ -40,7 +40,7 @@ impl Upgrade {
         new: &KmsComponent,
     ) -> crate::Result<Self> {
         let current = &configured.kms_grants;
-        let (mut upgrade, mut used, mut wanted) = (Self::default(), Vec::new(), Vec::new());
+        let (mut upgrade, mut used, mut required) = (Self::default(), Vec::new(), Vec::new());
         for address in block::addresses(config, &configured.name) {
             let describe = |component| {
                 let mut protocol = block::configure(config, address, component)?;
@@ -48,11 +48,15 @@ impl Upgrade {
                 grants.approve_earlier_values(&mut protocol);
                 crate::Result::Ok((protocol, grants))
             };
-            let (before, written) = (
+            let (before, attributes) = (
                 old.and_then(|old| describe(old).ok()),
-                Written::of(config, address),
+                BlockAttributes::of(config, address),
             );
-            used.extend(before.iter().map(|(protocol, _)| written.grant(protocol)));
+            used.extend(
+                before
+                    .iter()
+                    .map(|(protocol, _)| attributes.grant(protocol)),
+            );
             let after = match describe(new) {
                 Ok((after, _)) => after,
                 Err(error) if before.is_none() && current.iter().any(grants::is_unbound) => {
@@ -67,7 +71,7 @@ impl Upgrade {
                     continue;
                 }
             };
-            wanted.push(written.grant(&after));
+            required.push(attributes.grant(&after));
             upgrade.summary += &match &before {
                 Some((before, _)) if grants::is_same(&before.service, &after.service) => {
                     format!("The requests of {address} are unchanged.\n")
@@ -92,9 +96,9 @@ impl Upgrade {
         }
         let (all, withdrawn) = grants::bind(current, &used);
         upgrade.summary += &summary::unbound(&withdrawn);
-        upgrade.needs_pin = wanted
+        upgrade.needs_pin = required
             .iter()
-            .any(|wanted| !grants::is_granted(&all, wanted));
+            .any(|required| !grants::is_granted(&all, required));
         upgrade.grant = grants::changed(current, &all);
         Ok(upgrade)
     }

@@ -1,4 +1,4 @@
-//! What a team key file lists.
+//! The contents of a team key file: generations, members and recovery keys.
 
 use std::fmt;
 
@@ -33,11 +33,11 @@ pub(crate) struct Contents {
 pub(crate) struct Generation {
     pub(crate) stamp: Stamp,
     pub(crate) is_retired: bool,
-    /// The removals that started it.
+    /// The removals that started this generation.
     pub(crate) removed: Vec<Removal>,
 }
 
-/// Lets a merge tell a removal on one side from an addition on the other.
+/// Lets a merge distinguish a removal on one side from an addition on the other.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Removal {
     /// A fingerprint or an address.
@@ -115,7 +115,7 @@ impl Contents {
         members.chain(self.recovery.iter().cloned().map(Holder::Key))
     }
 
-    /// Their IDs.
+    /// The IDs of all members and recovery keys.
     pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
         let members = self.members.iter().map(|it| it.holder.id());
         members.chain(self.recovery.iter().map(NamedKey::id))
@@ -131,9 +131,13 @@ impl Contents {
         }
     }
 
-    /// The recovery entry for a data key, unless nobody could decrypt it.
-    pub(crate) fn recovery_entry(&self, key: &Secret, has_members: bool) -> Result<Option<String>> {
-        let members = self.member_keys().filter(|_| has_members);
+    /// The recovery entry for a data key, or `None` if it would have no recipient.
+    pub(crate) fn recovery_entry(
+        &self,
+        key: &Secret,
+        include_members: bool,
+    ) -> Result<Option<String>> {
+        let members = self.member_keys().filter(|_| include_members);
         let members: Vec<_> = members.map(|key| &key.0).collect();
         let recovery: Vec<_> = self.recovery.iter().map(|key| &key.0).collect();
         if members.is_empty() && recovery.is_empty() {
@@ -149,8 +153,8 @@ impl Contents {
         })
     }
 
-    /// Describes the limit that it exceeds, if any.
-    pub(crate) fn excess(&self) -> Option<String> {
+    /// Describes the first limit that the contents exceed, if any.
+    pub(crate) fn exceeded_limit(&self) -> Option<String> {
         let removals = self.generations.iter().map(|it| it.removed.len()).sum();
         let counts = [
             (self.members.len(), MAXIMUM_MEMBERS, "members"),

@@ -7,7 +7,7 @@ use crate::error::Blame;
 
 const RESTORE: &str = "restore the file from Git, and change it only with `keyhost team`";
 
-/// A team key cannot be used or changed. Strings are ready to be shown.
+/// A team key cannot be used or changed. Its strings are already sanitized for display.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TeamError {
@@ -45,7 +45,7 @@ pub enum TeamError {
     /// The key file fails authentication.
     #[error("{0} is damaged or was edited by hand\nhelp: {RESTORE}")]
     Modified(String),
-    /// This user is none of the members.
+    /// This user cannot unlock the file as any of its members.
     #[error("{}", locked(file, reasons))]
     #[non_exhaustive]
     Locked {
@@ -143,7 +143,7 @@ fn locked(file: &str, reasons: &[String]) -> String {
         "cannot unlock {file} as any of its members\n  {}",
         reasons.join("\n  ")
     );
-    // A user who could not be asked may well be a member.
+    // A user who could not be prompted may still be a member.
     match terminal::UNAVAILABLE
         .lines()
         .all(|line| text.contains(line))

@@ -22,7 +22,7 @@ const COMMENT: &str = "# Change this file only with `keyhost team`.";
 
 /// A parsed file. Nothing in it is authentic until [`KeyFile::open`] succeeds.
 pub(crate) struct KeyFile {
-    /// Its name in messages.
+    /// The file's name in messages.
     pub(crate) name: String,
     pub(crate) contents: Contents,
     pub(super) history: Vec<u8>,
@@ -47,7 +47,7 @@ impl KeyFile {
         let history = history.ok_or_else(modified)?;
         let earlier = history.expose().chunks(LENGTH).map(Secret::from);
         let all: Secrets = earlier.chain([current.clone()]).collect();
-        // Whoever lacks an earlier secret cannot make a file that claims its generation.
+        // An attacker who lacks an earlier secret cannot create a file that lists its generation.
         let ids = all.iter().map(secrets::id).collect::<Result<Vec<_>>>()?;
         let generations = self.contents.generations.iter();
         match generations.map(|it| it.stamp.id).eq(ids) {
@@ -69,7 +69,7 @@ pub(crate) fn unreadable(path: &Path, error: &io::Error) -> TeamError {
     }
 }
 
-/// The text of a file with these contents and the secrets of its generations.
+/// Formats a key file from its contents and the secrets of its generations.
 pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> {
     let (current, earlier) = secrets.split_last().ok_or_else(|| failure("no secret"))?;
     let mut text = format!("{HEADER}\n{COMMENT}\n\n");

@@ -1,4 +1,5 @@
-//! Age and SSH keys. Without the `age` feature there are none, and a file that lists one is refused.
+//! Age and SSH keys. Without the `age` feature these are stubs, and a file that lists such a key is
+//! refused.
 
 #[cfg(feature = "age")]
 pub(crate) use keyhost_native::age::members::{Key, PrivateKeys};

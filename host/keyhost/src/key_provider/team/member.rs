@@ -34,7 +34,7 @@ impl KeyProviders<'_> {
 
     pub(crate) fn unwrap_with_provider(&self, key: &ProviderKey, sealed: &[u8]) -> Result<Secret> {
         self.refuse_team(&key.address)?;
-        let found = self.own_stored_key(&key.address, &key.metadata)?;
+        let found = self.local_stored_key(&key.address, &key.metadata)?;
         Label::Member.open(&found.key, sealed)?.ok_or_else(|| {
             Error::Method(format!(
                 "{}: its passphrase or key differs from the one in the file",
@@ -61,7 +61,7 @@ impl KeyProviders<'_> {
         Ok(problems)
     }
 
-    /// Where each block of a provider's chain gets new keys from.
+    /// Describes where each block of a provider's chain gets new keys from.
     pub(crate) fn services(&self, address: &Address) -> Result<Vec<String>> {
         self.refuse_team(address)?;
         let chain = self.chain(address)?;

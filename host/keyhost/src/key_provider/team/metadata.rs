@@ -1,4 +1,4 @@
-//! What a state or plan stores about its team key.
+//! The metadata that a state or plan stores about its team key.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,7 +11,7 @@ use crate::error::{Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::readers::RECOVERY_KEY;
 
-/// Far more than an entry has, in bytes.
+/// The size limit for an entry, in bytes. Real entries are far smaller.
 const MAXIMUM_SIZE: usize = 1 << 10;
 
 /// Derived from a generation's secret.
@@ -25,8 +25,8 @@ pub(crate) struct Stamp {
 }
 
 impl Stamp {
-    /// The generation that unauthenticated metadata names, if it is that of a team key. An added
-    /// entry must not make data look newer than it is, so the lowest number counts.
+    /// The generation that unauthenticated metadata names, if it has a team key entry. An injected
+    /// entry must not make data look newer than it is, so the lowest number wins.
     pub(crate) fn of(metadata: &StoredMetadata) -> Option<Self> {
         let entries = metadata.values().filter_map(|text| Entry::parse(text).ok());
         entries.map(|it| it.stamp).min_by_key(|stamp| stamp.number)

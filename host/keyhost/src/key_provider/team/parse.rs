@@ -17,7 +17,7 @@ use super::file::{HEADER, KeyFile, MAXIMUM_SIZE, authenticated, lines, trim};
 use super::keys::Key;
 use super::metadata::Stamp;
 
-/// The most blocks in the chain of a provider member.
+/// The maximum number of blocks in the chain of a provider member.
 const MAXIMUM_SERVICES: usize = 64;
 
 /// The error is the cause, for [`TeamError::Malformed`].
@@ -68,7 +68,7 @@ fn decode(bytes: &[u8]) -> Parsed<&str> {
 
 struct Parser<'a, I: Iterator<Item = (usize, &'a str)>> {
     lines: Peekable<I>,
-    /// Of the line that was last looked at.
+    /// The number of the line that was last consumed.
     number: usize,
 }
 
@@ -89,7 +89,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         let mut contents = Contents::default();
         // Checking after each entry stops before the costly part of an oversized file.
         let check = |contents: &Contents| {
-            (contents.excess()).map_or(Ok(()), |excess| Err(format!("it has {excess}")))
+            (contents.exceeded_limit()).map_or(Ok(()), |excess| Err(format!("it has {excess}")))
         };
         while self.generation(&mut contents.generations)? {
             check(&contents)?;
@@ -196,7 +196,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         decoded.map_err(|_| self.invalid("expected base64"))
     }
 
-    /// Reports show this text, and reviewers must see it as it is.
+    /// Refuses control characters, because reports show this text and reviewers must see all of it.
     fn printable(&self, text: &'a str) -> Parsed<&'a str> {
         match text.chars().all(is_harmless) {
             true => Ok(text),

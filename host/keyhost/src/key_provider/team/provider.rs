@@ -35,7 +35,7 @@ impl<'a> TeamProvider<'a> {
         })
     }
 
-    /// The stored entry, and the position of its generation if that may decrypt.
+    /// The stored entry and the index of its generation. Fails if that generation may not decrypt.
     fn entry(&self, stored: &StoredMetadata) -> Result<(Entry, usize)> {
         let text = metadata::require(self.metadata_key, stored).map_err(|cause| {
             let address = self.team.block.address.clone();
@@ -131,7 +131,8 @@ impl KeyProviders<'_> {
         }
     }
 
-    /// An old checkout's `recovery` block must not add a reader.
+    /// Refuses a key in the `recovery` block that the file does not list, so that an old checkout
+    /// cannot add a reader.
     pub(crate) fn check_recovery_block(&self, team: &Team) -> Result<()> {
         let contents = &team.file.contents;
         let is_listed = |key: &Key| {
@@ -174,10 +175,10 @@ impl KeyProviders<'_> {
             return Err((self.config.attribute_error(&other.address, "", message)).into());
         }
         let provider = TeamProvider::new(self, &node.address)?;
-        // If the key needs another secret too, the entry would let members go without that one.
-        let has_members = chain.nodes().filter(|node| node.adds_secret()).count() == 1;
+        // If the key also needs another secret, an entry for the members would let them bypass it.
+        let include_members = chain.nodes().filter(|node| node.adds_secret()).count() == 1;
         let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
-        let Some(recovery) = contents.recovery_entry(key, has_members)? else {
+        let Some(recovery) = contents.recovery_entry(key, include_members)? else {
             return Ok(());
         };
         let (entry, position) = provider.entry(&output.metadata)?;

@@ -11,10 +11,10 @@ use crate::error::{Result, failure};
 /// The length of secrets, salts and derived keys, in bytes.
 pub(super) const LENGTH: usize = 32;
 
-/// One for each generation, in the file's order.
+/// One secret for each generation, in the file's order.
 pub(crate) type Secrets = Vec<Secret>;
 
-/// What a derived key is for.
+/// The purpose of a derived key, for domain separation.
 #[derive(Clone, Copy)]
 pub(super) enum Label {
     Id,
@@ -57,7 +57,7 @@ impl Label {
         aead::seal_in_place(&self.derive(secret)?, plaintext, &[]).map_err(failure)
     }
 
-    /// Returns `None` for another key or modified data.
+    /// Returns `None` if the key is wrong or the data was modified.
     pub(super) fn open(self, secret: &Secret, sealed: &[u8]) -> Result<Option<Secret>> {
         let mut data = sealed.to_vec();
         let opened = aead::open_in_place(&self.derive(secret)?, &mut data, &[]);

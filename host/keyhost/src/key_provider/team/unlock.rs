@@ -26,7 +26,7 @@ pub struct Unlocked(Arc<Mutex<Attempts>>);
 #[derive(Default)]
 struct Attempts {
     secrets: BTreeMap<Id, Secret>,
-    /// Another block may have other credentials, so these are by block too.
+    /// Keyed by directory and block too, because another block may have other credentials.
     failures: BTreeMap<(Id, PathBuf, String), TeamError>,
 }
 
@@ -37,7 +37,7 @@ impl Unlocked {
     }
 }
 
-/// What trying a member may involve, cheapest first.
+/// The cost of unlocking through a member, cheapest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effort {
     /// Neither a prompt nor a request.
@@ -52,7 +52,7 @@ impl KeyProviders<'_> {
         &self,
         block: &TeamBlock,
         file: &KeyFile,
-        most: Effort,
+        max_effort: Effort,
     ) -> Result<Secrets> {
         let id = file.contents.current().stamp.id;
         let mut attempts = lock(&self.unlocked.0);
@@ -65,9 +65,9 @@ impl KeyProviders<'_> {
             return Err(error.clone().into());
         }
         let members: Vec<_> = file.contents.members.iter().collect();
-        let secret = self.try_members(block, &file.name, &members, most);
+        let secret = self.try_members(block, &file.name, &members, max_effort);
         let secret = secret.inspect_err(|error| {
-            if most == Effort::Any {
+            if max_effort == Effort::Any {
                 attempts.failures.insert(attempt, error.clone());
             }
         })?;
@@ -82,12 +82,12 @@ impl KeyProviders<'_> {
         block: &TeamBlock,
         file: &str,
         members: &[&Member],
-        most: Effort,
+        max_effort: Effort,
     ) -> std::result::Result<Secret, TeamError> {
         let files = age_files(members);
         let mut reasons = Vec::new();
         let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
-        for effort in efforts.filter(|effort| *effort <= most) {
+        for effort in efforts.filter(|effort| *effort <= max_effort) {
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
                 match private_keys(block).unwrap_secret(&files, may_prompt) {

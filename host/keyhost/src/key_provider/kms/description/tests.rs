@@ -73,11 +73,7 @@ fn each_rule_refuses_its_descriptions() {
         (urls("/encrypt", "/decrypt-data"), Some(Rule::Urls)),
     ];
     for (changes, expected) in cases {
-        assert_eq!(
-            violation(&changes, Interface::Second),
-            expected,
-            "{changes}"
-        );
+        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
     }
 }
 
@@ -99,16 +95,16 @@ fn queries_and_versions_have_the_same_rules_in_both_interfaces() {
         (named_in_body, Some(Rule::Version)),
     ];
     for (changes, expected) in cases {
-        for interface in [Interface::First, Interface::Second] {
+        for interface in [Interface::V1, Interface::V2] {
             assert_eq!(violation(&changes, interface), expected, "{changes}");
         }
     }
 }
 
 #[test]
-fn the_first_interface_keeps_its_ordinary_field_names() {
+fn the_v1_interface_keeps_its_ordinary_field_names() {
     let changes = json!({ "wrap_fields": { "message": "a", "id": "k" }, "unwrap_fields": ["id"] });
-    assert_eq!(violation(&changes, Interface::First), None);
+    assert_eq!(violation(&changes, Interface::V1), None);
 }
 
 #[test]
@@ -118,7 +114,7 @@ fn a_signer_accepts_only_the_requests_of_its_vendor() {
         description["authentication"] = scheme.into();
         let changes = changes.as_object().cloned().unwrap_or_default();
         description.as_object_mut().expect("object").extend(changes);
-        violation(&description, Interface::Second)
+        violation(&description, Interface::V2)
     };
     assert_eq!(signed("exoscale", "/v2/kms-key/k/*", Value::Null), None);
     assert_eq!(signed("oci", "/20180608/*", Value::Null), None);
@@ -138,7 +134,7 @@ fn a_signer_accepts_only_the_requests_of_its_vendor() {
 }
 
 #[test]
-fn any_accepted_description_sends_the_key_once_and_survives_as_a_grant() {
+fn any_accepted_description_sends_the_key_once_and_round_trips_as_a_grant() {
     #[rustfmt::skip]
     let parts = [
         json!({ "wrap_object": "Key", "unwrap_object": "Key", "key_field": "Plain" }),
@@ -181,14 +177,14 @@ fn any_accepted_description_sends_the_key_once_and_survives_as_a_grant() {
 }
 
 #[test]
-fn the_published_schema_has_the_lists_of_the_host() {
+fn the_published_schema_matches_the_allowlists() {
     let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../../docs/kms-service.schema.json"
     );
     let schema: Value = serde_json::from_slice(&fs::read(path).expect(path)).expect("JSON");
     let properties = &schema["properties"];
-    let schemes = Scheme::all(Interface::Second).into_iter();
+    let schemes = Scheme::all(Interface::V2).into_iter();
     let schemes = schemes
         .filter(|scheme| !scheme.is_reserved())
         .map(Scheme::name);

@@ -98,7 +98,7 @@ fn urls_that_could_address_another_key_are_refused() {
 }
 
 #[test]
-fn no_accepted_url_or_version_leaves_the_key() {
+fn no_accepted_url_or_version_addresses_another_key() {
     const PARTS: [&str; 8] = ["", "/", "k/", "{version}/", "../", "?", "x", "%2f"];
     let mut random = Random::new(Some(1));
     let mut text = || -> String {

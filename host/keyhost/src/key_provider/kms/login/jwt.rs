@@ -16,7 +16,7 @@ use crate::key_provider::kms::rsa::RsaKey;
 
 const DEFAULT_LIFETIME: u64 = 300;
 
-/// Yandex and Google accept no more.
+/// In seconds. Yandex and Google accept no longer lifetime.
 const MAX_LIFETIME: u64 = 3600;
 
 pub(super) struct Jwt {
@@ -59,8 +59,8 @@ impl Jwt {
         if let Some(id) = jwt.string("key_id")? {
             header["kid"] = id.into();
         }
-        let demand = format!("must be an integer from 1 to {MAX_LIFETIME}");
-        let lifetime = jwt.read("lifetime_seconds", &demand, |value| {
+        let requirement = format!("must be an integer from 1 to {MAX_LIFETIME}");
+        let lifetime = jwt.read("lifetime_seconds", &requirement, |value| {
             value
                 .as_u64()
                 .filter(|seconds| (1..=MAX_LIFETIME).contains(seconds))

@@ -63,10 +63,10 @@ impl<'a> Object<'a> {
     pub(super) fn read<T>(
         &self,
         name: &str,
-        demand: &str,
+        requirement: &str,
         convert: impl FnOnce(&'a Value) -> Option<T>,
     ) -> Result<Option<T>, Error> {
-        let convert = |value| convert(value).ok_or_else(|| self.invalid(name, demand));
+        let convert = |value| convert(value).ok_or_else(|| self.invalid(name, requirement));
         self.get(name).map(convert).transpose()
     }
 

@@ -16,7 +16,7 @@ pub(super) const API: Api = Api {
     fields: &["ciphertext", "encryption-context"],
 };
 
-/// As in Exoscale's own clients.
+/// How long a signature is valid, as in Exoscale's own clients.
 const VALIDITY: Duration = Duration::from_secs(600);
 
 pub(in super::super) struct ApiKey {
@@ -25,7 +25,7 @@ pub(in super::super) struct ApiKey {
     pub(super) identity: &'static str,
 }
 
-/// `api-ZONE.exoscale.com`
+/// Whether `host` has the form `api-ZONE.exoscale.com`.
 pub(in super::super) fn is_host(host: &str) -> bool {
     let zone = host
         .strip_prefix("api-")
@@ -34,7 +34,7 @@ pub(in super::super) fn is_host(host: &str) -> bool {
 }
 
 impl ApiKey {
-    /// Both halves come from one source, so that a typo never selects another identity.
+    /// The key and its secret come from one source, so that a typo never selects another identity.
     pub(super) fn find(settings: &Settings) -> Result<Self, Error> {
         let variable = |name| {
             env::var(name)

@@ -22,7 +22,8 @@ pub(super) const API: Api = Api {
     fields: &["ciphertext", "encryptionAlgorithm", "keyId", "keyVersionId"],
 };
 
-/// The realms of Oracle's SDK 2.195. They are listed, since anyone can register another number.
+/// The realm domains of Oracle's SDK 2.195. A pattern would be unsafe, since anyone can register
+/// such a domain with another number.
 #[rustfmt::skip]
 const DOMAINS: [&str; 19] = [
     "oraclecloud.com", "oraclecloud.eu", "oraclegovcloud.com", "oraclegovcloud.uk",
@@ -45,8 +46,8 @@ pub(in super::super) struct ApiKey {
     pub(super) identity: String,
 }
 
-/// `VAULT-crypto.kms.REGION.DOMAIN`, perhaps with `oci` before the domain. Customers control the
-/// responses of other names in these domains.
+/// Whether `host` has the form `VAULT-crypto.kms.REGION.DOMAIN`, optionally with `oci` before the
+/// domain. Customers control the responses of other hosts in these domains.
 pub(in super::super) fn is_host(host: &str) -> bool {
     let mut starts = DOMAINS
         .iter()
@@ -112,7 +113,7 @@ impl ApiKey {
         );
         let mut ini = Ini::new_cs();
         ini.set_inline_comment_symbols(Some(&[]));
-        // The parser's errors quote the file.
+        // The parser's error is dropped, because it quotes the file.
         let sections = ini.read(String::from_utf8_lossy(text.expose()).into_owned());
         let sections =
             sections.map_err(|_| invalid(format!("cannot read {identity}: invalid syntax")))?;
@@ -172,7 +173,7 @@ impl ApiKey {
     }
 }
 
-/// `TENANCY/USER/FINGERPRINT`
+/// Builds the key's ID, `TENANCY/USER/FINGERPRINT`.
 fn key_id(
     value: impl Fn((&'static str, &'static str)) -> Result<String, Error>,
 ) -> Result<String, Error> {

@@ -68,7 +68,7 @@ fn oracle_signatures_equal_those_of_the_sdk() {
 }
 
 #[test]
-fn a_private_key_is_read_as_people_save_it() {
+fn a_private_key_is_accepted_with_common_formatting_changes() {
     let vector = &vectors("oci")[0];
     let pem = text(vector, "private_key");
     let read = |text: String| {
