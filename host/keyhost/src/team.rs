@@ -1,4 +1,5 @@
-//! The workflows behind `keyhost team`. They are for that program, and not part of the stable API.
+//! The workflows of `keyhost team`. They exist for that command, and are not part of the stable
+//! API.
 
 mod changes;
 mod cleanup;
@@ -84,13 +85,13 @@ impl<'a> TeamKey<'a> {
         Ok(Self { providers, block })
     }
 
-    /// Whether the block stands for several files, chosen by a variable or the workspace.
+    /// Whether the block's file depends on a variable or the workspace.
     pub fn varies(&self) -> bool {
         let config = self.providers.config;
         (config.varying_attributes(&self.block.address)).contains(&"file")
     }
 
-    /// Whether a variable chooses the file.
+    /// Whether the block's file depends on `variable`.
     pub fn depends_on(&self, variable: &str) -> bool {
         (self.providers.config).attribute_uses(&self.block.address, "file", variable)
     }

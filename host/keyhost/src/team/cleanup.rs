@@ -1,4 +1,4 @@
-//! Removes what a conversion has left in a configuration.
+//! Removes the fallbacks and unused blocks that `keyhost team convert` leaves in a configuration.
 
 use std::collections::BTreeSet;
 
@@ -16,13 +16,14 @@ use crate::state::fallbacks;
 /// A configuration without its forgeable fallbacks.
 #[non_exhaustive]
 pub struct Cleanup {
-    /// Its text.
+    /// The edited configuration.
     pub text: String,
-    /// The addresses of the blocks that were deleted with them.
+    /// The addresses of the blocks that were deleted with the fallbacks.
     pub deleted: Vec<String>,
-    /// The files of recipients that those blocks had.
+    /// The `recipients_file` paths of the deleted blocks.
     pub recipients_files: Vec<String>,
-    /// The members that those blocks did not list. A removal there may have raced the conversion.
+    /// The members that the deleted blocks did not list as recipients. Their removal from those
+    /// blocks may have raced with the conversion.
     pub other_members: Vec<String>,
 }
 
@@ -36,8 +37,9 @@ impl TeamKey<'_> {
         Ok(found.iter().map(fallbacks::describe).collect())
     }
 
-    /// Removes those fallbacks from the configuration's `text`, and the methods that only they used.
-    /// Unused `age` blocks go too, or removing someone from their recipients would seem to work.
+    /// Removes the forgeable fallbacks from the configuration's `text`, and the methods that only
+    /// they used. Unused `age` blocks are deleted too, since removing one of their recipients would
+    /// otherwise appear to revoke access.
     ///
     /// # Errors
     /// If the text cannot be edited.
@@ -70,7 +72,7 @@ impl TeamKey<'_> {
                 let path = attributes.get("recipients_file").and_then(|it| it.as_str());
                 recipients_files.extend(path.map(fit));
                 deleted.push(address.to_string());
-                // Its file may have been deleted already.
+                // The recipients file may have been deleted already.
                 if let Ok(keys) = recipients(self.providers, address) {
                     let members = file.contents.member_keys();
                     let others =

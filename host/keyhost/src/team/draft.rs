@@ -1,4 +1,4 @@
-//! A change to a key file: from the lock, through a new generation, to the atomic write.
+//! The steps of changing a key file: locking it, starting a generation, and writing it atomically.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -21,9 +21,9 @@ use crate::unit::caller::canonical;
 
 /// Keeps other `keyhost team` commands from writing the file.
 pub(super) struct Lock {
-    /// The file is replaced or does not exist yet, so its directory is what is locked.
+    /// The directory is locked, because the file is replaced or does not exist yet.
     _directory: File,
-    /// Notices a change by any other program, such as Git.
+    /// Detects a change by any other program, such as Git.
     file: Option<LockedFile>,
 }
 
@@ -72,7 +72,7 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Encrypts a new secret for the draft's members.
+    /// Appends a generation, and encrypts its new secret for the draft's members.
     pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
         let (secret, last) = (secrets::generate()?, draft.contents.generations.last());
         let number = last.map_or(Some(1), |it| it.stamp.number.checked_add(1));
@@ -100,7 +100,7 @@ impl TeamKey<'_> {
     }
 
     /// Refuses a provider whose block was edited, since that could redirect the next secret. A
-    /// different service shows in the file, and a different passphrase fails to decrypt.
+    /// changed service differs from the one in the file, and a changed passphrase fails to decrypt.
     pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
         let Holder::Provider(key) = &member.holder else {
             return Ok(());
@@ -120,7 +120,7 @@ impl TeamKey<'_> {
     }
 
     pub(super) fn check_limits(&self, contents: &Contents) -> Result<()> {
-        contents.excess().map_or(Ok(()), |excess| {
+        contents.exceeded_limit().map_or(Ok(()), |excess| {
             Err(refused(format!(
                 "{} would have {excess}\nhelp: remove keys that are not needed; to drop the history, add a second team key, and move the states to it",
                 self.block.name()
@@ -136,7 +136,7 @@ impl TeamKey<'_> {
         }
         let (text, name) = (format(&draft.contents, &draft.secrets)?, self.block.name());
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
-        // Every later write needs this entry.
+        // Every later state write needs a recovery entry, so check that one can be created.
         file.contents.recovery_entry(&secrets::generate()?, true)?;
         match self.providers.unlock(&self.block, &file, Effort::Any) {
             Err(Error::Team(TeamError::Locked { reasons, .. })) => {

@@ -27,8 +27,8 @@ impl TeamKey<'_> {
         recovery.extend(configured.filter(|key| !is_member(key)));
         if lock.has_file() {
             let file = self.read(&lock)?;
-            let wanted = members.iter().chain(&recovery).map(NewMember::id);
-            if file.contents.ids().collect::<BTreeSet<_>>() != wanted.collect() {
+            let requested = members.iter().chain(&recovery).map(NewMember::id);
+            if file.contents.ids().collect::<BTreeSet<_>>() != requested.collect() {
                 return Err(refused(format!(
                     "{} already exists\nhelp: change its members with `keyhost team add` and `keyhost team remove`",
                     file.name
@@ -91,22 +91,22 @@ impl TeamKey<'_> {
             if let Some(key) = contents.recovery.iter().find(|key| key.id() == id) {
                 return Err(has_other_role(key, "a recovery key"));
             }
-            let known = contents.members.iter().position(|it| it.holder.id() == id);
-            match (&new.0, known) {
-                (Candidate::Named(key), Some(known)) => {
-                    contents.members[known].holder = Holder::Key(key.clone());
+            let existing = contents.members.iter().position(|it| it.holder.id() == id);
+            match (&new.0, existing) {
+                (Candidate::Named(key), Some(existing)) => {
+                    contents.members[existing].holder = Holder::Key(key.clone());
                 }
-                (_, Some(known))
-                    if (self.check_unchanged(&contents.members[known], &draft.secrets)).is_ok() => {
-                }
+                (_, Some(existing))
+                    if (self.check_unchanged(&contents.members[existing], &draft.secrets))
+                        .is_ok() => {}
                 (Candidate::Key(key) | Candidate::Named(key), _) => {
                     contents.members.push(wrap_for_key(key.clone(), secret)?);
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
                     let member = self.providers.wrap_for_provider(address, secret)?;
-                    has_replaced |= known.is_some();
-                    match known {
+                    has_replaced |= existing.is_some();
+                    match existing {
                         Some(position) => contents.members[position] = member,
                         None => contents.members.push(member),
                     }
@@ -142,7 +142,7 @@ impl TeamKey<'_> {
             }
             match contents.recovery.iter_mut().find(|it| it.id() == key.id()) {
                 None => contents.recovery.push(key.clone()),
-                Some(known) if matches!(new.0, Candidate::Named(_)) => *known = key.clone(),
+                Some(existing) if matches!(new.0, Candidate::Named(_)) => *existing = key.clone(),
                 Some(_) => {}
             }
             self.check_limits(contents)?;

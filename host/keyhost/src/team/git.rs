@@ -1,4 +1,4 @@
-//! What the team commands need to know from Git.
+//! The Git queries of the team commands.
 
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
@@ -8,7 +8,7 @@ use keyhost_config::module::is_module_file;
 
 use crate::unit::caller::{canonical, directory_of};
 
-/// One side of a file's conflict: stage 2 is ours, and 3 is theirs.
+/// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs.
 pub(super) fn staged(file: &Path, stage: u8) -> Option<Vec<u8>> {
     let file = &file.canonicalize().ok()?;
     let mut object = OsString::from(format!(":{stage}:./"));
@@ -26,7 +26,7 @@ pub(super) fn is_reverting(file: &Path) -> bool {
 /// Git is not installed, or refuses the repository.
 pub(super) struct Unavailable;
 
-/// A module's or unit's file that a sparse checkout of `directory` leaves out.
+/// Finds a module or Terragrunt file that a sparse checkout of `directory` omits.
 pub(super) fn missing_module(directory: &Path) -> Result<Option<String>, Unavailable> {
     let list = run(&canonical(directory), &["ls-files", "-t", "-z"]).ok_or(Unavailable)?;
     let list = String::from_utf8_lossy(&list);
@@ -40,7 +40,7 @@ pub(super) fn missing_module(directory: &Path) -> Result<Option<String>, Unavail
 
 fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {
     let mut git = Command::new("git");
-    // It would run programs that the repository names: to look for changes, and to fetch.
+    // Disable fsmonitor and fetching, which both run programs that the repository configures.
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
     git.envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")]);
     let output = git

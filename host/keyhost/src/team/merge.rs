@@ -21,13 +21,13 @@ impl TeamKey<'_> {
         let lock = self.lock()?;
         let (ours, theirs) = match other {
             Some((bytes, name)) => (
-                self.read(&lock).map_err(hint)?,
+                self.read(&lock).map_err(with_conflict_help)?,
                 KeyFile::parse(bytes, name)?,
             ),
             None => (self.staged(2, "our")?, self.staged(3, "their")?),
         };
         let mut generations = theirs.contents.generations.iter();
-        // Anyone can make a file that these members unlock.
+        // Anyone can create a file that these members can unlock, so require a shared history.
         if generations.all(|it| ours.contents.position(&it.stamp).is_none()) {
             return Err(refused(format!(
                 "{} and {} have no generation in common\nhelp: keep one; move the other's states to it with `keyhost rekey --recovery-identity`",
@@ -45,7 +45,7 @@ impl TeamKey<'_> {
             for member in &side.members {
                 match is_removed(&member.holder, side, other) {
                     true => leaving.push(member),
-                    false => self.keep(&mut contents.members, member, &draft.secrets),
+                    false => self.keep_member(&mut contents.members, member, &draft.secrets),
                 }
             }
         }
@@ -70,33 +70,34 @@ impl TeamKey<'_> {
         self.commit(&lock, &ours.contents, &draft)
     }
 
-    /// A version that is an ancestor of the other needs no unlock of its own.
+    /// Unlocks both versions. An ancestor of the other version is opened with that one's secrets.
     fn open_both(&self, ours: &KeyFile, theirs: &KeyFile) -> Result<(Draft, Draft)> {
-        let is_ancestor =
+        let ancestor_position =
             |file: &KeyFile, of: &Contents| of.position(&file.contents.current().stamp);
-        let open = |file: &KeyFile, known: &Draft| match is_ancestor(file, &known.contents) {
+        let open = |file: &KeyFile, known: &Draft| match ancestor_position(file, &known.contents) {
             None => self.draft(file),
             Some(position) => Ok(Draft {
                 secrets: file.open(&known.secrets[position])?,
                 contents: file.contents.clone(),
             }),
         };
-        if is_ancestor(theirs, &ours.contents).is_none() {
+        if ancestor_position(theirs, &ours.contents).is_none() {
             let two = self.draft(theirs)?;
             return Ok((open(ours, &two)?, two));
         }
         // With the same generation on both sides, this user may be a member of only one.
         let one = (self.draft(ours)).or_else(|error| {
             let two = self.draft(theirs).ok();
-            let two = two.filter(|two| is_ancestor(ours, &two.contents).is_some());
+            let two = two.filter(|two| ancestor_position(ours, &two.contents).is_some());
             two.map_or(Err(error), |two| open(ours, &two))
         })?;
         let two = open(theirs, &one)?;
         Ok((one, two))
     }
 
-    /// Of two entries for one provider, the one that matches its block counts.
-    fn keep(&self, members: &mut Vec<Member>, member: &Member, secrets: &[Secret]) {
+    /// Adds a member to the merged list. Of two entries for one provider, the one that matches its
+    /// block wins.
+    fn keep_member(&self, members: &mut Vec<Member>, member: &Member, secrets: &[Secret]) {
         let id = member.holder.id();
         match members.iter_mut().find(|known| known.holder.id() == id) {
             None => members.push(member.clone()),
@@ -126,7 +127,7 @@ impl TeamKey<'_> {
     }
 }
 
-fn hint(error: Error) -> Error {
+fn with_conflict_help(error: Error) -> Error {
     match error {
         Error::Team(TeamError::Conflict(name)) => refused(format!(
             "{name} has an unresolved merge conflict\nhelp: run `keyhost team merge` without a file, or restore one version first"
@@ -135,7 +136,7 @@ fn hint(error: Error) -> Error {
     }
 }
 
-/// Both histories. A generation that either side has retired stays retired.
+/// Combines both histories. A generation that either side has retired stays retired.
 fn merge_generations(one: &Draft, two: &Draft) -> Draft {
     let pairs = |side: &Draft| {
         let generations = side.contents.generations.clone().into_iter();
@@ -154,7 +155,7 @@ fn merge_generations(one: &Draft, two: &Draft) -> Draft {
     draft
 }
 
-/// Whether the other side has removed a key, or everyone of its name, in a generation that this
+/// Whether the other side has removed a key, or all keys with its name, in a generation that this
 /// side has not seen.
 fn is_removed(holder: &Holder, side: &Contents, other: &Contents) -> bool {
     let Removal { id, name } = holder.removal();

@@ -22,7 +22,7 @@ pub struct NewMember(pub(super) Candidate);
 #[derive(Clone, Debug)]
 pub(super) enum Candidate {
     Key(NamedKey),
-    /// A key whose name the user chose, which replaces any other that it has.
+    /// A key with a name that the user chose, which replaces its existing name.
     Named(NamedKey),
     Provider(Address),
 }
@@ -51,7 +51,7 @@ impl NewMember {
         let keys = Key::parse_file(bytes, &shown_text::path(path));
         let keys = keys.map_err(|error| refused(format!("{error}\n{HELP}")))?;
         let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
-        // These say nothing about the owner.
+        // These file names do not identify the key's owner.
         let is_generic = stem.starts_with("id_") || stem == "-" || path.starts_with("/dev");
         let stem = if is_generic { "" } else { stem };
         let is_own_file = keys.len() == 1 && path.extension() == Some("pub".as_ref());

@@ -13,7 +13,7 @@ use crate::key_provider::team::unlock::{Effort, has_private_key};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
 
-/// Asks whether the people who leave have lost access to these provider members.
+/// Asks the user whether the departing members have lost access to these provider members.
 pub type Confirm<'a> = &'a dyn Fn(&[String]) -> bool;
 
 impl TeamKey<'_> {
@@ -31,7 +31,8 @@ impl TeamKey<'_> {
         let (leaving, staying): (Vec<_>, Vec<_>) =
             members.partition(|member| is_removed(member.holder.id()));
         self.check_departure(&leaving, &staying, confirm)?;
-        // A member that leaves may be unreachable, and must not be how this user gets in.
+        // A departing member may be unreachable, and this user must not unlock the file through
+        // one.
         let secret = (self.providers).try_members(&self.block, &file.name, &staying, Effort::Any);
         let secret = secret.map_err(|error| match error {
             TeamError::Locked { reasons, .. } => refused(format!(
@@ -49,12 +50,13 @@ impl TeamKey<'_> {
             },
         };
         draft.contents.recovery.retain(|key| !is_removed(key.id()));
-        self.check_not_in_block(&removed)?;
+        self.check_not_in_recovery_block(&removed)?;
         self.start_generation(&mut draft, removed)?;
         self.commit(&lock, &file.contents, &draft)
     }
 
-    /// Those who leave must not learn the next secret, by making it or through a shared member.
+    /// Departing members must not learn the next secret, either by generating it themselves or
+    /// through a shared provider member.
     pub(super) fn check_departure(
         &self,
         leaving: &[&Member],
@@ -84,8 +86,8 @@ impl TeamKey<'_> {
         )))
     }
 
-    /// Every write would fail afterwards.
-    fn check_not_in_block(&self, removed: &[Removal]) -> Result<()> {
+    /// Refuses to remove a key that the `recovery` block lists, since every later write would fail.
+    fn check_not_in_recovery_block(&self, removed: &[Removal]) -> Result<()> {
         for key in self.providers.recovery_block()? {
             let id = NewMember::of_key(key, "").id();
             if let Some(removal) = removed.iter().find(|it| it.id == id) {
@@ -99,7 +101,7 @@ impl TeamKey<'_> {
     }
 }
 
-/// The members and recovery keys that the names stand for.
+/// Resolves names, fingerprints and addresses to members and recovery keys.
 fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Removal>> {
     let mut all: Vec<_> = contents.holders().map(|it| it.removal()).collect();
     let is_named = |it: &Removal, name: &String| it.id == *name || it.name == *name;

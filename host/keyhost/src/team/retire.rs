@@ -25,7 +25,7 @@ use crate::unit::lookup::Lookup;
 use crate::unit::resolver::Unit;
 use crate::unit::tree::repository;
 
-/// A retirement in progress. The key file stays locked meanwhile.
+/// A retirement in progress. It holds the key file's write lock.
 pub struct Retirement<'a> {
     key: &'a TeamKey<'a>,
     lock: Lock,
@@ -40,8 +40,9 @@ pub struct Retirement<'a> {
 }
 
 impl<'a> TeamKey<'a> {
-    /// Locks and unlocks the file. The forgeable fallbacks of the `edited` configuration are no
-    /// obstacle: remove them between [`Retirement::check`] and [`Retirement::finish`].
+    /// Takes the write lock and decrypts the file. The forgeable fallbacks of the `edited`
+    /// configuration do not block the retirement: remove them between [`Retirement::check`] and
+    /// [`Retirement::finish`].
     ///
     /// # Errors
     /// If the file cannot be unlocked.
@@ -70,12 +71,12 @@ impl Retirement<'_> {
         }
     }
 
-    /// Whether a directory is in a repository. Otherwise its neighbors may use the file too.
+    /// Whether a directory is in a repository. If not, sibling directories may use the file too.
     pub fn is_in_repository(directory: &Path) -> bool {
         repository(&canonical(directory)).is_some()
     }
 
-    /// Checks that a directory which is to be searched has all of its modules.
+    /// Blocks the retirement if a directory that will be searched may lack some of its modules.
     pub fn require_complete(&mut self, directory: &Path) {
         match git::missing_module(directory) {
             Ok(Some(file)) => self.blockers.push(format!(
@@ -89,7 +90,7 @@ impl Retirement<'_> {
         }
     }
 
-    /// Examines the states of one entry, if they can use the file. Returns a warning.
+    /// Examines the states of one entry, if they can use the file. May return a warning.
     pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
         let (name, key) = (module_name(&canonical(&entry.directory)), self.key);
         let find_use = |found: Result<(&Agent, Unit)>| {
@@ -106,7 +107,7 @@ impl Retirement<'_> {
         let examined = location.and_then(|location| {
             let warning = location.warning().filter(|_| usage == Use::Direct);
             self.blockers.extend(warning.map(str::to_owned));
-            self.location(inventory, &location, &name)
+            self.examine_location(inventory, &location, &name)
         });
         let error = examined.err()?;
         // This user may have no access to another team's backend.
@@ -124,7 +125,7 @@ impl Retirement<'_> {
     /// Returns the number of states on the current generation.
     ///
     /// # Errors
-    /// If any other state may exist.
+    /// If a state may still need an earlier generation or a fallback.
     pub fn check(&self) -> Result<usize> {
         match self.blockers.is_empty() {
             true => Ok(self.states),
@@ -132,8 +133,8 @@ impl Retirement<'_> {
         }
     }
 
-    /// Describes the fallbacks that still accept data from outside the team, if there is no
-    /// generation for them to hold up.
+    /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
+    /// earlier generation is waiting to be retired, in which case they are an error.
     pub fn remaining_fallbacks(&self) -> Option<&[String]> {
         (self.draft.contents.accepted().next().is_none()).then_some(&self.fallbacks)
     }
@@ -164,7 +165,7 @@ impl Retirement<'_> {
         refused(message::with_help(&text, Some(help)))
     }
 
-    fn location(
+    fn examine_location(
         &mut self,
         inventory: &Inventory<'_>,
         location: &Location,
@@ -176,12 +177,12 @@ impl Retirement<'_> {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", fit(other)),
             };
-            self.state(&module, &workspace, &name)?;
+            self.examine_state(&module, &workspace, &name)?;
         }
         Ok(())
     }
 
-    fn state(&mut self, module: &Module<'_>, workspace: &str, name: &str) -> Result<()> {
+    fn examine_state(&mut self, module: &Module<'_>, workspace: &str, name: &str) -> Result<()> {
         let (agent, unit) = (module.runner.agent(), module.unit(workspace)?);
         if self.key.use_by(agent, &unit, false) == Use::None {
             return Ok(());
@@ -191,7 +192,7 @@ impl Retirement<'_> {
         let team = providers.team_of(&TargetName::State);
         let team = team.map(|it| providers.team_block(&it)).transpose()?;
         if !team.is_some_and(|block| self.key.has_path(&block.path)) {
-            if self.needs_what_is_retired(&status, &session)? {
+            if self.needs_retiring_key(&status, &session)? {
                 self.blockers.push(format!(
                     "{name}: it has not moved to its own key\nhelp: run `keyhost rekey --migrate-from parent` there"
                 ));
@@ -212,9 +213,9 @@ impl Retirement<'_> {
         Ok(())
     }
 
-    /// Whether the state of a module with another key is still under an earlier generation, or may
-    /// be under a fallback that is being removed.
-    fn needs_what_is_retired(&self, status: &Status, session: &Session) -> Result<bool> {
+    /// Whether the state of a module that has another key is still encrypted with an earlier
+    /// generation, or possibly with a fallback that is being removed.
+    fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
         let mut accepted = self.draft.contents.accepted();
         if accepted.any(|it| Some(it.stamp) == status.readers.generation) {
             return Ok(true);

@@ -18,26 +18,26 @@ use crate::unit::lookup::Lookup;
 use crate::unit::survey::Survey;
 use crate::unit::tree::Listing;
 
-/// These choose the user's credentials, not the key.
+/// The attributes that select the user's credentials, not the key.
 const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
 
 /// A configuration with a team key.
 #[non_exhaustive]
 pub struct Setup {
-    /// Its text.
+    /// The edited configuration.
     pub text: String,
-    /// Those who could read states before.
+    /// The initial members: the previous readers of the states.
     pub members: Vec<NewMember>,
     /// The method that is now the fallback, if there was one.
     pub fallback: Option<String>,
 }
 
 impl Setup {
-    /// Makes a team key encrypt what the state's method did. `text` is that of the providers'
-    /// configuration, which has no team key yet. `file` is an HCL expression.
+    /// Adds a team key that takes over from the state's current method. `text` is the source of the
+    /// configuration of `providers`, which has no team key yet. `file` is an HCL expression.
     ///
     /// # Errors
-    /// If one key file cannot stand for the present readers, or the text cannot be edited.
+    /// If one key file cannot represent the current readers, or the text cannot be edited.
     pub fn new(providers: &KeyProviders<'_>, text: &str, file: &str) -> Result<Self> {
         let (config, mut editor) = (providers.config, EncryptionEditor::new(text));
         let state = config.has_target(&TargetName::State);
@@ -92,7 +92,7 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
     })
 }
 
-/// What else in the repository a conversion of the configuration at `path` can affect.
+/// Notes on how converting the configuration at `path` can affect the rest of the repository.
 pub fn consequences(path: &Path) -> Vec<&'static str> {
     let (tree, mut survey) = (
         Lookup::new(Environment::current(), Some(path), true).tree(),
@@ -113,7 +113,7 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
     notes.map(|(_, note)| note).collect()
 }
 
-/// The recipients of an `age` block, or any other provider itself.
+/// The members that replace a provider: the recipients of an `age` block, or else the provider.
 fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMember>> {
     for block in providers.config.providers_behind(address) {
         refuse_varying(providers, &block)?;
@@ -150,7 +150,8 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
     })
 }
 
-/// One file for all environments would give the readers of one access to the others.
+/// Refuses a block that varies by environment. With a single key file, the readers of one
+/// environment could read the others.
 fn refuse_varying(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
     let descriptor = providers.descriptor(address)?;
     let is_secret = |name: &str| {

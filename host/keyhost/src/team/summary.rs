@@ -1,4 +1,4 @@
-//! What `keyhost team list` shows.
+//! The output of `keyhost team list`.
 
 use serde::Serialize;
 
@@ -15,13 +15,13 @@ use crate::key_provider::team::unlock::Effort;
 pub struct Summary {
     /// The file's name.
     pub file: String,
-    /// Whether this user could authenticate it without a prompt or request.
+    /// Whether this user could authenticate the file without a prompt or request.
     pub verified: bool,
-    /// Those who can unlock it.
+    /// The members, who can unlock the file.
     pub members: Vec<KeySummary>,
     /// The recovery keys.
     pub recovery: Vec<KeySummary>,
-    /// Oldest first.
+    /// The generations, oldest first.
     pub generations: Vec<GenerationSummary>,
 }
 
@@ -35,7 +35,7 @@ pub struct KeySummary {
     pub kind: &'static str,
     /// The public key.
     pub key: Option<String>,
-    /// Its fingerprint.
+    /// The public key's fingerprint.
     pub fingerprint: Option<String>,
     /// Where a provider's keys come from.
     pub services: Vec<String>,
@@ -45,18 +45,18 @@ pub struct KeySummary {
 #[derive(Serialize)]
 #[non_exhaustive]
 pub struct GenerationSummary {
-    /// After a merge, two can have the same.
+    /// The generation's number. After a merge, two generations can share one.
     pub number: u32,
-    /// In hexadecimal.
+    /// The generation's ID, in hexadecimal.
     pub id: String,
     /// `current`, `accepted` or `retired`.
     pub status: &'static str,
-    /// The names of those whose removal started it.
+    /// The names of the members and recovery keys whose removal started this generation.
     pub removed: Vec<String>,
 }
 
 impl TeamKey<'_> {
-    /// Describes the file, also to a user who is not a member.
+    /// Describes the file, even for a user who is not a member.
     ///
     /// # Errors
     /// If it is malformed, or known not to be authentic.

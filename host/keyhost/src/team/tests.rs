@@ -1,4 +1,4 @@
-//! Rules that only a writer who has a secret can break, and properties of the file's parser.
+//! Tests of the rules that only a writer with a secret can break, and of the file's parser.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -116,7 +116,7 @@ fn a_change_by_another_program_is_not_overwritten() {
 }
 
 #[test]
-fn a_file_has_up_to_a_thousand_generations() {
+fn a_file_is_limited_to_a_thousand_generations() {
     with_team(|key, mut draft| {
         let pad = |draft: &mut Draft| {
             let secret = secrets::generate().expect("secret");
@@ -142,7 +142,7 @@ fn a_file_has_up_to_a_thousand_generations() {
     });
 }
 
-/// What the format says that a reader ignores.
+/// Strips the whitespace that the format tells readers to ignore.
 fn normalized(bytes: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(bytes);
     let lines = text
@@ -155,17 +155,17 @@ fn normalized(bytes: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn a_file_opens_exactly_if_only_its_whitespace_changed() {
+fn a_modified_file_opens_only_if_the_change_is_whitespace() {
     with_team(|key, draft| {
         let (original, mut random) = (fs::read(key.path()).expect("read"), Random::new(Some(1)));
-        let mut below = |limit: usize| {
+        let mut random_below = |limit: usize| {
             let bytes = random.bytes(2).expect("random");
             usize::from(u16::from_le_bytes([bytes[0], bytes[1]])) % limit
         };
         let mut opened = 0;
         for position in (0..original.len()).flat_map(|it| iter::repeat_n(it, 4)) {
-            let (mut bytes, byte) = (original.clone(), b" \t\r\n#0aA="[below(9)]);
-            match below(3) {
+            let (mut bytes, byte) = (original.clone(), b" \t\r\n#0aA="[random_below(9)]);
+            match random_below(3) {
                 0 => bytes.insert(position, byte),
                 1 => bytes[position] = byte,
                 _ => drop(bytes.remove(position)),

@@ -1,4 +1,4 @@
-//! Which modules can have a state under a key file.
+//! Determines which modules can have a state that is encrypted with a key file.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ impl TeamKey<'_> {
     /// With `in_any_variant`, the result also holds for other workspaces and variables.
     pub(super) fn use_by(&self, agent: &Agent, unit: &Unit, in_any_variant: bool) -> Use {
         let own = agent.session(&unit.loaded);
-        if self.is_in(&own, in_any_variant) {
+        if self.is_used_by(&own, in_any_variant) {
             return Use::Direct;
         }
         let (resolver, source) = (&agent.resolver, canonical(unit.site.source()));
@@ -31,7 +31,7 @@ impl TeamKey<'_> {
         let is_in_parent = others.any(|other| {
             other.variant.identity != own.identity()
                 && source.starts_with(directory_of(&other.variant.identity))
-                && self.is_in(&agent.session(&other), in_any_variant)
+                && self.is_used_by(&agent.session(&other), in_any_variant)
         });
         let is_enforced = (own.config().target(&TargetName::State)).is_ok_and(|it| it.enforced);
         match (is_in_parent, is_enforced || own.has_team()) {
@@ -45,8 +45,8 @@ impl TeamKey<'_> {
         path.canonicalize().ok() == self.path().canonicalize().ok()
     }
 
-    /// Whether a configuration decrypts states with the file. In doubt it does.
-    fn is_in(&self, session: &Session, in_any_variant: bool) -> bool {
+    /// Whether a configuration decrypts states with the file. Returns `true` if that is unknown.
+    fn is_used_by(&self, session: &Session, in_any_variant: bool) -> bool {
         let (providers, config) = (session.providers(), session.config());
         let Ok(target) = config.target(&TargetName::State) else {
             return config.has_target(&TargetName::State);

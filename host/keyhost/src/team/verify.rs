@@ -8,7 +8,7 @@ use crate::key_provider::team::contents::{Contents, Holder};
 use crate::key_provider::team::error::refused;
 use crate::key_provider::team::file::KeyFile;
 
-/// The most violations that an error lists.
+/// The maximum number of violations that an error lists.
 const MAXIMUM_CAUSES: usize = 10;
 
 impl TeamKey<'_> {
@@ -16,7 +16,7 @@ impl TeamKey<'_> {
     /// checks the changes since then, and describes them.
     ///
     /// # Errors
-    /// If the file is not authentic, or undoes anything that the base has.
+    /// If the file is not authentic, or is not a valid successor of the base.
     pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
         let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
         let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
