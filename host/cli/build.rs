@@ -1,5 +1,5 @@
-//! Compiles keyhost again when a file is added to what it embeds: the macro that
-//! embeds folders sees changed files alone.
+//! Rebuilds keyhost when a file is added to an embedded directory. The embedding macro only notices
+//! changes to existing files.
 
 fn main() {
     for folder in ["wit", "templates"] {

@@ -4,7 +4,7 @@ use std::thread;
 
 use anyhow::Context;
 
-/// Starts a thread that lives as long as it likes.
+/// Starts a detached thread.
 pub(crate) fn start<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> anyhow::Result<()> {

@@ -34,7 +34,7 @@ pub(crate) use state::{
 pub(crate) use values::Format;
 use values::{parse_method, parse_old_method};
 
-/// Has the program complete a command line, for a shell.
+/// The variable with which a shell requests completions.
 pub(crate) const COMPLETION_VARIABLE: &str = "_KEYHOST_COMPLETE";
 
 /// Encrypts OpenTofu states and plans with keys from sandboxed key providers.

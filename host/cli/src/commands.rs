@@ -29,7 +29,7 @@ mod terraform;
 use crate::cli::{Cli, Command};
 use crate::stderr;
 
-/// Runs the command that was asked for.
+/// Runs the selected command.
 pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
     let global = &cli.global;
     stderr::set_color(global.color);

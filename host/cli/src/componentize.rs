@@ -1,4 +1,4 @@
-//! From a core module of any toolchain to a component.
+//! Converts a core module from any toolchain to a component.
 
 mod module;
 mod stub;
@@ -26,9 +26,8 @@ pub(crate) enum Wasi {
     Stub,
 }
 
-/// Wraps a core module, built with bindings of the contract, in a component. The
-/// module can carry a description of its world (a `component-type` section) or
-/// not. Without a kind, it is told by what the module exports.
+/// Wraps a core module, built with the plugin API's bindings, in a component. The module may embed
+/// its world in a `component-type` section. If `kind` is `None`, it is detected from the exports.
 pub(crate) fn componentize(
     bytes: &[u8],
     kind: Option<Kind>,
@@ -36,11 +35,11 @@ pub(crate) fn componentize(
 ) -> anyhow::Result<Vec<u8>> {
     let module = Module::read(bytes)?;
     module.check_imports()?;
-    let described = match module.described {
+    let with_world = match module.has_world {
         true => bytes.to_vec(),
-        false => world::describe(bytes, &module, kind)?,
+        false => world::embed(bytes, &module, kind)?,
     };
-    let component = encode(&described, &module, wasi).map_err(|error| {
+    let component = encode(&with_world, &module, wasi).map_err(|error| {
         let reason = shown_text::fit(&format!("{error:#}"));
         anyhow::anyhow!("the module does not match its WIT world\n  {reason}")
     })?;
@@ -48,10 +47,10 @@ pub(crate) fn componentize(
     Ok(component)
 }
 
-fn encode(described: &[u8], module: &Module, wasi: Wasi) -> anyhow::Result<Vec<u8>> {
+fn encode(with_world: &[u8], module: &Module, wasi: Wasi) -> anyhow::Result<Vec<u8>> {
     let mut encoder = ComponentEncoder::default()
         .validate(true)
-        .module(described)?;
+        .module(with_world)?;
     if module.imports_wasi() {
         let adapter = match wasi {
             Wasi::Shut => WASI_SNAPSHOT_PREVIEW1_REACTOR_ADAPTER.to_vec(),
@@ -62,19 +61,19 @@ fn encode(described: &[u8], module: &Module, wasi: Wasi) -> anyhow::Result<Vec<u
     encoder.encode()
 }
 
-/// A module that brings its own description can describe anything.
-fn check_kind(component: &[u8], wanted: Option<Kind>) -> anyhow::Result<()> {
+/// Checks the kind of the result, because a module can embed any world.
+fn check_kind(component: &[u8], expected: Option<Kind>) -> anyhow::Result<()> {
     let interface = Interface::of(component).context("the module does not match its WIT world")?;
     let found = interface
         .kind(None)
         .ok()
         .and(Kind::detect(&interface.exports));
-    match (found, wanted) {
-        (Some(found), Some(wanted)) => world::check_same(wanted, found),
+    match (found, expected) {
+        (Some(found), Some(expected)) => world::check_same(expected, found),
         (Some(_), None) => Ok(()),
-        (None, Some(wanted)) => {
-            let article = wanted.article();
-            bail!("the module is not {article} {wanted} or any other kind of plugin")
+        (None, Some(expected)) => {
+            let article = expected.article();
+            bail!("the module is not {article} {expected} or any other kind of plugin")
         }
         (None, None) => Err(world::no_kind()),
     }

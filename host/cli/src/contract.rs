@@ -1,4 +1,4 @@
-//! The contract's own text, for those that build against it.
+//! The embedded WIT files of the plugin API, for the commands that build components.
 
 mod kind;
 #[cfg(test)]
@@ -13,16 +13,16 @@ pub(crate) use kind::Kind;
 
 static FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/wit");
 
-/// The world of imports that an operator has to allow.
+/// The world with the imports that need a grant.
 const GRANTED: &str = "granted";
 
-/// Every file of the contract: its path below `wit/`, and its text.
+/// The path relative to `wit/` and the contents of every WIT file.
 pub(crate) fn files() -> Vec<(String, &'static str)> {
     embedded::files(&FILES)
 }
 
-/// The contract, parsed, and a kind's world in it, with the imports that an operator
-/// can allow. It is our own text, so an error is one of ours.
+/// Parses the WIT files, and returns a kind's world, including the imports that need a grant. The
+/// files are embedded, so an error is a bug in keyhost.
 pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (mut resolve, package) = parse()?;
     let select = |name| resolve.select_world(&[package], Some(name));
@@ -35,10 +35,10 @@ pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
 
 fn parse() -> anyhow::Result<(Resolve, PackageId)> {
     let mut resolve = Resolve::default();
-    let mut push = |is_foreign| {
+    let mut push = |is_dependency| {
         let mut sources = SourceMap::new();
         for (path, text) in files() {
-            if path.starts_with("deps/") == is_foreign {
+            if path.starts_with("deps/") == is_dependency {
                 sources.push_str(path.as_ref(), text);
             }
         }

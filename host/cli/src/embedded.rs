@@ -1,21 +1,21 @@
-//! Folders that are part of the program.
+//! Directories that are embedded in the executable.
 
 use include_dir::Dir;
 
-/// Every file below a folder: its path there, and its text.
-pub(crate) fn files(folder: &Dir<'static>) -> Vec<(String, &'static str)> {
+/// The relative path and contents of every UTF-8 file under a directory.
+pub(crate) fn files(directory: &Dir<'static>) -> Vec<(String, &'static str)> {
     let mut files = Vec::new();
-    collect(folder, folder, &mut files);
+    collect(directory, directory, &mut files);
     files
 }
 
-fn collect(root: &Dir<'static>, folder: &Dir<'static>, files: &mut Vec<(String, &'static str)>) {
-    for file in folder.files() {
+fn collect(root: &Dir<'static>, directory: &Dir<'static>, files: &mut Vec<(String, &'static str)>) {
+    for file in directory.files() {
         let path = file.path().strip_prefix(root.path());
         let path = path.unwrap_or(file.path()).to_string_lossy().into_owned();
         files.extend(file.contents_utf8().map(|text| (path, text)));
     }
-    for below in folder.dirs() {
-        collect(root, below, files);
+    for subdirectory in directory.dirs() {
+        collect(root, subdirectory, files);
     }
 }

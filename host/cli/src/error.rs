@@ -1,4 +1,4 @@
-//! Which exit code an error has.
+//! The errors of the command line, and their exit codes.
 
 pub(crate) mod text;
 
@@ -11,25 +11,26 @@ use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::InvalidHost;
 use keyhost_sandbox::component::Refused;
 
-/// The usage is wrong, in a way that the parser of arguments does not see.
+/// A usage error that the argument parser cannot detect.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct UsageError(pub(crate) String);
 
-/// A command does not start.
+/// A program could not be started.
 #[derive(Debug, thiserror::Error)]
 #[error("failed to run {program}\n  {cause}")]
-pub(crate) struct NotRun {
+pub(crate) struct StartFailed {
     pub(crate) program: String,
     pub(crate) cause: io::Error,
 }
 
-/// A command that keyhost ran ended with a code, or told its error itself.
+/// Exits with this code and prints nothing: it is the code of a child process, or the error has
+/// already been reported.
 #[derive(Debug, thiserror::Error)]
 #[error("the command exited with code {0}")]
 pub(crate) struct CommandEnded(pub(crate) u8);
 
-/// A component does not hold its checks, or was refused; the report says more.
+/// A component failed its checks or could not be loaded. The report has the details.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotCompliant {
     /// A check failed.
@@ -40,7 +41,7 @@ pub(crate) enum NotCompliant {
     Refused,
 }
 
-/// Some of several files failed; each was told.
+/// Some files of a batch failed. Each failure has already been reported.
 #[derive(Debug, thiserror::Error)]
 #[error("{failed} of {all} files failed")]
 pub(crate) struct SeveralFailed {
@@ -50,7 +51,7 @@ pub(crate) struct SeveralFailed {
 }
 
 impl SeveralFailed {
-    /// Failures that are all of one kind are told as that kind.
+    /// Uses the exit code of the errors if they all have the same one, and otherwise 1.
     pub(crate) fn of(errors: &[anyhow::Error], all: usize) -> Self {
         let mut codes = errors.iter().map(exit_code);
         let first = codes.next().unwrap_or(FAILED);
@@ -74,7 +75,7 @@ pub(crate) fn fail_if_any(errors: &[anyhow::Error]) -> anyhow::Result<()> {
     }
 }
 
-/// What the exit codes mean, at the end of the help.
+/// The list of exit codes at the end of the help.
 pub(crate) const EXIT_CODES: &str = "\
 Exit codes:
   0  success
@@ -102,8 +103,8 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
         *code
     } else if let Some(SeveralFailed { exit_code, .. }) = error.downcast_ref() {
         *exit_code
-    } else if let Some(NotRun { cause, .. }) = error.downcast_ref() {
-        // As `env` has it.
+    } else if let Some(StartFailed { cause, .. }) = error.downcast_ref() {
+        // The same codes as `env`.
         match cause.kind() {
             io::ErrorKind::NotFound => 127,
             _ => 126,

@@ -1,4 +1,4 @@
-//! Reading and writing files and standard streams, whole or not at all.
+//! Reads and writes files and standard streams. Regular files are written atomically.
 
 mod names;
 mod output;
@@ -16,18 +16,18 @@ use keyhost_secrets::process::is_output_closed;
 use crate::stderr;
 
 pub(crate) use keyhost::file::Access;
-pub(crate) use names::{are_one, in_shell, is_standard_stream, name, parent, shown};
+pub(crate) use names::{in_shell, is_same_file, is_standard_stream, name, parent, shown};
 pub(crate) use output::{print, print_json, print_with};
 pub(crate) use read::{MAXIMUM_SIZE, read, read_up_to, standard_input};
 
-/// Replaces a file in one step. Standard output (`-`) and what is no regular
-/// file, such as a device or a pipe, is written to and left in its place.
+/// Replaces a file atomically. Standard output (`-`) and special files, such as devices and pipes,
+/// are written to instead of replaced.
 pub(crate) fn replace(path: &Path, bytes: &[u8], access: Access) -> anyhow::Result<()> {
     replace_with(path, &|writer| writer.write_all(bytes), access)
 }
 
-/// Writes what others may read, such as a report. A link in its place is refused: it may
-/// have come with a repository, and lead anywhere.
+/// Writes a world-readable file, such as a report. Refuses a symbolic link outside `/dev`, because
+/// it may have come with a repository and could point anywhere.
 pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     ensure!(
         !path.is_symlink() || path.starts_with("/dev"),
@@ -37,9 +37,9 @@ pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     replace(path, bytes, Access::Kept(0o644))
 }
 
-/// Makes a file with these permissions, and never replaces one.
+/// Creates a file with the given mode. Fails if the file exists.
 pub(crate) fn create(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()> {
-    let make = || {
+    let create = || {
         let mut file = tempfile::Builder::new();
         file.permissions(Permissions::from_mode(mode));
         let mut file = file.tempfile_in(parent(path))?;
@@ -48,10 +48,10 @@ pub(crate) fn create(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()>
         file.persist_noclobber(path)?;
         File::open(parent(path))?.sync_all()
     };
-    make().with_context(|| format!("{} cannot be written", shown(path)))
+    create().with_context(|| format!("{} cannot be written", shown(path)))
 }
 
-/// As [`replace`], with content that is written piece by piece.
+/// Like [`replace`], but streams the content.
 pub(crate) fn replace_with(
     path: &Path,
     content: Content<'_>,
@@ -66,7 +66,7 @@ pub(crate) fn replace_with(
 fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
     match fs::metadata(path) {
         Ok(metadata) if metadata.is_file() => {}
-        // Where standard output was closed, /dev/stdout leads to /dev/null.
+        // If standard output was closed at startup, /dev/stdout resolves to /dev/null.
         Ok(_)
             if is_output_closed()
                 && path != Path::new("/dev/null")

@@ -1,4 +1,4 @@
-//! What commands share: the configuration, the cache, the log.
+//! Setup that commands share: the configuration, the cache and the log.
 
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
@@ -79,7 +79,7 @@ impl Global {
         }
     }
 
-    /// What a command to paste begins with.
+    /// The prefix of suggested commands: `keyhost`, with `--config` if it was given.
     pub(crate) fn keyhost(&self) -> String {
         match &self.config {
             Some(path) => format!("keyhost --config {}", files::in_shell(path)),
@@ -87,8 +87,9 @@ impl Global {
         }
     }
 
-    /// Has another keyhost work as this one does, but for variables.
-    pub(crate) fn pass_on(&self, command: &mut Command) {
+    /// Passes the configuration, cache, log and colour options to a child keyhost. Variables are
+    /// not passed.
+    pub(crate) fn forward_options(&self, command: &mut Command) {
         if let Some(config) = &self.config {
             command.arg("--config").arg(config);
         }
@@ -106,7 +107,7 @@ impl Global {
         self.load_config_with(None)
     }
 
-    /// The same, with the variables that another process read.
+    /// Like [`Self::load_config`], with the variables that another process has read.
     pub(crate) fn load_config_with(
         &self,
         read: Option<Map<String, Value>>,
@@ -189,19 +190,20 @@ impl Global {
             .with_callbacks(Arc::new(Terminal))
     }
 
-    /// Asks the agent of `keyhost exec`, or does the work here if none serves this process.
-    pub(crate) fn answer<T>(
+    /// Sends a request to the agent of `keyhost exec`, or runs `local` if no agent serves this
+    /// process.
+    pub(crate) fn via_agent_or_locally<T>(
         &self,
-        ask: impl FnOnce(&Client) -> keyhost::error::Result<Option<T>>,
-        alone: impl FnOnce(&Config, KeyProviders<'_>) -> anyhow::Result<T>,
+        request: impl FnOnce(&Client) -> keyhost::error::Result<Option<T>>,
+        local: impl FnOnce(&Config, KeyProviders<'_>) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         if let Some(agent) = self.agent_client()
-            && let Some(answer) = ask(&agent)?
+            && let Some(response) = request(&agent)?
         {
-            return Ok(answer);
+            return Ok(response);
         }
         let config = self.load_config()?;
-        alone(&config, self.key_providers(&config))
+        local(&config, self.key_providers(&config))
     }
 
     /// A client of the `keyhost exec` that started this process, unless an option changes the keys.
@@ -228,7 +230,7 @@ impl Global {
             .map_err(plain)
     }
 
-    /// The same, with other inputs.
+    /// Like [`Self::agent_options`], with other inputs.
     pub(crate) fn agent_options_with(
         &self,
         directory: &Path,
@@ -271,7 +273,7 @@ impl Global {
         Ok(words)
     }
 
-    /// Loads a component for a look at it.
+    /// Loads a component for inspection.
     pub(crate) fn load_component(
         &self,
         name: &str,
@@ -281,7 +283,7 @@ impl Global {
         Ok(Component::load(&engine, &cache, name, request, log)?)
     }
 
-    /// Where tokens and components' values are kept. Nothing is opened before it is used.
+    /// The storage for tokens and components' values. It is opened on first use.
     pub(crate) fn storage(&self, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
         Ok(storage::configured(config)?)
     }
@@ -290,7 +292,7 @@ impl Global {
         Arc::new(StderrLog::new(self.log))
     }
 
-    /// The compile cache: the directory that was asked for, or the user's.
+    /// The compile cache, in `--cache-dir` or the default directory.
     pub(crate) fn cache(&self) -> Cache {
         cache(self.cache_dir.clone())
     }
@@ -329,7 +331,7 @@ pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
     text.with_context(|| format!("the path {} is not UTF-8", files::shown(path)))
 }
 
-/// Splits `NAME=VALUE`. What is wrong is not shown: it may be a secret.
+/// Splits `NAME=VALUE`. The error does not quote the argument, which may be a secret.
 pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
     let split = text.split_once('=').filter(|(name, _)| is_name(name));
     let (name, value) = split.ok_or(UsageError("expected NAME=VALUE after -var".to_owned()))?;

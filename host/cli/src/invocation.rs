@@ -8,8 +8,7 @@ use keyhost::tofu::program::is_named_tofu;
 
 use crate::error::UsageError;
 
-/// The name of the program that clients look for; they tolerate a version after
-/// it.
+/// The program name that clients look for. They also accept a version suffix.
 pub(crate) const HELPER_PROGRAM: &str = "terraform-credentials-keyhost";
 
 /// The protocol's verbs.
@@ -32,38 +31,39 @@ impl Invocation {
         let name = program.and_then(|name| name.to_str()).unwrap_or_default();
         match name.strip_prefix(HELPER_PROGRAM) {
             Some(version) if version.is_empty() || version.starts_with("_v") => {
-                Self::Helper(helper_arguments(arguments).map(spelled))
+                Self::Helper(helper_arguments(arguments).map(normalize_options))
             }
             _ if is_named_tofu(name.as_ref()) => Self::Shim(arguments),
-            _ => Self::Program(spelled(arguments)),
+            _ => Self::Program(normalize_options(arguments)),
         }
     }
 }
 
-/// The configured arguments can be anything: the last two are the protocol's.
+/// Converts a helper call to `keyhost credentials`. The last two arguments are the protocol's verb
+/// and host; any earlier ones come from the client's configuration.
 fn helper_arguments(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, UsageError> {
-    let wrong = "expected get, store or forget, followed by a host";
+    let message = "expected get, store or forget, followed by a host";
     if arguments.len() < 3 {
-        return Err(UsageError(wrong.to_owned()));
+        return Err(UsageError(message.to_owned()));
     }
     let verb = arguments.len() - 2;
     if !VERBS.iter().any(|known| arguments[verb] == *known) {
-        return Err(UsageError(wrong.to_owned()));
+        return Err(UsageError(message.to_owned()));
     }
-    // A host is never taken for an option.
+    // The host must not be parsed as an option.
     arguments.insert(verb + 1, "--".into());
     arguments.insert(1, "credentials".into());
     Ok(arguments)
 }
 
-/// OpenTofu's spelling `-var`, made ours. What follows `--` is no option.
-fn spelled(mut arguments: Vec<OsString>) -> Vec<OsString> {
+/// Rewrites OpenTofu's `-var` and `-var-file` to `--var` and `--var-file`, up to the first `--`.
+fn normalize_options(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let options = arguments.iter_mut().take_while(|text| **text != "--");
     for option in options {
         let name = option.as_encoded_bytes().split(|byte| *byte == b'=').next();
         if let Some(b"-var" | b"-var-file") = name {
-            let written = mem::replace(option, "-".into());
-            option.push(written);
+            let original = mem::replace(option, "-".into());
+            option.push(original);
         }
     }
     arguments
@@ -74,19 +74,19 @@ mod tests {
     use super::Invocation;
 
     #[test]
-    fn options_alone_are_spelled_our_way() {
-        let called = |line: &str| match Invocation::of(line.split(' ').map(Into::into)) {
+    fn var_options_are_normalized_only_before_the_separator() {
+        let normalize = |line: &str| match Invocation::of(line.split(' ').map(Into::into)) {
             Invocation::Program(arguments)
             | Invocation::Shim(arguments)
             | Invocation::Helper(Ok(arguments)) => arguments.join(" ".as_ref()),
             Invocation::Helper(Err(error)) => panic!("{error}"),
         };
         assert_eq!(
-            called("keyhost exec -var=a=b -var-file c -- tofu plan -var=d=e"),
+            normalize("keyhost exec -var=a=b -var-file c -- tofu plan -var=d=e"),
             "keyhost exec --var=a=b --var-file c -- tofu plan -var=d=e"
         );
         assert_eq!(
-            called("terraform-credentials-keyhost -var=a=b get -var=c=d"),
+            normalize("terraform-credentials-keyhost -var=a=b get -var=c=d"),
             "terraform-credentials-keyhost credentials --var=a=b get -- -var=c=d"
         );
     }

@@ -1,4 +1,4 @@
-//! New projects for authors of components: what `keyhost new` writes.
+//! The component projects that `keyhost new` generates.
 
 pub(crate) mod bindings;
 mod name;
@@ -29,12 +29,13 @@ impl fmt::Display for Language {
     }
 }
 
-/// Every file of a new project, by its path there. It uses the latest interface of its kind.
+/// The relative path and contents of every file of a new project, which uses the latest interface
+/// of its kind.
 pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(String, String)> {
     let folder = language.to_string().to_lowercase();
     let kind = kind.latest();
     let (world, kind) = (kind.world(), kind.name());
-    let named = |text: &str| {
+    let expand = |text: &str| {
         text.replace("{{name}}", name.as_str())
             .replace("{{identifier}}", &name.identifier())
             .replace("{{kind}}", kind)
@@ -51,7 +52,7 @@ pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(
     ];
     let templates = layers.into_iter().flat_map(templates::layer);
     let mut files: Vec<_> = templates
-        .map(|(path, text)| (named(&path), named(text)))
+        .map(|(path, text)| (expand(&path), expand(text)))
         .collect();
     let contract = contract::files().into_iter();
     files.extend(contract.map(|(path, text)| (format!("wit/{path}"), text.to_owned())));
@@ -85,13 +86,13 @@ mod tests {
     }
 
     #[test]
-    fn every_project_is_whole_and_named() {
+    fn every_project_has_its_files_and_no_placeholders() {
         let name = "my-thing".parse().expect("name");
         for &language in Language::value_variants() {
             for kind in Kind::all() {
                 let files = super::files(&name, language, kind);
                 let paths: BTreeSet<_> = files.iter().map(|(path, _)| path.as_str()).collect();
-                assert_eq!(paths.len(), files.len(), "{language}: a path twice");
+                assert_eq!(paths.len(), files.len(), "{language}: duplicate path");
                 for path in [
                     "Makefile",
                     "README.md",
@@ -105,8 +106,8 @@ mod tests {
                 }
                 for (path, text) in &files {
                     assert!(!path.contains("{{"), "{path}");
-                    for mark in ["{{name}}", "{{identifier}}", "{{kind}}", "{{world}}"] {
-                        assert!(!text.contains(mark), "{path}: {mark}");
+                    for placeholder in ["{{name}}", "{{identifier}}", "{{kind}}", "{{world}}"] {
+                        assert!(!text.contains(placeholder), "{path}: {placeholder}");
                     }
                     assert!(!text.is_empty(), "{path} is empty");
                 }

@@ -12,7 +12,7 @@ use keyhost::tofu::program::{self, is_named_tofu};
 use keyhost::tofu::{Invocation, Mode};
 use keyhost_config::inputs::TF_ENCRYPTION;
 
-use crate::error::NotRun;
+use crate::error::StartFailed;
 use crate::files;
 
 /// Counts nested shims. A version manager that searches `PATH` for `tofu` finds the shim again.
@@ -56,7 +56,7 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
         .env(DEPTH_VARIABLE, (depth + 1).to_string())
         .exec();
     let program = files::shown(arguments[0].as_ref());
-    Err(NotRun { program, cause }.into())
+    Err(StartFailed { program, cause }.into())
 }
 
 /// A command that uses a state always gets keys or is refused, even without a configuration.

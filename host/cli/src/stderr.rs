@@ -1,4 +1,4 @@
-//! Messages to people, on standard error.
+//! Messages to the user, on standard error.
 
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,7 @@ pub(crate) fn copy_warnings_to_terminal() {
     COPIES_WARNINGS.store(!std::io::stderr().is_terminal(), Ordering::Relaxed);
 }
 
-fn copy(line: &str) {
+fn copy_to_terminal(line: &str) {
     if COPIES_WARNINGS.load(Ordering::Relaxed) {
         keyhost_config::program::show_on_terminal(
             shown_text::lines(&format!("keyhost: {line}\n")).as_bytes(),
@@ -37,20 +37,20 @@ pub(crate) fn set_color(choice: clap::ColorChoice) {
     COLOURED.store(coloured, Ordering::Relaxed);
 }
 
-/// Shows why a command ends.
+/// Prints an error.
 pub(crate) fn error(error: &anyhow::Error) {
-    say("error", "31", &crate::error::text::with_help(error));
+    print_labelled("error", "31", &crate::error::text::with_help(error));
 }
 
-/// Shows what does not end a command.
+/// Prints a warning.
 pub(crate) fn warning(text: &str) {
-    say("warning", "33", text);
-    copy(&format!("warning: {text}"));
+    print_labelled("warning", "33", text);
+    copy_to_terminal(&format!("warning: {text}"));
 }
 
 /// Shows progress or a summary.
 pub(crate) fn note(text: &str) {
-    // Nobody is left to tell when standard error is closed.
+    // If standard error is closed, there is nowhere to report the failure.
     let _ = terminal::interact(|| writeln!(std::io::stderr(), "{text}"));
 }
 
@@ -62,10 +62,10 @@ pub(crate) fn ask(question: &str) -> std::io::Result<String> {
     Ok(reply.trim().to_lowercase())
 }
 
-fn say(kind: &str, colour: &str, text: &str) {
-    // Names of files can hold anything.
+fn print_labelled(kind: &str, colour: &str, text: &str) {
+    // File names can contain control characters.
     let text = shown_text::lines(text);
-    keep(&format!("{kind}: {text}"));
+    append_to_log(&format!("{kind}: {text}"));
     if COLOURED.load(Ordering::Relaxed) {
         note(&format!("\u{1b}[1;{colour}m{kind}:\u{1b}[0m {text}"));
     } else {
@@ -73,7 +73,7 @@ fn say(kind: &str, colour: &str, text: &str) {
     }
 }
 
-fn keep(text: &str) {
+fn append_to_log(text: &str) {
     log_file::append(text, |failure| note(&format!("warning: {failure}")));
 }
 
@@ -84,16 +84,16 @@ pub(crate) fn is_colourless() -> bool {
 
 /// Shows components' messages.
 pub(crate) struct StderrLog {
-    lowest: LogLevel,
-    /// The last error. A component that crashes for a new key does so for an old one,
-    /// too, and is told once.
+    minimum_level: LogLevel,
+    /// The last error, to suppress repeats: a component that crashes for a new key also crashes for
+    /// a stored one.
     error: Mutex<String>,
 }
 
 impl StderrLog {
-    pub(crate) fn new(lowest: LogLevel) -> Self {
+    pub(crate) fn new(minimum_level: LogLevel) -> Self {
         Self {
-            lowest,
+            minimum_level,
             error: Mutex::default(),
         }
     }
@@ -105,18 +105,18 @@ impl LogSink for StderrLog {
     }
 
     fn record(&self, component: &str, level: Level, message: &str) {
-        let level_shown = match level {
+        let log_level = match level {
             Level::Debug => LogLevel::Debug,
             Level::Info => LogLevel::Info,
             Level::Warn => LogLevel::Warn,
             Level::Error => LogLevel::Error,
         };
-        if level_shown < self.lowest {
+        if log_level < self.minimum_level {
             return;
         }
         let text = format!("{level}: component \"{component}\": {message}");
-        keep(&text);
-        if level_shown == LogLevel::Error {
+        append_to_log(&text);
+        if log_level == LogLevel::Error {
             let mut last = self.error.lock().unwrap_or_else(PoisonError::into_inner);
             if *last == text {
                 return;
@@ -124,6 +124,6 @@ impl LogSink for StderrLog {
             last.clone_from(&text);
         }
         note(&text);
-        copy(&text);
+        copy_to_terminal(&text);
     }
 }

@@ -1,4 +1,4 @@
-//! Arguments of the commands for authors of components.
+//! Arguments of the commands for component authors.
 
 use std::path::PathBuf;
 

@@ -77,10 +77,10 @@ pub(crate) enum ReportFormat {
 }
 
 fn parse_shard(text: &str) -> Result<(usize, usize), &'static str> {
-    let wanted = "expected K/N, with K from 1 to N";
-    let (part, parts) = text.split_once('/').ok_or(wanted)?;
+    let message = "expected K/N, with K from 1 to N";
+    let (part, parts) = text.split_once('/').ok_or(message)?;
     match (part.parse(), parts.parse()) {
         (Ok(part), Ok(parts)) if 1 <= part && part <= parts => Ok((part, parts)),
-        _ => Err(wanted),
+        _ => Err(message),
     }
 }

@@ -4,7 +4,7 @@ use clap_complete::env::Shells;
 use crate::cli::{COMPLETION_VARIABLE, Completions};
 use crate::files;
 
-/// Prints what makes a shell ask keyhost for completions.
+/// Prints the script that makes a shell request completions from keyhost.
 pub(crate) fn run(command: &Completions) -> anyhow::Result<()> {
     let shells = Shells::builtins();
     let shell = shells.completer(&command.shell.to_string());
@@ -17,7 +17,7 @@ pub(crate) fn run(command: &Completions) -> anyhow::Result<()> {
         "keyhost",
         &mut script,
     )?;
-    // Otherwise bash takes what stands in the name of a file for a command.
+    // Without `-o filenames`, bash inserts file names unquoted, and would run shell syntax in them.
     let script = String::from_utf8(script)?.replace("complete -o ", "complete -o filenames -o ");
     files::print(script)
 }

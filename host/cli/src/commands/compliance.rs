@@ -26,15 +26,15 @@ use crate::progress;
 use crate::stderr::{self, StderrLog};
 use report::{Digests, Tested};
 
-/// The longest case file, in bytes.
-const LONGEST_CASES: usize = 1 << 20;
+/// The size of the largest case file, in bytes.
+const MAXIMUM_CASES_SIZE: usize = 1 << 20;
 
-/// Judges components.
+/// Runs the compliance suite on components, and writes the report.
 pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     if command.schema {
         return files::print_json(&Cases::schema());
     }
-    keeps_what_is_judged(command)?;
+    check_output_path(command)?;
     if command.format == ReportFormat::InToto
         && shard(&command.components, command.shard).len() != 1
     {
@@ -57,12 +57,12 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
 /// Runs the selected checks on each component.
 pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<Tested>> {
     let named_cases = |path| named_cases(path, command.mock.as_ref());
-    let judge = Judge {
+    let tester = Tester {
         engine: Engine::pooling()?,
         cache: global.cache(),
         cases: command.cases.as_deref().map(named_cases).transpose()?,
-        // What thousands of calls say is for those who look for something.
-        shown: (global.log < LogLevel::Warn).then(|| global.log_sink()),
+        // The suite makes thousands of calls, so their messages need `--log info` or `debug`.
+        log: (global.log < LogLevel::Warn).then(|| global.log_sink()),
         grants: grants::from_flags(command)?,
         mock: command.mock.clone(),
         checks: runner::select(&command.suite)?,
@@ -75,12 +75,12 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
     };
     let components = shard(&command.components, command.shard);
     Ok(progress::map_files(&components, command.jobs, |path| {
-        judge.one(path)
+        tester.test(path)
     }))
 }
 
-/// A report is written over a file that exists, but not over a component or its cases.
-fn keeps_what_is_judged(command: &Compliance) -> Result<(), UsageError> {
+/// The report may overwrite an existing file, but not a component or case file under test.
+fn check_output_path(command: &Compliance) -> Result<(), UsageError> {
     let Some(output) = &command.output else {
         return Ok(());
     };
@@ -88,9 +88,9 @@ fn keeps_what_is_judged(command: &Compliance) -> Result<(), UsageError> {
         return Ok(());
     };
     let components = command.components.iter();
-    let judged = components.flat_map(|path| [path.clone(), beside(path)]);
-    let mut judged = judged.chain(command.cases.clone());
-    match judged.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
+    let inputs = components.flat_map(|path| [path.clone(), default_cases(path)]);
+    let mut inputs = inputs.chain(command.cases.clone());
+    match inputs.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
         true => Err(UsageError(format!(
             "the report would overwrite the input file {}\n\
              help: choose another path for --output",
@@ -100,12 +100,12 @@ fn keeps_what_is_judged(command: &Compliance) -> Result<(), UsageError> {
     }
 }
 
-/// The case file that comes with a component.
-fn beside(component: &Path) -> PathBuf {
+/// The default case file of a component.
+fn default_cases(component: &Path) -> PathBuf {
     component.with_extension("compliance.toml")
 }
 
-/// Every N-th component: the same part whatever the order of the arguments.
+/// Selects every N-th component. Sorting makes the shard independent of the order of the arguments.
 fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> {
     let (part, parts) = shard.unwrap_or((1, 1));
     let mut sorted = components.to_vec();
@@ -113,9 +113,9 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
     sorted.into_iter().skip(part - 1).step_by(parts).collect()
 }
 
-/// Nobody has vetted the component or its case file: their texts decide neither what a
-/// terminal shows nor whether a report can be read.
-fn fit(outcome: &mut Outcome) {
+/// Sanitizes the strings of an outcome. The component and its case file are untrusted, and must not
+/// control the terminal or corrupt a report.
+fn sanitize(outcome: &mut Outcome) {
     match outcome {
         Outcome::Passed(text) | Outcome::Skipped(text) => {
             *text = shown_text::fit(&keyhost_secrets::message::one_line(text))
@@ -134,22 +134,22 @@ fn fit(outcome: &mut Outcome) {
     }
 }
 
-struct Judge {
+struct Tester {
     engine: Engine,
     cache: Cache,
-    /// Those that the operator named, and the name.
+    /// The name and contents of the file from `--cases`.
     cases: Option<(String, LoadedCases)>,
-    shown: Option<Arc<StderrLog>>,
+    log: Option<Arc<StderrLog>>,
     grants: Grants,
     mock: Option<Mock>,
     checks: Vec<Check>,
     options: Options,
 }
 
-impl Judge {
-    fn one(&self, path: &Path) -> Tested {
+impl Tester {
+    fn test(&self, path: &Path) -> Tested {
         let mut digests = Digests::default();
-        let result = self.judge(path, &mut digests);
+        let result = self.run_checks(path, &mut digests);
         let verdict = Verdict {
             component: files::shown(path),
             cases: self.cases.as_ref().map(|(name, _)| name.clone()),
@@ -159,11 +159,11 @@ impl Judge {
         Tested { verdict, digests }
     }
 
-    /// The error says why there is nothing to judge.
-    fn judge(&self, path: &Path, digests: &mut Digests) -> Result<Vec<Judgement>, String> {
-        let beside = beside(path);
+    /// Runs the checks. An error means that the component or its case file could not be loaded.
+    fn run_checks(&self, path: &Path, digests: &mut Digests) -> Result<Vec<Judgement>, String> {
+        let beside = default_cases(path);
         let beside = match self.cases {
-            // It came with the component, and could lead anywhere.
+            // The link came with the component, and could point anywhere.
             None if beside.is_symlink() => {
                 let name = files::shown(&beside);
                 return Err(format!(
@@ -179,8 +179,8 @@ impl Judge {
             .map(|(_, cases)| cases)
             .or(beside.as_ref());
         digests.cases = cases.map(|loaded| loaded.digest);
-        let (grants, shown) = (self.grants.clone(), self.shown.clone());
-        let subject = subject::load(&self.engine, &self.cache, path, grants, shown);
+        let (grants, log) = (self.grants.clone(), self.log.clone());
+        let subject = subject::load(&self.engine, &self.cache, path, grants, log);
         let subject = subject.map_err(|refused| grants::explain(&refused))?;
         let subject = subject.with_exchanges(cases.map_or(&[], |loaded| &loaded.file.exchanges));
         digests.component = Some(subject.digest());
@@ -190,16 +190,16 @@ impl Judge {
                 files::shown(path)
             ));
         }
-        let mut judgements = runner::judge(
+        let mut results = runner::judge(
             &subject,
             cases.map(|loaded| &loaded.file.cases),
             &self.checks,
             self.options,
         );
-        for judgement in &mut judgements {
-            fit(&mut judgement.outcome);
+        for result in &mut results {
+            sanitize(&mut result.outcome);
         }
-        Ok(judgements)
+        Ok(results)
     }
 }
 
@@ -219,10 +219,10 @@ fn named_cases(path: &Path, mock: Option<&Mock>) -> anyhow::Result<(String, Load
     ))
 }
 
-/// Reads a case file, which nobody has vetted.
+/// Reads an untrusted case file.
 fn cases(path: &Path, mock: Option<&Mock>) -> Result<LoadedCases, String> {
     let name = files::shown(path);
-    let bytes = file::read(path, LONGEST_CASES);
+    let bytes = file::read(path, MAXIMUM_CASES_SIZE);
     let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
     let text = std::str::from_utf8(&bytes).map_err(|_| format!("{name} is not UTF-8"))?;
     let text = &mock::expand(text, mock);

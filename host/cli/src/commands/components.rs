@@ -3,27 +3,27 @@ use std::path::Path;
 
 use keyhost::key_provider::Registry;
 
-use super::inspect::Facts;
+use super::inspect::Inspection;
 use crate::cli::Global;
 use crate::files;
 
-/// Lists the components and the native key providers that come with keyhost.
+/// Lists the bundled components and the built-in key providers.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut text = String::new();
-    for official in keyhost_components::BUNDLED {
-        let facts = Facts::of(global, Path::new(official.name), Some(official))?;
-        let secrets = match facts.interface.imports_secrets() {
+    for bundled in keyhost_components::BUNDLED {
+        let inspection = Inspection::of(global, Path::new(bundled.name), Some(bundled))?;
+        let secrets = match inspection.interface.imports_secrets() {
             true => "sees secrets if you grant it",
             false => "sees no secret",
         };
-        // Writing to a text cannot fail.
+        // Writing to a `String` cannot fail.
         let _ = writeln!(
             text,
             "{:<12}  {:<18}  {}  {secrets:<28}  {}",
-            official.name,
-            facts.kind.to_string(),
-            facts.descriptor.version,
-            facts.digest,
+            bundled.name,
+            inspection.kind.to_string(),
+            inspection.descriptor.version,
+            inspection.digest,
         );
     }
     for native in Registry::default().descriptors() {

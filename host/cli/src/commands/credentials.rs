@@ -1,4 +1,4 @@
-//! The credentials helper protocol, and what people need around it.
+//! The credentials helper protocol, and the commands that manage the helper.
 
 mod client_files;
 mod install;
@@ -24,7 +24,7 @@ use crate::files;
 use crate::stderr;
 use crate::time_limit;
 
-/// Runs one of the protocol's verbs, or one of ours.
+/// Runs one of the protocol's verbs, or a management command.
 pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result<()> {
     let (action, _limit) = match &command.command {
         CredentialsCommand::Install(install) => {
@@ -39,21 +39,21 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
         }
         CredentialsCommand::Get { host } => {
             let limit = limit(command, "get", host)?;
-            (CredentialsAction::Get(checked(host)?), limit)
+            (CredentialsAction::Get(normalize_host(host)?), limit)
         }
         CredentialsCommand::Store { host } => {
-            // A person may take the time to type.
-            let typed = io::stdin().is_terminal();
-            let at_once = (!typed)
+            // For typed input, the timeout starts only after the input has been read.
+            let is_typed = io::stdin().is_terminal();
+            let early_limit = (!is_typed)
                 .then(|| limit(command, "store", host))
                 .transpose()?;
-            // The client writes to the end whatever becomes of it.
+            // Read before validating, because the client writes all of its input regardless.
             let object = read_object()?;
-            let limit = match at_once {
+            let limit = match early_limit {
                 Some(limit) => limit,
                 None => limit(command, "store", host)?,
             };
-            let host = checked(host)?;
+            let host = normalize_host(host)?;
             CredentialsObject::parse(&object)
                 .with_context(|| format!("failed to store the credentials for {host}"))?;
             let object = Zeroizing::new(std::str::from_utf8(&object)?.to_owned());
@@ -61,7 +61,7 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
         }
         CredentialsCommand::Forget { host } => {
             let limit = limit(command, "forget", host)?;
-            (CredentialsAction::Forget(checked(host)?), limit)
+            (CredentialsAction::Forget(normalize_host(host)?), limit)
         }
         CredentialsCommand::List => (
             CredentialsAction::List,
@@ -69,9 +69,9 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
         ),
     };
     let helper = command.helper.as_deref();
-    let text = global.answer(
+    let text = global.via_agent_or_locally(
         |agent| agent.credentials(helper, &action),
-        |config, providers| act(global, config, providers, helper, &action),
+        |config, providers| perform_locally(global, config, providers, helper, &action),
     )?;
     match text.is_empty() {
         true => Ok(()),
@@ -79,8 +79,8 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
     }
 }
 
-/// Does what a client wants of a helper, and gives what the client is told.
-fn act(
+/// Performs an action without an agent, and returns the output for the client.
+fn perform_locally(
     global: &Global,
     config: &Config,
     providers: KeyProviders<'_>,
@@ -92,8 +92,8 @@ fn act(
     Ok(helper.perform(action)?)
 }
 
-/// A host in comparison form.
-fn checked(host: &str) -> Result<String, InvalidHost> {
+/// Validates and normalizes a host name.
+fn normalize_host(host: &str) -> Result<String, InvalidHost> {
     host.parse().map(|host: HostName| host.to_string())
 }
 
@@ -106,7 +106,7 @@ fn limit(
     time_limit::start(command.time_limit, action)
 }
 
-/// Reads to the end, and keeps what can be an object.
+/// Reads standard input to its end, keeping at most one byte more than the largest valid object.
 fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
     let mut input = files::standard_input()?;
     if input.is_terminal() {
@@ -122,7 +122,7 @@ fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
     Ok(object)
 }
 
-/// The helper that was asked for, or the only one that there is.
+/// The helper that `--helper` names, or else the only configured one.
 fn address(config: &Config, named: Option<&str>) -> anyhow::Result<Address> {
     let message = "the configuration has several credentials_helper blocks\n\
          help: select one with --helper TYPE";

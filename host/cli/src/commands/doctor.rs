@@ -31,42 +31,42 @@ use crate::cli::Global;
 use crate::error::{CommandEnded, exit_code, text};
 use crate::files;
 
-/// A state that is encrypted to see whether that works.
+/// A sample state for testing encryption.
 const SAMPLE: &str = r#"{"version":4}"#;
 
 /// The programs that keyhost works with.
 const CLIENTS: [&str; 2] = ["tofu", "terraform"];
 
-/// How long a client has to say its version.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout for a client to print its version.
+const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The most that it may say, in bytes.
-const LONGEST_VERSION: usize = 64 << 10;
+/// The limit on the output of `version`, in bytes.
+const MAXIMUM_VERSION_SIZE: usize = 64 << 10;
 
-/// What was looked at, and what is wrong with it.
+/// The results of the checks.
 struct Report {
     text: String,
-    /// That of the first problem.
+    /// The exit code of the first problem.
     exit_code: Option<u8>,
 }
 
 impl Report {
-    fn add(&mut self, what: &str, found: anyhow::Result<String>) {
-        let (mark, said) = match found {
-            Ok(said) => ("ok", said),
+    fn add(&mut self, subject: &str, result: anyhow::Result<String>) {
+        let (mark, message) = match result {
+            Ok(message) => ("ok", message),
             Err(error) => {
                 self.exit_code.get_or_insert(exit_code(&error));
                 let error = text::lines(&error);
-                let named = error.strip_prefix(&format!("{what}: "));
+                let named = error.strip_prefix(&format!("{subject}: "));
                 ("PROBLEM", named.unwrap_or(&error).to_owned())
             }
         };
-        self.row(mark, what, &said);
+        self.row(mark, subject, &message);
     }
 
-    /// What is neither right nor wrong.
-    fn note(&mut self, what: &str, said: &str) {
-        self.row("-", what, said);
+    /// Adds a row that is neither a success nor a problem.
+    fn note(&mut self, subject: &str, message: &str) {
+        self.row("-", subject, message);
     }
 
     fn row(&mut self, mark: &str, subject: &str, message: &str) {
@@ -75,8 +75,8 @@ impl Report {
     }
 }
 
-/// Checks everything that a call needs, and gives each problem with its cure. Keys are made
-/// and forgotten, and nothing is changed.
+/// Checks everything that a call needs, and reports each problem with its fix. Keys are derived and
+/// discarded, and nothing is modified.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut report = Report {
         text: String::new(),
@@ -110,18 +110,18 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         }
     }
     files::print(report.text)?;
-    // The report says what.
+    // The report has already described the problems.
     report
         .exit_code
         .map_or(Ok(()), |code| Err(CommandEnded(code).into()))
 }
 
 fn check(global: &Global, config: &Config, report: &mut Report) {
-    // It read the secrets, which are not here.
-    let is_within = global
+    // Under `keyhost exec`, only the agent has the secrets.
+    let has_agent = global
         .agent_client()
         .is_some_and(|agent| agent.is_available());
-    let answered = || Ok("provided by the running keyhost exec".to_owned());
+    let provided_by_agent = || Ok("provided by the running keyhost exec".to_owned());
     let providers = global.key_providers(config);
     for address in config.addresses(PluginKind::KeyProvider) {
         // Its passphrase or credentials may be another member's.
@@ -132,17 +132,17 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
             );
             continue;
         }
-        let made = match is_within {
-            true => answered(),
+        let result = match has_agent {
+            true => provided_by_agent(),
             false => {
-                let made = providers.explain(address, &Purpose::Encrypt);
-                made.map(|(made, _)| made).map_err(Into::into)
+                let keys = providers.explain(address, &Purpose::Encrypt);
+                keys.map(|(derivation, _)| derivation).map_err(Into::into)
             }
         };
-        report.add(&address.to_string(), made);
+        report.add(&address.to_string(), result);
     }
-    check_surroundings(global, config, report);
-    // Without a key, the same would be told again.
+    check_secrets_and_components(global, config, report);
+    // After a key provider has failed, the methods would report the same error again.
     if report.exit_code.is_none() {
         check_methods(global, config, report);
     }
@@ -150,25 +150,25 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     if let Err(error) = check_module(global, config, report) {
         report.add("module", Err(error));
     }
-    let storage = match stored(global, config) {
+    let storage = match storage_for_checks(global, config) {
         Ok(storage) => storage,
         Err(error) => return report.add("storage", Err(error)),
     };
     for plugin in [PluginKind::CredentialsHelper, PluginKind::EphemeralResource] {
         for address in config.addresses(plugin) {
             let storage = Arc::clone(&storage);
-            let checked = match is_within {
-                true => answered(),
-                false => configured(global, config, address, storage),
+            let checked = match has_agent {
+                true => provided_by_agent(),
+                false => check_plugin(global, config, address, storage),
             };
             report.add(&address.to_string(), checked);
         }
     }
 }
 
-/// Looks at what a call may take for granted: secrets that stay, and stay secret, and files of
-/// components, also of those that nothing uses yet.
-fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
+/// Checks that secrets have not changed and stay out of Git, and that component files load,
+/// including unused ones.
+fn check_secrets_and_components(global: &Global, config: &Config, report: &mut Report) {
     if let Err(error) = global.key_providers(config).confirm() {
         report.add("variables", Err(error.into()));
     }
@@ -185,7 +185,7 @@ fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
             .flat_map(|kind| config.addresses(kind));
         used.any(|address| address.kind() == name)
     };
-    for component in config.components().filter(|one| one.official.is_none()) {
+    for component in config.components().filter(|it| it.official.is_none()) {
         let name = format!("component \"{}\"", component.name);
         match (
             is_used(&component.name),
@@ -199,7 +199,7 @@ fn check_surroundings(global: &Global, config: &Config, report: &mut Report) {
     }
 }
 
-/// Suggests a team key, or says what is left to do with one.
+/// Suggests a team key, or reports the remaining steps for an existing one.
 fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report) {
     let keyhost = global.keyhost();
     if team::is_convertible(providers) {
@@ -269,7 +269,7 @@ fn visible_attributes(
     Ok(config.visible_attributes(component, &loaded.describe()?))
 }
 
-/// Has each method that encrypts something do so.
+/// Tests the primary method of each target.
 fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     let mut methods: BTreeMap<String, (Target, Vec<String>)> = BTreeMap::new();
     for name in [TargetName::State, TargetName::Plan, TargetName::Storage] {
@@ -291,8 +291,8 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     }
     for (method, (target, names)) in methods {
         let names = names.join(" and ");
-        let tried = try_method(global, config, target);
-        report.add(&method, tried.map(|what| format!("{what} {names}")));
+        let result = try_method(global, config, target);
+        report.add(&method, result.map(|outcome| format!("{outcome} {names}")));
     }
 }
 
@@ -315,8 +315,9 @@ fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Resul
     Ok("encrypts and decrypts")
 }
 
-/// The storage or, while it is empty, one that leaves no trace.
-fn stored(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
+/// The configured storage or, if that is absent or empty, an in-memory one, so that the checks
+/// write nothing.
+fn storage_for_checks(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
     if config.has_target(&TargetName::Storage) {
         let storage = global.storage(config)?;
         if !storage.keys("storage")?.is_empty() {
@@ -326,8 +327,8 @@ fn stored(global: &Global, config: &Config) -> anyhow::Result<Arc<dyn Storage>> 
     Ok(Arc::new(MemoryStorage::default()))
 }
 
-/// Loads a plugin, and has it check its block.
-fn configured(
+/// Loads a plugin, which validates its block.
+fn check_plugin(
     global: &Global,
     config: &Config,
     address: &Address,
@@ -352,18 +353,20 @@ fn check_version(version: String) -> anyhow::Result<String> {
 }
 
 fn version(client: &str) -> String {
-    let mut said = Vec::new();
-    let output = |piece: &[u8]| {
-        said.extend_from_slice(piece);
-        (said.len() < LONGEST_VERSION).then_some(()).ok_or(())
+    let mut stdout = Vec::new();
+    let output = |chunk: &[u8]| {
+        stdout.extend_from_slice(chunk);
+        (stdout.len() < MAXIMUM_VERSION_SIZE)
+            .then_some(())
+            .ok_or(())
     };
     let mut command = Command::new(client);
-    // With what it starts, it can be stopped.
+    // In its own process group, the client can be killed together with its children.
     let command = command.arg("version").stdin(Stdio::null()).process_group(0);
-    let ended = program::run(command, PATIENCE, io::empty(), output, |_| {});
-    match ended {
+    let result = program::run(command, VERSION_TIMEOUT, io::empty(), output, |_| {});
+    match result {
         Ok(_) => {
-            let text = String::from_utf8_lossy(&said);
+            let text = String::from_utf8_lossy(&stdout);
             text.lines().next().unwrap_or("installed").to_owned()
         }
         Err(_) => "installed, but did not report its version".to_owned(),

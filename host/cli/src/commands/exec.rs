@@ -1,15 +1,16 @@
-//! Runs a command, and answers what it asks: `tofu` gets its keys. With ephemeral values
-//! there are two processes: this one runs the command, and the keeper, which nobody kills by
-//! accident, holds the leases and closes them when this one is gone, however it went. When
-//! the keeper is gone, this one takes its place.
+//! `keyhost exec`: runs a command, and serves its requests, such as those of `tofu` for keys.
+//!
+//! Ephemeral values need two processes. This one runs the command. The lease supervisor, which is
+//! unlikely to be killed by accident, holds the leases and closes them when this process exits for
+//! any reason. If the supervisor exits first, this process takes over the leases.
 
 mod encryption;
 mod environment;
-mod keeper;
-mod keeping;
+mod leases;
 mod report;
+mod signal_probe;
 mod signals;
-mod witness;
+mod supervisor;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -29,34 +30,34 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Map;
 
 use crate::cli::{Exec, Global};
-use crate::error::{CommandEnded, NotRun, UsageError};
+use crate::error::{CommandEnded, StartFailed, UsageError};
 use crate::{background, files};
 use encryption::Setup;
 use environment::Values;
-use keeper::Told;
-use keeping::Keeping;
-use witness::Witness;
+use leases::LeaseManager;
+use signal_probe::SignalProbe;
+use supervisor::Update;
 
-/// How often renewals are looked at.
+/// The interval between checks for leases that are due for renewal.
 const TICK: Duration = Duration::from_millis(250);
 
-/// What the command's runner waits for.
+/// An event for the process that runs the command.
 enum Event {
     Signal(Signal),
-    Ended(io::Result<ExitStatus>),
-    /// The keeper opened everything, or a lease changed.
-    Told(Told),
-    KeeperGone,
+    CommandExited(io::Result<ExitStatus>),
+    /// The lease supervisor opened a resource, or a lease changed.
+    LeaseUpdate(Update),
+    SupervisorExited,
 }
 
 pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     if command.keep {
-        return keeper::run(global, command);
+        return supervisor::run(global, command);
     }
     if command.witness {
-        return witness::run(command.command.first().map(PathBuf::from));
+        return signal_probe::run(command.command.first().map(PathBuf::from));
     }
-    check(global, command)?;
+    check_usage(global, command)?;
     let mut setup = Setup::new(global, command)?;
     report::before(global, command, &setup);
     let is_nested = global
@@ -68,28 +69,27 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let config = setup.agent.root().config();
     let mut variables = Map::new();
     if !command.addresses.is_empty() {
-        // The keeper runs in the background, where it cannot prompt.
+        // The lease supervisor runs in the background, where it cannot prompt.
         variables = config.read_variables()?;
         setup.agent.root().providers().confirm()?;
     }
-    // From here on no signal ends this process: the command is told, and its end
-    // is waited for.
+    // From here on, this process forwards signals to the command and waits for it to exit.
     let (events, received) = mpsc::channel();
     signals::listen(events.clone())?;
     let server = (!is_nested)
         .then(|| Server::start(Arc::clone(&setup.agent)))
         .transpose()?;
-    // From here on this process can be killed, and the socket has to go.
-    let mut witness = Witness::start(server.as_ref().map(Server::socket));
-    let mut keeping = Keeping::start(global, config, command, events.clone(), &variables)?;
-    let values = match keeping.values(&received) {
+    // The signal probe also removes the socket if this process is killed.
+    let mut probe = SignalProbe::start(server.as_ref().map(Server::socket));
+    let mut leases = LeaseManager::start(global, config, command, events.clone(), &variables)?;
+    let values = match leases.wait_for_values(&received) {
         Ok(values) => values,
         Err(error) => {
-            keeping.end(&received);
+            leases.close_all(&received);
             return Err(error);
         }
     };
-    let surroundings = |child: &mut Command| {
+    let configure_environment = |child: &mut Command| {
         if !setup.keeps_environment {
             setup.agent.remove_secrets(child);
         }
@@ -100,20 +100,19 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
             server.configure(child);
         }
     };
-    // Before the command runs: without this thread, nobody would wait for it.
+    // Start the thread first: if that failed later, nothing would wait for the command.
     let (running, started) = mpsc::channel::<Child>();
-    let told = background::start(move || {
+    let waiter = background::start(move || {
         if let Ok(mut child) = started.recv() {
-            // Nobody listens any more after an error.
-            let _ = events.send(Event::Ended(child.wait()));
+            // The receiver is gone after an error.
+            let _ = events.send(Event::CommandExited(child.wait()));
         }
     });
-    let child = told.and_then(|()| start(command, &values, surroundings));
-    let status =
-        child.and_then(|child| wait(child, &running, &mut witness, &mut keeping, &received));
-    drop(witness);
+    let child = waiter.and_then(|()| start(command, &values, configure_environment));
+    let status = child.and_then(|child| wait(child, &running, &mut probe, &mut leases, &received));
+    drop(probe);
     drop(values);
-    let all_closed = keeping.end(&received);
+    let all_closed = leases.close_all(&received);
     drop(server);
     let code = exit_code(status?);
     if !is_nested {
@@ -121,13 +120,13 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     }
     match (code, all_closed) {
         (0, true) => Ok(()),
-        // What stayed open was told.
+        // Unclosed leases have already been reported.
         (0, false) => Err(CommandEnded(1).into()),
         (code, _) => Err(CommandEnded(code).into()),
     }
 }
 
-fn check(global: &Global, command: &Exec) -> anyhow::Result<()> {
+fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let takes_values = !command.env.is_empty() || command.file_descriptor;
     if takes_values == command.addresses.is_empty() {
         let message = match takes_values {
@@ -143,14 +142,14 @@ fn check(global: &Global, command: &Exec) -> anyhow::Result<()> {
         return Err(UsageError(message.to_owned()).into());
     }
     let mut seen = BTreeSet::new();
-    if let Some(twice) = command.addresses.iter().find(|one| !seen.insert(*one)) {
-        return Err(UsageError(format!("{twice} is listed twice")).into());
+    if let Some(duplicate) = command.addresses.iter().find(|it| !seen.insert(*it)) {
+        return Err(UsageError(format!("{duplicate} is listed twice")).into());
     }
     let mut seen = BTreeSet::new();
     if let Some((name, _)) = command.env.iter().find(|(name, _)| !seen.insert(name)) {
-        let of = command.env.iter().filter(|(other, _)| other == name);
-        let of: Vec<_> = of.map(|(_, output)| output.as_str()).collect();
-        let message = format!("--env sets {name} twice, to {}", of.join(" and "));
+        let outputs = command.env.iter().filter(|(other, _)| other == name);
+        let outputs: Vec<_> = outputs.map(|(_, output)| output.as_str()).collect();
+        let message = format!("--env sets {name} twice, to {}", outputs.join(" and "));
         return Err(UsageError(message).into());
     }
     let path = global.config_path();
@@ -158,7 +157,7 @@ fn check(global: &Global, command: &Exec) -> anyhow::Result<()> {
         let message = "`exec` cannot read the configuration from a pipe\nhelp: save it to a file";
         return Err(UsageError(message.to_owned()).into());
     }
-    // The command would find something else in its place.
+    // The command would inherit a substitute for the closed stream.
     anyhow::ensure!(!is_output_closed(), "standard output is closed");
     Ok(())
 }
@@ -166,49 +165,51 @@ fn check(global: &Global, command: &Exec) -> anyhow::Result<()> {
 fn start(
     command: &Exec,
     values: &Values,
-    surroundings: impl FnOnce(&mut Command),
+    configure_environment: impl FnOnce(&mut Command),
 ) -> anyhow::Result<Child> {
     let (program, arguments) = command.command.split_first().context("no command")?;
     let mut child = Command::new(program);
     child.args(arguments);
-    surroundings(&mut child);
-    // The file is the command's alone: it is closed here once it runs.
+    configure_environment(&mut child);
+    // Only the command keeps the file: this process closes it once the command has started.
     let _file = if command.file_descriptor {
         Some(values.as_file(&mut child)?)
     } else {
         values.as_variables(&command.env, &mut child)?;
         None
     };
-    let started = child.spawn().map_err(|cause| NotRun {
+    let started = child.spawn().map_err(|cause| StartFailed {
         cause: not_started(program.as_ref(), cause),
         program: program.to_string_lossy().into_owned(),
     });
     Ok(started?)
 }
 
-/// Waits for the command, passes signals on to it, and sees that leases are kept.
+/// Waits for the command, while forwarding signals to it and keeping the leases renewed.
 fn wait(
     child: Child,
     running: &Sender<Child>,
-    witness: &mut Witness,
-    keeping: &mut Keeping<'_>,
+    probe: &mut SignalProbe,
+    leases: &mut LeaseManager<'_>,
     received: &Receiver<Event>,
 ) -> anyhow::Result<ExitStatus> {
     let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
     running.send(child)?;
     loop {
         match received.recv_timeout(TICK) {
-            Err(RecvTimeoutError::Timeout) => keeping.renew_due(),
+            Err(RecvTimeoutError::Timeout) => leases.renew_due(),
             Err(error) => return Err(error.into()),
-            Ok(Event::Ended(status)) => return status.context("failed to wait for the command"),
+            Ok(Event::CommandExited(status)) => {
+                return status.context("failed to wait for the command");
+            }
             Ok(Event::Signal(signal)) => {
-                if let Some(pid) = pid.filter(|pid| !witness.has_reached(*pid, signal)) {
-                    // It may have ended a moment ago.
+                if let Some(pid) = pid.filter(|pid| !probe.has_reached(*pid, signal)) {
+                    // The command may have just exited.
                     let _ = kill_process(pid, signal);
                 }
             }
-            Ok(Event::Told(told)) => keeping.note(told),
-            Ok(Event::KeeperGone) => keeping.take_over(),
+            Ok(Event::LeaseUpdate(update)) => leases.record(update),
+            Ok(Event::SupervisorExited) => leases.take_over(),
         }
     }
 }

@@ -16,23 +16,23 @@ use crate::cli::{Global, Init, Kdf};
 use crate::error::UsageError;
 use crate::files;
 
-/// Writes what a module needs, and says what it did. What is there stays.
+/// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     if let Some(form) = command.print {
         return print::run(global, form);
     }
-    let spaced = |word: &String| command.command.len() == 1 && word.contains(' ');
+    let is_unsplit = |word: &String| command.command.len() == 1 && word.contains(' ');
     if command
         .command
         .iter()
-        .any(|word| word.is_empty() || spaced(word))
+        .any(|word| word.is_empty() || is_unsplit(word))
     {
         let message = "the passphrase command is a single quoted argument\n\
              help: pass the program and each argument separately, as in `-- op read …`";
         return Err(UsageError(message.to_owned()).into());
     }
     let config = own_config(global);
-    let keyhost = invocation(global, &config);
+    let keyhost = command_prefix(global, &config);
     let name = files::shown(&config);
     let mut report = String::new();
     let names_no_key =
@@ -55,7 +55,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         report += &format!(
             "kept the existing {name}; if it came with the repository, review it before use\n"
         );
-        report += &passphrase::hide(&config)?;
+        report += &passphrase::ignore_if_present(&config)?;
         for file in found.secret_files().filter(|file| !file.exists()) {
             let file = files::shown(file);
             report += &format!("{file} is missing; get a copy from a team member\n");
@@ -82,8 +82,8 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         );
         let recipients = command.recipients.as_ref();
         let recipients = recipients.map(|file| match files::parent(&config) {
-            here if here == Path::new(".") => Ok(file.clone()),
-            // The configuration's paths begin in its own directory.
+            directory if directory == Path::new(".") => Ok(file.clone()),
+            // Paths in the configuration are relative to its directory.
             _ => std::path::absolute(file).map(|path| path.display().to_string()),
         });
         let recipients = recipients.transpose()?;
@@ -91,7 +91,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             check_recipients(recipients, files::parent(&config))?;
         }
         let template = include_str!("init/keyhost.hcl");
-        let (text, source, kept) = match (&recipients, command.command.is_empty()) {
+        let (text, source, passphrase_report) = match (&recipients, command.command.is_empty()) {
             (Some(recipients), _) => (
                 include_str!("init/people.hcl"),
                 quoted(recipients),
@@ -100,13 +100,13 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             (None, true) => (
                 template,
                 format!("file = {}", quoted(passphrase::FILE)),
-                passphrase::make(&config, &keyhost)?,
+                passphrase::create(&config, &keyhost)?,
             ),
             (None, false) => {
                 let words: Vec<_> = command.command.iter().map(|word| quoted(word)).collect();
                 let source = format!("command = [{}]", words.join(", "));
-                // It may be what the command reads.
-                (template, source, passphrase::hide(&config)?)
+                // The command may read an existing passphrase file.
+                (template, source, passphrase::ignore_if_present(&config)?)
             }
         };
         let kdf = match command.kdf {
@@ -115,7 +115,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         };
         let text = text.replace("KDF", kdf).replace("SOURCE", &source);
         files::create(&config, text.as_bytes(), 0o644)?;
-        report += &format!("wrote {name}\n{kept}");
+        report += &format!("wrote {name}\n{passphrase_report}");
         if inherits {
             report += &format!(
                 "it overrides {} in this directory\n",
@@ -130,20 +130,20 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     files::print(report + &next_steps(&config, &keyhost))
 }
 
-/// What a command to paste begins with.
-pub(super) fn invocation(global: &Global, config: &Path) -> String {
+/// The prefix of suggested commands.
+pub(super) fn command_prefix(global: &Global, config: &Path) -> String {
     let keyhost = match (&global.config, config.file_name()) {
         (Some(_), Some(name)) => format!("keyhost --config {}", files::in_shell(name.as_ref())),
         _ => "keyhost".to_owned(),
     };
-    // There `tofu` has to run, too.
+    // `tofu` must also run in the configuration's directory.
     match files::parent(config) {
-        here if here == Path::new(".") => keyhost,
-        there => format!("cd {} && {keyhost}", files::in_shell(there)),
+        directory if directory == Path::new(".") => keyhost,
+        directory => format!("cd {} && {keyhost}", files::in_shell(directory)),
     }
 }
 
-/// Says how to encrypt the module beside `config`.
+/// The instructions for encrypting the module beside `config`.
 pub(super) fn next_steps(config: &Path, keyhost: &str) -> String {
     match guard::own_method(config) {
         Some(method) => format!(
@@ -165,7 +165,7 @@ If it already has an unencrypted state, run this once instead:
     }
 }
 
-/// The configuration that is written, or that was.
+/// The path of the configuration that `init` writes. Parent directories are not searched.
 pub(super) fn own_config(global: &Global) -> PathBuf {
     let config = global
         .named_config()
@@ -176,7 +176,7 @@ pub(super) fn own_config(global: &Global) -> PathBuf {
     }
 }
 
-/// Reads the public keys, as each call will.
+/// Validates the recipients file by loading it as the `age` provider will.
 fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
     ensure!(
         !Path::new(file).starts_with("/dev"),
@@ -194,13 +194,13 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A text in HCL.
+/// Quotes a string for HCL, escaping template sequences.
 pub(super) fn quoted(text: &str) -> String {
-    in_quotes(&text.replace("${", "$${").replace("%{", "%%{"))
+    quoted_literal(&text.replace("${", "$${").replace("%{", "%%{"))
 }
 
-/// A text for the clients' own settings, which have no templates.
-pub(crate) fn in_quotes(text: &str) -> String {
+/// Quotes a string for the CLI configuration of OpenTofu and Terraform, which has no templates.
+pub(crate) fn quoted_literal(text: &str) -> String {
     let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
     let mut quoted = String::from("\"");
     for character in escaped.chars() {

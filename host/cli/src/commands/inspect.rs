@@ -20,34 +20,34 @@ use crate::cli::{Format, Global, Inspect};
 use crate::error::UsageError;
 use crate::files;
 pub(super) use attribute::requirement;
-use kms::KmsFacts;
+use kms::KmsInspection;
 
-/// What a component is, wants and declares.
-pub(super) struct Facts {
+/// A component's kind, imports and descriptor.
+pub(super) struct Inspection {
     pub(super) kind: PluginKind,
     size: usize,
     pub(super) digest: Digest,
     pub(super) interface: Interface,
     pub(super) descriptor: Descriptor,
-    kms: Option<KmsFacts>,
+    kms: Option<KmsInspection>,
 }
 
-/// Shows what a component is: a file, or else one that comes with keyhost.
+/// Describes a component file, or else a bundled component or built-in key provider.
 pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
     let name = command.path.to_str();
-    let official = name.and_then(keyhost_components::named);
-    let official = official.filter(|_| !command.path.exists());
+    let bundled = name.and_then(keyhost_components::named);
+    let bundled = bundled.filter(|_| !command.path.exists());
     let registry = keyhost::key_provider::Registry::default();
     let native = registry
         .descriptors()
         .find(|native| name == Some(&native.id));
-    if let (None, Some(native), false) = (official, native, command.path.exists()) {
+    if let (None, Some(native), false) = (bundled, native, command.path.exists()) {
         return match command.format {
             Format::Text => files::print(native::text(native)),
             Format::Json => files::print_json(&native::json(native)),
         };
     }
-    if official.is_none() && name.is_some_and(is_name) && !command.path.exists() {
+    if bundled.is_none() && name.is_some_and(is_name) && !command.path.exists() {
         let message = format!(
             "{0} is neither a file nor a bundled component\n\
              help: `keyhost components` lists the bundled ones",
@@ -55,28 +55,29 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         );
         return Err(UsageError(message).into());
     }
-    let mut facts = Facts::of(global, &command.path, official)?;
-    if let Some(kms) = &mut facts.kms {
-        kms.find_destinations(global, facts.digest);
+    let mut inspection = Inspection::of(global, &command.path, bundled)?;
+    if let Some(kms) = &mut inspection.kms {
+        kms.find_destinations(global, inspection.digest);
     }
     match command.format {
-        Format::Text => files::print(facts.text()),
-        Format::Json => files::print_json(&facts.json()),
+        Format::Text => files::print(inspection.text()),
+        Format::Json => files::print_json(&inspection.json()),
     }
 }
 
-impl Facts {
-    /// The component runs under the default limits, to be asked what it declares.
+impl Inspection {
+    /// Loads the component with the default limits, and calls its `describe`.
     pub(super) fn of(
         global: &Global,
         path: &Path,
-        official: Option<&'static Official>,
+        bundled: Option<&'static Official>,
     ) -> anyhow::Result<Self> {
         let limits = Limits::default();
         let request = Request {
-            // To say what it is, it may import everything. It is given nothing.
+            // Grant every import so that the component loads. It gets no secrets and reaches no
+            // host.
             grants: Grants::to_look_at(),
-            ..Request::new(path, official, &limits)
+            ..Request::new(path, bundled, &limits)
         };
         let name = files::shown(path);
         let component = global.load_component(&name, &request)?;
@@ -93,11 +94,11 @@ impl Facts {
             digest: contents.digest,
             interface: contents.interface.clone(),
             descriptor: kms.as_ref().map_or(declared, KmsComponent::descriptor),
-            kms: kms.map(KmsFacts::new),
+            kms: kms.map(KmsInspection::new),
         })
     }
 
-    /// What an operator has to grant, and what that means.
+    /// Lists the grants that the component needs, with their purposes.
     fn grants(&self) -> String {
         let interface = &self.interface;
         let secrets = "secrets (to read the secret attributes of its block)";
@@ -105,22 +106,22 @@ impl Facts {
         let network = "network (to send requests to the listed hosts)";
         let choose_keys = "choose_keys (only to encrypt with a key that it supplies)";
         let kms = self.kms.as_ref().filter(|kms| !kms.component.is_bundled());
-        let wanted = [
+        let needed = [
             kms.map(|_| "kms (one per key, written by `keyhost pin`)"),
             interface.imports_secrets().then_some(secrets),
             interface.imports_storage().then_some(storage),
             interface.imports_network().then_some(network),
             interface.may_choose_keys(self.kind).then_some(choose_keys),
         ];
-        let wanted: Vec<_> = wanted.into_iter().flatten().collect();
-        match wanted.is_empty() {
+        let needed: Vec<_> = needed.into_iter().flatten().collect();
+        match needed.is_empty() {
             true => "none needed".to_owned(),
-            false => wanted.join(", "),
+            false => needed.join(", "),
         }
     }
 
-    /// What becomes of a secret attribute.
-    fn fate(&self, attribute: &Attribute) -> &'static str {
+    /// Describes whether the component or only the host sees an attribute.
+    fn visibility(&self, attribute: &Attribute) -> &'static str {
         let kms = self.kms.as_ref();
         match attribute.kind {
             _ if kms.is_some_and(|kms| !kms.component.sees(&attribute.name)) => {
@@ -145,16 +146,16 @@ impl Facts {
             false => "not imported",
         };
         let mut text = format!("{} {id}, version {version}\n", self.kind);
-        for (what, found) in [
+        for (label, value) in [
             ("size", format!("{} bytes", self.size)),
             ("sha256", self.digest.to_string()),
             ("wasi", wasi.to_owned()),
             ("grants", self.grants()),
             ("imports", self.interface.imports.join("\n             ")),
         ] {
-            text += &format!("{what:<11}  {found}\n");
+            text += &format!("{label:<11}  {value}\n");
         }
-        text.extend(self.kms.as_ref().map(KmsFacts::text));
+        text.extend(self.kms.as_ref().map(KmsInspection::text));
         let names = attributes.iter().map(|attribute| &attribute.name);
         let names = names.chain(outputs.iter().map(|output| &output.name));
         let width = names.map(String::len).max().unwrap_or(0);
@@ -166,8 +167,8 @@ impl Facts {
                 description,
                 ..
             } = attribute;
-            let (requirement, fate) = (requirement(attribute), self.fate(attribute));
-            text += &format!("  {name:width$}  {kind}; {requirement}{fate}. {description}\n");
+            let (requirement, visibility) = (requirement(attribute), self.visibility(attribute));
+            text += &format!("  {name:width$}  {kind}; {requirement}{visibility}. {description}\n");
         }
         if !outputs.is_empty() {
             text += "outputs\n";

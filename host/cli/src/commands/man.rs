@@ -16,8 +16,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
 
 fn render(command: &Command, page: &mut Vec<u8>) -> io::Result<()> {
     clap_mangen::Man::new(command.clone()).render(page)?;
-    let below = command.get_subcommands();
-    for command in below.filter(|command| command.get_name() != "help") {
+    let subcommands = command.get_subcommands();
+    for command in subcommands.filter(|command| command.get_name() != "help") {
         render(command, page)?;
     }
     Ok(())

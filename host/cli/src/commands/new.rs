@@ -30,24 +30,24 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
             files::shown(parent)
         );
     }
-    let unwritten = || format!("{shown} cannot be written");
-    let whole = tempfile::Builder::new()
+    let write_failed = || format!("{shown} cannot be written");
+    let staging = tempfile::Builder::new()
         .prefix(".keyhost-new-")
         .permissions(fs::Permissions::from_mode(0o755))
         .tempdir_in(parent)
-        .with_context(unwritten)?;
+        .with_context(write_failed)?;
     for (path, text) in project::files(name, *language, *kind) {
-        write(&whole.path().join(path), &text).with_context(unwritten)?;
+        write(&staging.path().join(path), &text).with_context(write_failed)?;
     }
     // This replaces nothing but an empty directory.
-    fs::rename(whole.path(), &directory).map_err(|error| match error.kind() {
+    fs::rename(staging.path(), &directory).map_err(|error| match error.kind() {
         ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists => {
             anyhow::anyhow!("{shown} already exists")
         }
-        _ => anyhow::Error::new(error).context(unwritten()),
+        _ => anyhow::Error::new(error).context(write_failed()),
     })?;
     // The temporary directory has been renamed.
-    let _ = whole.keep();
+    let _ = staging.keep();
     files::print(format!(
         "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see BUILDING.md for the requirements\n    make test    # runs the compliance suite\n",
         article = kind.article(),

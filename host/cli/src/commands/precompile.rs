@@ -4,7 +4,7 @@ use keyhost_sandbox::component::{self, Refused, Request};
 use crate::cli::{Global, Precompile};
 use crate::files;
 
-/// Fills the compile cache, and says with what.
+/// Compiles components into the cache, and lists the entries.
 pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
     let config = global.load_config()?;
     let cache = global.cache();
@@ -21,7 +21,7 @@ pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
         }
         config.require_pin(component)?;
         let request = Request {
-            // Nothing of it runs.
+            // The component is only compiled, never run.
             grants: Grants::to_look_at(),
             ..keyhost::request(component)
         };

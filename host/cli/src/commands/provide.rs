@@ -16,11 +16,11 @@ use crate::files;
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 #[derive(Serialize)]
-struct Answer {
+struct Response {
     address: String,
     encryption_key: Key,
     decryption_key: Option<Key>,
-    /// As it is to be stored.
+    /// The metadata in the form in which it is stored.
     metadata: BTreeMap<String, Box<RawValue>>,
 }
 
@@ -32,14 +32,15 @@ struct Key {
     hex: Option<Zeroizing<String>>,
 }
 
-/// Gives keys and metadata, as JSON.
+/// Runs a key provider, and prints its keys and metadata as JSON.
 pub(crate) fn run(global: &Global, command: &Provide) -> anyhow::Result<()> {
     let purpose = purpose(command)?;
     let config = global.load_config()?;
     let providers = global.key_providers(&config);
     if command.explain {
         let (encryption_key, decryption_key) = providers.explain(&command.address, &purpose)?;
-        let decryption_key = decryption_key.map(|made| format!("decryption key  {made}\n"));
+        let decryption_key =
+            decryption_key.map(|derivation| format!("decryption key  {derivation}\n"));
         let decryption_key = decryption_key.unwrap_or_default();
         let text = format!("encryption key  {encryption_key}\n{decryption_key}");
         return files::print(text);
@@ -55,7 +56,7 @@ pub(crate) fn run(global: &Global, command: &Provide) -> anyhow::Result<()> {
             .reveal
             .then(|| Zeroizing::new(hex::encode(secret.expose()))),
     };
-    files::print_json(&Answer {
+    files::print_json(&Response {
         address: Address::to_string(&command.address),
         encryption_key: key(&output.keys.encryption_key),
         decryption_key: output.keys.decryption_key.as_ref().map(key),
@@ -77,25 +78,27 @@ fn purpose(command: &Provide) -> anyhow::Result<Purpose> {
     };
     let bytes = files::read(path)?;
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
-    let no_metadata = || {
+    let invalid_metadata = || {
         format!(
             "{} is not a JSON object that maps metadata keys to metadata",
             files::shown(path)
         )
     };
     let mut stored: BTreeMap<String, Box<RawValue>> =
-        serde_json::from_slice(bytes).with_context(no_metadata)?;
+        serde_json::from_slice(bytes).with_context(invalid_metadata)?;
     // This command's own output.
     if stored.contains_key("address")
         && let Some(metadata) = stored.remove("metadata")
     {
-        stored = serde_json::from_str(metadata.get()).with_context(no_metadata)?;
+        stored = serde_json::from_str(metadata.get()).with_context(invalid_metadata)?;
     }
-    let stored = stored.into_iter().map(|(key, value)| (key, text(&value)));
+    let stored = stored
+        .into_iter()
+        .map(|(key, value)| (key, metadata_json(&value)));
     Ok(Purpose::Decrypt(stored.collect::<StoredMetadata>()))
 }
 
-/// Metadata is written as JSON, or as a text that holds JSON.
-fn text(value: &RawValue) -> String {
+/// Accepts metadata as JSON, or as a string that contains JSON.
+fn metadata_json(value: &RawValue) -> String {
     serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned())
 }

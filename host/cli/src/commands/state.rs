@@ -1,4 +1,4 @@
-//! Encrypted states and plans: what the commands share, and one file for each.
+//! `keyhost state`: one module for each subcommand, and their shared helpers.
 
 mod decrypt;
 mod encrypt;
@@ -14,7 +14,7 @@ mod targets;
 
 use crate::cli::{Global, State};
 
-/// Runs the command that was asked for.
+/// Runs the selected subcommand.
 pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
     match command {
         State::Inspect(command) => inspect::run(command),

@@ -72,7 +72,7 @@ fn with_key(
     work(&TeamKey::find(&providers, team.key.as_ref())?)
 }
 
-/// An enclosing `exec` never reveals a team's secret, so these do not ask it.
+/// Key providers that bypass the agent, because an enclosing `exec` never reveals a team's secret.
 fn providers<'a>(global: &Global, config: &'a Config) -> KeyProviders<'a> {
     global.key_providers(config).with_agent(None)
 }
@@ -105,13 +105,13 @@ fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
     files::print(text)
 }
 
-/// Says what changed, and what to do next.
+/// Prints the changes and the next steps.
 fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Result<()> {
     let file = files::shown(key.path());
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
     }
-    let keyhost = same_key(global, key);
+    let keyhost = command_prefix(global, key);
     let next = match outcome.needs_rekey {
         false => format!("Commit {file}. No state has to change.\n"),
         true => format!(
@@ -133,8 +133,8 @@ Then stop accepting the earlier ones:
     files::print(format!("{}{others}\n{next}", changes(key, outcome)))
 }
 
-/// What a command to paste begins with, if it is to use the same key file.
-fn same_key(global: &Global, key: &TeamKey<'_>) -> String {
+/// The prefix of suggested commands, with the options that select the same key file.
+fn command_prefix(global: &Global, key: &TeamKey<'_>) -> String {
     let mut words = global.keyhost();
     let is_needed = |text: &&String| text.split_once('=').is_some_and(|it| key.depends_on(it.0));
     for value in global.var.iter().filter(is_needed) {
@@ -150,10 +150,10 @@ fn same_key(global: &Global, key: &TeamKey<'_>) -> String {
 fn rekey_command(global: &Global, keyhost: &str) -> String {
     let config = global.config_path();
     match files::parent(&config) {
-        there if there == Path::new(".") || global.named_config().is_some() => {
+        directory if directory == Path::new(".") || global.named_config().is_some() => {
             format!("{keyhost} rekey")
         }
-        there => format!("{keyhost} rekey {}", files::in_shell(there)),
+        directory => format!("{keyhost} rekey {}", files::in_shell(directory)),
     }
 }
 
@@ -176,7 +176,7 @@ fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
 fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
     let mut members = Vec::new();
     for path in arguments {
-        // A file's name wins over any other meaning.
+        // An existing file takes precedence over a key or an address.
         let text = path.to_str().filter(|_| !path.exists()).unwrap_or_default();
         if text.starts_with("key_provider.") {
             let address = Address::parse(PluginKind::KeyProvider, text);

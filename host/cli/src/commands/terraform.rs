@@ -7,7 +7,7 @@ use std::process::Command;
 use keyhost_config::inputs::OWN_PREFIX;
 
 use crate::cli::Global;
-use crate::error::{NotRun, UsageError};
+use crate::error::{StartFailed, UsageError};
 use crate::global::variable;
 
 const PLUGIN: &str = "terraform-provider-keyhost";
@@ -38,5 +38,5 @@ pub(crate) fn run(global: &Global, subcommand: &str) -> anyhow::Result<()> {
     }
     let cause = plugin.arg(subcommand).exec();
     let program = PLUGIN.to_owned();
-    Err(NotRun { program, cause }.into())
+    Err(StartFailed { program, cause }.into())
 }

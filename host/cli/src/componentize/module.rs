@@ -1,4 +1,4 @@
-//! What a core module imports and exports.
+//! Parses a core module's imports and exports.
 
 use anyhow::{anyhow, bail};
 use keyhost_sandbox::component::imports;
@@ -8,12 +8,12 @@ use wasmparser::{
     BinaryReaderError, CompositeInnerType, Encoding, FuncType, Parser, Payload, TypeRef,
 };
 
-/// The part of a core module that decides what becomes of it.
+/// The parts of a core module that determine how it is converted.
 #[derive(Debug, Default)]
 pub(super) struct Module {
-    /// Whether it carries a description of its world.
-    pub(super) described: bool,
-    /// Its imports: from where, what, and the type of functions.
+    /// Whether the module embeds its world in a `component-type` section.
+    pub(super) has_world: bool,
+    /// The module name, item name and, for a function, type of each import.
     pub(super) imports: Vec<(String, String, Option<FuncType>)>,
     /// The names of its exports.
     pub(super) exports: Vec<String>,
@@ -21,7 +21,7 @@ pub(super) struct Module {
 
 impl Module {
     pub(super) fn read(bytes: &[u8]) -> anyhow::Result<Self> {
-        let damaged = |error: BinaryReaderError| {
+        let invalid = |error: BinaryReaderError| {
             let damage = imports::damage(&error);
             anyhow!("invalid WebAssembly module: {damage}")
         };
@@ -31,17 +31,17 @@ impl Module {
         let mut module = Self::default();
         let mut types: Vec<Option<FuncType>> = Vec::new();
         for payload in Parser::new(0).parse_all(bytes) {
-            match payload.map_err(damaged)? {
+            match payload.map_err(invalid)? {
                 Payload::Version {
                     encoding: Encoding::Component,
                     ..
                 } => bail!("the file is already a component"),
                 Payload::CustomSection(section) => {
-                    module.described |= section.name().starts_with("component-type");
+                    module.has_world |= section.name().starts_with("component-type");
                 }
                 Payload::TypeSection(section) => {
                     for group in section {
-                        for subtype in group.map_err(damaged)?.into_types() {
+                        for subtype in group.map_err(invalid)?.into_types() {
                             types.push(match subtype.composite_type.inner {
                                 CompositeInnerType::Func(function) => Some(function),
                                 _ => None,
@@ -51,7 +51,7 @@ impl Module {
                 }
                 Payload::ImportSection(section) => {
                     for import in section.into_imports() {
-                        let import = import.map_err(damaged)?;
+                        let import = import.map_err(invalid)?;
                         let function = match import.ty {
                             TypeRef::Func(index) => types.get(index as usize).cloned().flatten(),
                             _ => None,
@@ -64,7 +64,7 @@ impl Module {
                     for export in section {
                         module
                             .exports
-                            .push(export.map_err(damaged)?.name.to_owned());
+                            .push(export.map_err(invalid)?.name.to_owned());
                     }
                 }
                 _ => {}
@@ -73,20 +73,20 @@ impl Module {
         Ok(module)
     }
 
-    /// Whether it wants WASI's first preview.
+    /// Whether the module imports WASI preview 1.
     pub(super) fn imports_wasi(&self) -> bool {
         self.wasi_functions().next().is_some()
     }
 
-    /// The functions of WASI's first preview that it wants.
+    /// The functions that the module imports from WASI preview 1.
     pub(super) fn wasi_functions(&self) -> impl Iterator<Item = (&str, &FuncType)> {
         let wasi = |from: &str| from == WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME;
         let imports = self.imports.iter().filter(move |(from, ..)| wasi(from));
         imports.filter_map(|(_, name, function)| Some((name.as_str(), function.as_ref()?)))
     }
 
-    /// Refuses imports that no component can have: the names of interfaces have
-    /// a colon, or one of the marks that bindings set.
+    /// Refuses imports that no component can have. A valid import is from WASI preview 1, from an
+    /// interface (whose name has a colon), or has a prefix that binding generators use.
     pub(super) fn check_imports(&self) -> anyhow::Result<()> {
         let known = |from: &str| {
             from.contains(':')

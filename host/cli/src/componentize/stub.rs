@@ -17,21 +17,20 @@ use wasmparser::{FuncType, ValType};
 use super::module::Module;
 use clock::at;
 
-/// Error numbers of WASI's first preview: success, "bad file descriptor" and
-/// "not supported".
+/// WASI preview 1 error numbers: success, "bad file descriptor" and "not supported".
 const SUCCESS: i32 = 0;
 const BADF: i32 = 8;
 const NOSYS: i32 = 52;
 
-/// A module that defines each function that another one wants.
+/// Builds an adapter module that defines each WASI function that `module` imports.
 pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
     let mut types = TypeSection::new();
     let mut functions = FunctionSection::new();
     let mut exports = ExportSection::new();
     let mut code = CodeSection::new();
-    let wanted: BTreeMap<_, _> = module.wasi_functions().collect();
-    for (index, (name, function)) in (0..).zip(wanted) {
-        types.ty().func_type(&numbers_alone(name, function)?);
+    let imported: BTreeMap<_, _> = module.wasi_functions().collect();
+    for (index, (name, function)) in (0..).zip(imported) {
+        types.ty().func_type(&numeric_type(name, function)?);
         functions.function(index);
         exports.export(name, ExportKind::Func, index);
         code.function(&body(name, function));
@@ -56,8 +55,8 @@ pub(super) fn adapter(module: &Module) -> anyhow::Result<Vec<u8>> {
     Ok(encoded.finish())
 }
 
-/// The type of a function; WASI's first preview has numbers alone.
-fn numbers_alone(name: &str, function: &FuncType) -> anyhow::Result<wasm_encoder::FuncType> {
+/// Converts a function type. WASI preview 1 uses only numeric types.
+fn numeric_type(name: &str, function: &FuncType) -> anyhow::Result<wasm_encoder::FuncType> {
     use ValType::{F32, F64, I32, I64};
     let mut values = function.params().iter().chain(function.results());
     ensure!(
@@ -71,33 +70,33 @@ fn numbers_alone(name: &str, function: &FuncType) -> anyhow::Result<wasm_encoder
 fn body(name: &str, function: &FuncType) -> Function {
     let mut body = Function::new([]);
     let mut code = body.instructions();
-    let error_number = function.results() == [ValType::I32];
+    let returns_errno = function.results() == [ValType::I32];
     match name {
         "args_sizes_get" | "environ_sizes_get" if function.params() == [ValType::I32; 2] => {
             store_zero(&mut code, 0);
             store_zero(&mut code, 1);
             code.i32_const(SUCCESS);
         }
-        "args_get" | "environ_get" | "sched_yield" if error_number => {
+        "args_get" | "environ_get" | "sched_yield" if returns_errno => {
             code.i32_const(SUCCESS);
         }
-        "clock_time_get" if error_number && function.params() == clock::READ_PARAMETERS => {
+        "clock_time_get" if returns_errno && function.params() == clock::READ_PARAMETERS => {
             clock::read(&mut code);
             code.i32_const(SUCCESS);
         }
-        "poll_oneoff" if error_number && function.params() == [ValType::I32; 4] => {
+        "poll_oneoff" if returns_errno && function.params() == [ValType::I32; 4] => {
             clock::sleep_or_return(&mut code, NOSYS);
             code.i32_const(SUCCESS);
         }
-        "fd_write" if error_number && function.params() == [ValType::I32; 4] => {
+        "fd_write" if returns_errno && function.params() == [ValType::I32; 4] => {
             discard_output(&mut code);
             code.i32_const(SUCCESS);
         }
         // This error ends libc's search for preopened directories.
-        _ if name.starts_with("fd_") && error_number => {
+        _ if name.starts_with("fd_") && returns_errno => {
             code.i32_const(BADF);
         }
-        _ if error_number => {
+        _ if returns_errno => {
             code.i32_const(NOSYS);
         }
         // proc_exit, and unknown functions.

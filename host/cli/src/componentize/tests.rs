@@ -2,12 +2,12 @@ use wasmparser::{Parser, Payload};
 
 use super::{Kind, Wasi, componentize};
 
-fn made(bytes: &[u8]) -> anyhow::Result<Vec<u8>> {
+fn convert(bytes: &[u8]) -> anyhow::Result<Vec<u8>> {
     componentize(bytes, None, Wasi::Shut)
 }
 
-/// Why a module does not become a component.
-fn refused(bytes: &[u8], kind: Option<Kind>) -> String {
+/// The error message for a module that cannot be converted.
+fn error_message(bytes: &[u8], kind: Option<Kind>) -> String {
     let error = componentize(bytes, kind, Wasi::Shut).expect_err("refused");
     format!("{error:#}")
 }
@@ -16,10 +16,10 @@ fn module(text: &str) -> Vec<u8> {
     wat::parse_str(text).expect("WAT")
 }
 
-/// A key provider that does nothing, without a description of its world.
-fn key_provider(more: &str) -> Vec<u8> {
+/// A key provider that does nothing and embeds no world.
+fn key_provider(extra_imports: &str) -> Vec<u8> {
     module(&format!(
-        r#"(module {more}
+        r#"(module {extra_imports}
           (memory (export "memory") 1)
           (func (export "cabi_realloc") (param i32 i32 i32 i32) (result i32) unreachable)
           (func (export "keyhost:plugin/configuration@0.2.0#describe") (result i32) unreachable)
@@ -53,11 +53,11 @@ fn imports(component: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn tells_the_kind_by_the_exports() {
-    let component = made(&key_provider("")).expect("component");
+fn detects_the_kind_from_the_exports() {
+    let component = convert(&key_provider("")).expect("component");
     assert!(!imports(&component).iter().any(|name| name.contains("wasi")));
     assert_eq!(
-        refused(&key_provider(""), Some(Kind::EphemeralResource)),
+        error_message(&key_provider(""), Some(Kind::EphemeralResource)),
         "the module is a key provider, not an ephemeral resource\nhelp: change or omit --kind"
     );
 }
@@ -85,26 +85,26 @@ fn the_two_kms_interfaces_are_distinguished() {
         componentize(&second, kind, Wasi::Shut).expect("component");
     }
     assert_eq!(
-        refused(&second, Some(Kind::Kms)),
+        error_message(&second, Some(Kind::Kms)),
         "the module exports kms-provider-v2, not kms-provider\n\
          help: pass --kind kms-v2, or omit --kind"
     );
 }
 
 #[test]
-fn takes_imports_that_an_operator_can_allow() {
+fn accepts_imports_that_need_a_grant() {
     let reveal = r#"(import "keyhost:plugin/secrets@0.2.0" "reveal" (func (param i32 i32)))"#;
-    for (wanted, more) in [(true, reveal), (false, "")] {
-        let component = made(&key_provider(more)).expect("component");
+    for (expected, extra_imports) in [(true, reveal), (false, "")] {
+        let component = convert(&key_provider(extra_imports)).expect("component");
         let found = imports(&component);
         let found = found.iter().any(|name| name.contains("/secrets@"));
-        assert_eq!(found, wanted);
+        assert_eq!(found, expected);
     }
 }
 
 #[test]
-fn shuts_or_stubs_wasi() {
-    let shut = made(&key_provider(WASI)).expect("component");
+fn adapts_or_stubs_wasi_imports() {
+    let shut = convert(&key_provider(WASI)).expect("component");
     assert!(
         imports(&shut)
             .iter()
@@ -115,7 +115,7 @@ fn shuts_or_stubs_wasi() {
 }
 
 #[test]
-fn stubs_each_function_once_and_numbers_alone() {
+fn stubs_duplicate_imports_and_rejects_non_numeric_types() {
     let twice = WASI.repeat(2);
     componentize(&key_provider(&twice), None, Wasi::Stub).expect("component");
     for parameter in ["v128", "externref", "funcref"] {
@@ -129,32 +129,32 @@ fn stubs_each_function_once_and_numbers_alone() {
 }
 
 #[test]
-fn says_what_is_missing() {
-    let whole = String::from_utf8_lossy(&key_provider("")).into_owned();
-    assert!(whole.contains("cabi_realloc"));
+fn errors_name_missing_exports_and_unknown_imports() {
+    let complete = String::from_utf8_lossy(&key_provider("")).into_owned();
+    assert!(complete.contains("cabi_realloc"));
     let provide = r#"(module (func (export "keyhost:plugin/key-provider@0.2.0#provide")
         (param i32 i32 i32 i32 i32 i32 i32) (result i32) unreachable))"#;
-    let text = refused(&module(provide), None);
+    let text = error_message(&module(provide), None);
     for name in ["#describe", "#check", "cabi_realloc", "memory"] {
         assert!(text.contains(name), "{text}");
     }
     assert!(!text.contains("#provide"), "{text}");
-    let text = refused(b"\0asm\x01\0\0\0", None);
+    let text = error_message(b"\0asm\x01\0\0\0", None);
     let example = "keyhost:plugin/configuration@0.2.0#describe";
     assert!(text.contains(example), "{text}");
     for kind in [None, Some(Kind::KeyProvider)] {
-        let text = refused(&module(r#"(module (func (export "_start")))"#), kind);
+        let text = error_message(&module(r#"(module (func (export "_start")))"#), kind);
         assert!(text.starts_with("the module is a program"), "{text}");
     }
     let foreign =
         r#"(import "env" "getpid" (func (result i32))) (import "env" "fork" (func (result i32)))"#;
-    let text = refused(&key_provider(foreign), None);
+    let text = error_message(&key_provider(foreign), None);
     assert!(
         text.starts_with(r#"the module imports getpid, fork from "env""#),
         "{text}"
     );
     let other = r#"(import "keyhost:plugin/secrets@0.2.0" "steal" (func))"#;
-    let text = refused(&key_provider(other), None);
+    let text = error_message(&key_provider(other), None);
     assert!(
         text.starts_with("the module does not match its WIT world\n  "),
         "{text}"
@@ -162,24 +162,24 @@ fn says_what_is_missing() {
 }
 
 #[test]
-fn refuses_what_is_no_module() {
-    let component = refused(b"\0asm\x0d\0\x01\0", None);
+fn rejects_files_that_are_not_core_modules() {
+    let component = error_message(b"\0asm\x0d\0\x01\0", None);
     assert_eq!(component, "the file is already a component");
     for bytes in [b"".as_slice(), b"\0as", b"hello, world"] {
-        let text = refused(bytes, None);
+        let text = error_message(bytes, None);
         assert_eq!(text, "the file is not a WebAssembly module");
     }
 }
 
 #[test]
-fn no_cut_module_panics() {
-    let whole = key_provider(WASI);
-    for length in 0..whole.len() {
-        assert!(made(&whole[..length]).is_err(), "{length} bytes");
+fn truncated_modules_fail_without_panicking() {
+    let bytes = key_provider(WASI);
+    for length in 0..bytes.len() {
+        assert!(convert(&bytes[..length]).is_err(), "{length} bytes");
     }
 }
 
-/// Its description names a package in two versions.
+/// Each changed module's embedded world names a package in two versions.
 #[test]
 fn two_versions_of_a_package_do_not_panic() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../components/pbkdf2.wasm");
@@ -193,12 +193,12 @@ fn two_versions_of_a_package_do_not_panic() {
     });
     let core = component[core.max_by_key(ExactSizeIterator::len).expect("module")].to_vec();
     let (from, to) = (b"@0.2.0", b"@0.9.0");
-    let places = core.windows(from.len()).enumerate();
-    let places: Vec<_> = places.filter(|(_, window)| window == from).collect();
-    assert!(places.len() > 4);
-    for (place, _) in places {
+    let offsets = core.windows(from.len()).enumerate();
+    let offsets: Vec<_> = offsets.filter(|(_, window)| window == from).collect();
+    assert!(offsets.len() > 4);
+    for (offset, _) in offsets {
         let mut changed = core.clone();
-        changed[place..place + to.len()].copy_from_slice(to);
-        let _ = made(&changed);
+        changed[offset..offset + to.len()].copy_from_slice(to);
+        let _ = convert(&changed);
     }
 }

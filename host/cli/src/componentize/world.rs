@@ -1,4 +1,4 @@
-//! Telling a module's world, where it does not say so itself.
+//! Detects the world of a module that does not embed one.
 
 use anyhow::{Context, bail, ensure};
 use wit_component::{StringEncoding, embed_component_metadata};
@@ -9,19 +9,19 @@ use wit_parser::{
 use super::module::Module;
 use crate::contract::{self, Kind};
 
-/// What every module exports that is given lists and texts.
-const NEEDED: [&str; 2] = ["cabi_realloc", "memory"];
+/// The exports that a module needs in order to receive lists and strings.
+const ABI_EXPORTS: [&str; 2] = ["cabi_realloc", "memory"];
 
-/// How bindings name what they import and export.
+/// The naming scheme of imports and exports in generated bindings.
 const MANGLING: ManglingAndAbi = ManglingAndAbi::Legacy(LiftLowerAbi::Sync);
 
-/// The module with a description of its kind's world.
-pub(super) fn describe(
+/// Returns the module with its kind's world embedded.
+pub(super) fn embed(
     bytes: &[u8],
     module: &Module,
-    wanted: Option<Kind>,
+    expected: Option<Kind>,
 ) -> anyhow::Result<Vec<u8>> {
-    let kind = kind(module, wanted)?;
+    let kind = kind(module, expected)?;
     let (resolve, world) = contract::world(kind)?;
     let missing = missing(module, &resolve, world);
     ensure!(
@@ -30,16 +30,16 @@ pub(super) fn describe(
          help: implement every function of the interface in wit/",
         missing.join(", ")
     );
-    let mut described = bytes.to_vec();
-    embed_component_metadata(&mut described, &resolve, world, StringEncoding::UTF8)
+    let mut with_world = bytes.to_vec();
+    embed_component_metadata(&mut with_world, &resolve, world, StringEncoding::UTF8)
         .context("the module does not match its WIT world")?;
-    Ok(described)
+    Ok(with_world)
 }
 
-/// What a module is: as it was said, or told by its exports.
-fn kind(module: &Module, wanted: Option<Kind>) -> anyhow::Result<Kind> {
+/// The kind that the exports indicate, or else the expected one.
+fn kind(module: &Module, expected: Option<Kind>) -> anyhow::Result<Kind> {
     if let Some(found) = Kind::detect(&module.exports) {
-        check_same(wanted.unwrap_or(found), found)?;
+        check_same(expected.unwrap_or(found), found)?;
         return Ok(found);
     }
     ensure!(
@@ -47,30 +47,30 @@ fn kind(module: &Module, wanted: Option<Kind>) -> anyhow::Result<Kind> {
         "the module is a program: it exports _start and no plugin interface\n\
          help: build it as a reactor (clang: -mexec-model=reactor) or with --no-entry"
     );
-    wanted.ok_or_else(no_kind)
+    expected.ok_or_else(no_kind)
 }
 
-/// Refuses another kind than the one that was asked for.
-pub(super) fn check_same(wanted: Kind, found: Kind) -> anyhow::Result<()> {
-    if wanted != found && wanted.latest() == found.latest() {
+/// Fails if the detected kind differs from the expected one.
+pub(super) fn check_same(expected: Kind, found: Kind) -> anyhow::Result<()> {
+    if expected != found && expected.latest() == found.latest() {
         bail!(
             "the module exports {}, not {}\nhelp: pass --kind {}, or omit --kind",
             found.interface(),
-            wanted.interface(),
+            expected.interface(),
             found.name()
         );
     }
-    if wanted != found {
+    if expected != found {
         bail!(
-            "the module is {} {found}, not {} {wanted}\nhelp: change or omit --kind",
+            "the module is {} {found}, not {} {expected}\nhelp: change or omit --kind",
             found.article(),
-            wanted.article()
+            expected.article()
         );
     }
     Ok(())
 }
 
-/// That nothing tells what a module is.
+/// The error for a module whose kind cannot be detected.
 pub(super) fn no_kind() -> anyhow::Error {
     let names = contract::world(Kind::KeyProvider).map(|(resolve, world)| names(&resolve, world));
     let example = names.ok().and_then(|names| names.into_iter().next());
@@ -101,13 +101,13 @@ fn names(resolve: &Resolve, world: WorldId) -> Vec<String> {
 }
 
 fn missing(module: &Module, resolve: &Resolve, world: WorldId) -> Vec<String> {
-    // Newer bindings have other names, and wit-component judges them.
+    // Newer bindings use other names, which wit-component checks.
     if module.exports.iter().any(|name| name.starts_with("cm32p2")) {
         return Vec::new();
     }
-    let needed = NEEDED.map(str::to_owned);
-    let wanted = names(resolve, world).into_iter().chain(needed);
-    wanted
+    let abi_exports = ABI_EXPORTS.map(str::to_owned);
+    let required = names(resolve, world).into_iter().chain(abi_exports);
+    required
         .filter(|name| !module.exports.contains(name))
         .collect()
 }

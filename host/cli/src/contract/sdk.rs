@@ -1,5 +1,5 @@
-//! The bindings that the SDK for Rust comes with: whoever writes a plugin need not compile
-//! what generates them.
+//! Checks the pregenerated bindings of the Rust SDK, which spare plugin authors from compiling the
+//! generator.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::path::Path;
 use wit_bindgen_core::{Files, WorldGenerator};
 use wit_bindgen_rust::{Opts, WithOption};
 
-/// What every plugin has, and what one of each kind exports: worlds of the SDK's own.
+/// The SDK's own worlds: the interfaces common to all plugins, and the exports of each kind.
 const WORLDS: &str = "
 package keyhost:guest;
 world plugin {
@@ -38,7 +38,7 @@ world ephemeral-resource {
 }
 ";
 
-/// The interface whose types they share.
+/// The interface whose types the worlds share.
 const SHARED: &str = "keyhost:plugin/handles@0.2.0";
 
 fn generate(world: &str) -> Vec<u8> {
@@ -73,7 +73,7 @@ fn module(world: &str) -> String {
     world.replace('-', "_")
 }
 
-/// `UPDATE=1` writes them anew.
+/// `UPDATE=1` regenerates the bindings.
 #[test]
 fn the_sdk_has_the_bindings_of_the_contract() {
     let directory = concat!(
@@ -94,7 +94,7 @@ fn the_sdk_has_the_bindings_of_the_contract() {
             .join(module(world))
             .with_extension("rs");
         if std::env::var_os("UPDATE").is_some() {
-            fs::write(&path, bindings).expect("writes");
+            fs::write(&path, bindings).expect("the bindings are written");
             continue;
         }
         let written = fs::read(&path).expect("bindings");

@@ -41,26 +41,26 @@ fn is_secret(resolve: &Resolve, resource: TypeId) -> bool {
 }
 
 /// Every type that occurs in `types`, however deeply nested.
-fn parts(resolve: &Resolve, types: impl IntoIterator<Item = Type>) -> Vec<TypeId> {
+fn nested_types(resolve: &Resolve, types: impl IntoIterator<Item = Type>) -> Vec<TypeId> {
     let mut live = LiveTypes::default();
     types.into_iter().for_each(|ty| live.add_type(resolve, &ty));
     live.iter().collect()
 }
 
-/// Whether a type is nothing but a handle to a secret.
+/// Whether a type is only a handle to a secret.
 fn is_opaque(resolve: &Resolve, ty: Type) -> bool {
     let is_opaque = |id: TypeId| match resolve.types[id].kind {
         TypeDefKind::Handle(_) | TypeDefKind::Type(Type::Id(_)) => true,
         TypeDefKind::Resource => is_secret(resolve, id),
         _ => false,
     };
-    matches!(ty, Type::Id(_)) && parts(resolve, [ty]).into_iter().all(is_opaque)
+    matches!(ty, Type::Id(_)) && nested_types(resolve, [ty]).into_iter().all(is_opaque)
 }
 
 /// `None` if the function receives no secret. Otherwise, whether the secret can reach the
 /// component through the result or through another resource.
 fn leaks(resolve: &Resolve, function: &Function) -> Option<bool> {
-    let (secrets, others): (Vec<_>, Vec<_>) = parts(
+    let (secrets, others): (Vec<_>, Vec<_>) = nested_types(
         resolve,
         function.params.iter().map(|parameter| parameter.ty),
     )
@@ -93,7 +93,7 @@ fn has_a_world_for_every_kind() {
 }
 
 #[test]
-fn no_function_on_secrets_tells_anything() {
+fn no_ungranted_function_reveals_a_secret() {
     let (resolve, package) = super::parse().expect("the contract");
     let mut opaque = BTreeSet::new();
     for (name, world) in &resolve.packages[package].worlds {

@@ -10,7 +10,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_sandbox::component::Refused;
 use keyhost_secrets::message;
 
-use super::{NotRun, UsageError};
+use super::{StartFailed, UsageError};
 
 /// A line for the error and for each cause, then their own help lines.
 pub(crate) fn lines(error: &anyhow::Error) -> String {
@@ -46,7 +46,7 @@ fn general_help(error: &anyhow::Error) -> Option<&'static str> {
         Some("`keyhost external` is for tofu to run; to try a key provider, use `keyhost provide`")
     } else if error.is::<UsageError>() {
         Some("run the command with --help to see its usage")
-    } else if error.is::<NotRun>() {
+    } else if error.is::<StartFailed>() {
         Some("check that the program is installed, executable and in PATH")
     } else {
         match error.downcast_ref::<io::Error>()?.kind() {

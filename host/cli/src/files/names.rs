@@ -1,4 +1,4 @@
-//! What a path stands for, and what it is called in messages.
+//! Classifies paths, and formats them for messages.
 
 use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
@@ -6,12 +6,12 @@ use std::path::Path;
 
 pub(crate) use keyhost_secrets::shown_text::path as shown;
 
-/// Whether a path stands for a standard stream.
+/// Whether a path is `-`, which means standard input or output.
 pub(crate) fn is_standard_stream(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-/// What a file is called in messages.
+/// The name of an input file in messages.
 pub(crate) fn name(path: &Path) -> String {
     match is_standard_stream(path) {
         true => "standard input".to_owned(),
@@ -26,8 +26,8 @@ pub(crate) fn parent(path: &Path) -> &Path {
     parent.unwrap_or(Path::new("."))
 }
 
-/// Whether both paths lead to one regular file.
-pub(crate) fn are_one(path: &Path, other: &Path) -> bool {
+/// Whether both paths refer to the same regular file.
+pub(crate) fn is_same_file(path: &Path, other: &Path) -> bool {
     let identity = |path: &Path| {
         let metadata = fs::metadata(path).ok().filter(Metadata::is_file)?;
         Some((metadata.dev(), metadata.ino()))
@@ -37,7 +37,7 @@ pub(crate) fn are_one(path: &Path, other: &Path) -> bool {
         && identity(path).is_some_and(|known| identity(other) == Some(known))
 }
 
-/// A path as one word of a shell's command line.
+/// Quotes a path for a shell, if necessary.
 pub(crate) fn in_shell(path: &Path) -> String {
     let text = shown(path);
     let is_plain =

@@ -9,12 +9,12 @@ use keyhost_secrets::{shown_text, terminal};
 use serde::Serialize;
 use zeroize::Zeroizing;
 
-/// Writes to standard output. A reader that closed it has enough.
+/// Writes to standard output. A broken pipe is not an error.
 pub(crate) fn print(text: impl AsRef<[u8]>) -> anyhow::Result<()> {
     terminal::interact(|| print_with(&|writer| writer.write_all(text.as_ref())))
 }
 
-/// As [`print()`], with content that is written piece by piece.
+/// Like [`print()`], but streams the content.
 pub(crate) fn print_with(content: Content<'_>) -> anyhow::Result<()> {
     let mut output = io::stdout().lock();
     let written = if is_output_closed() {
@@ -30,13 +30,13 @@ pub(crate) fn print_with(content: Content<'_>) -> anyhow::Result<()> {
     }
 }
 
-/// Prints JSON. What a terminal could misread is escaped, as JSON has it.
+/// Prints JSON, with `\u` escapes for characters that a terminal or CI log could interpret.
 pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     let text = Zeroizing::new(serde_json::to_string_pretty(value)?);
     let mut shown = Zeroizing::new(String::with_capacity(2 * text.len()));
     for character in text.chars() {
         let is_command = shown_text::begins_command(&shown, character);
-        // Others than line ends are inside of texts.
+        // Apart from newlines, such characters occur only in strings, where escapes are valid.
         if character == '\n' || shown_text::is_harmless(character) && !is_command {
             shown.push(character);
         } else {

@@ -14,8 +14,8 @@ use crate::error::UsageError;
 /// The largest input, in bytes.
 pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 
-/// Standard input, for the first who asks: a second would find it empty, and tell of
-/// that.
+/// Locks standard input for its first reader. A second reader gets an error, because it would
+/// otherwise find the input empty and report that instead.
 pub(crate) fn standard_input() -> Result<StdinLock<'static>, UsageError> {
     static IS_TAKEN: AtomicBool = AtomicBool::new(false);
     match IS_TAKEN.swap(true, Ordering::Relaxed) {

@@ -3,17 +3,17 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// The most letters that a name has.
-const LONGEST: usize = 64;
+/// The maximum length of a name, in characters.
+const MAXIMUM_LENGTH: usize = 64;
 
-/// A project's name: `[a-z][a-z0-9_-]*`, at most 64 letters.
+/// A project's name: `[a-z][a-z0-9_-]*`, at most 64 characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ProjectName(String);
 
-/// A text is no project's name.
+/// A string is not a valid project name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "expected up to {LONGEST} lowercase letters, digits and single hyphens or underscores, starting with a letter, such as my-provider; keyhost-guest and keyhost_guest are reserved"
+    "expected up to {MAXIMUM_LENGTH} lowercase letters, digits and single hyphens or underscores, starting with a letter, such as my-provider; keyhost-guest and keyhost_guest are reserved"
 )]
 pub(crate) struct InvalidName;
 
@@ -23,7 +23,7 @@ impl ProjectName {
         &self.0
     }
 
-    /// The name as programming languages want it: with underscores.
+    /// The name as an identifier, with underscores instead of hyphens.
     pub(crate) fn identifier(&self) -> String {
         self.0.replace('-', "_")
     }
@@ -39,16 +39,19 @@ impl FromStr for ProjectName {
     type Err = InvalidName;
 
     fn from_str(text: &str) -> Result<Self, InvalidName> {
-        let part = |part: &str| {
-            let letter = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-            !part.is_empty() && part.bytes().all(letter)
+        let is_valid_part = |part: &str| {
+            let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+            !part.is_empty() && part.bytes().all(is_allowed)
         };
-        // A Rust project has the SDK beside itself, which bears this name.
+        // A Rust project depends on the SDK crate, which has this name.
         if matches!(text, "keyhost-guest" | "keyhost_guest") {
             return Err(InvalidName);
         }
-        let begins = text.starts_with(|first: char| first.is_ascii_lowercase());
-        if begins && text.len() <= LONGEST && text.split(['-', '_']).all(part) {
+        let starts_with_letter = text.starts_with(|first: char| first.is_ascii_lowercase());
+        if starts_with_letter
+            && text.len() <= MAXIMUM_LENGTH
+            && text.split(['-', '_']).all(is_valid_part)
+        {
             return Ok(Self(text.to_owned()));
         }
         Err(InvalidName)
@@ -60,7 +63,7 @@ mod tests {
     use super::ProjectName;
 
     #[test]
-    fn takes_names_and_nothing_that_is_a_path() {
+    fn accepts_valid_names_and_rejects_paths_and_reserved_names() {
         for name in [
             "a",
             "my-provider",

@@ -13,7 +13,7 @@ use crate::files;
 
 /// Every component gets temporary storage, and can reach only the mock.
 pub(super) fn from_flags(command: &Compliance) -> anyhow::Result<Grants> {
-    let has = |wanted: &str| command.grant.iter().any(|name| name == wanted);
+    let has = |grant: &str| command.grant.iter().any(|name| name == grant);
     Ok(Grants {
         secrets: has("secrets") || command.reveal,
         choose_keys: has("choose_keys"),

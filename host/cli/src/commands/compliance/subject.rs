@@ -1,5 +1,4 @@
-//! A component as the compliance suite sees it: run by this host, with nothing
-//! redacted.
+//! Implements the compliance suite's `Subject` on this host, with redaction turned off.
 
 mod calls;
 mod ephemeral;
@@ -33,37 +32,37 @@ use keyhost_secrets::sha256::Digest;
 use crate::files;
 use crate::stderr::StderrLog;
 use calls::{Recorder, ThreadLog, call, failed};
-use ephemeral::Lender;
+use ephemeral::HostedEphemeral;
 use kms::HostedKms;
 use settings::host_settings;
 
-/// A component under judgement.
+/// A component under test.
 pub(crate) struct HostedComponent {
     component: Component,
-    /// The same, with random bytes that are always the same.
+    /// The same component, with deterministic random bytes.
     seeded: Component,
-    /// What the component says of itself, to decode configurations by.
+    /// The component's descriptor, which is used to decode configurations.
     descriptor: Result<HostDescriptor, Failure>,
     derived: DerivedKeys,
     kms: Option<HostedKms>,
     recorder: Arc<Recorder>,
 }
 
-/// Loads a component to be judged, under the default limits. Its messages are
-/// shown where there is a log for them.
+/// Loads a component for testing, with the default limits. Its messages also go to `stderr`, if
+/// given.
 pub(crate) fn load(
     engine: &Engine,
     cache: &Cache,
     path: &Path,
     grants: Grants,
-    shown: Option<Arc<StderrLog>>,
+    stderr: Option<Arc<StderrLog>>,
 ) -> Result<HostedComponent, Refused> {
     let limits = Limits::default();
     let request = Request {
         grants,
         ..Request::new(path, None, &limits)
     };
-    let (name, log) = (files::shown(path), Arc::new(ThreadLog { shown }));
+    let (name, log) = (files::shown(path), Arc::new(ThreadLog { stderr }));
     let component = Component::load(engine, cache, &name, &request, log)?.without_redaction();
     let recorder = Arc::new(Recorder::default());
     let component = component.with_observer(recorder.clone());
@@ -77,8 +76,9 @@ pub(crate) fn load(
     })
 }
 
-/// Of random bytes that are the same in all worlds. A component could know one that
-/// is always the same, and behave while it is judged.
+/// The seed for the random bytes, which must be the same in all runs that a check compares. It is
+/// random itself, because a component could recognize a fixed seed and behave only while it is
+/// tested.
 fn seed() -> u64 {
     let bytes = random::bytes(size_of::<u64>()).unwrap_or_default();
     let bytes = bytes.iter();
@@ -94,8 +94,8 @@ impl HostedComponent {
     pub(crate) fn with_exchanges(mut self, exchanges: &[Exchange]) -> Self {
         if let (true, Ok(descriptor)) = (self.component.is_kms(), &mut self.descriptor) {
             let kms = HostedKms::new(&self.component, descriptor, exchanges.to_vec());
-            if let Some(whole) = kms.descriptor() {
-                *descriptor = whole;
+            if let Some(complete) = kms.descriptor() {
+                *descriptor = complete;
             }
             self.kms = Some(kms);
         }
@@ -110,7 +110,7 @@ impl HostedComponent {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
 
-    fn lone_component(&self) -> Result<LoneComponent<'_>, Failure> {
+    fn standalone(&self) -> Result<LoneComponent<'_>, Failure> {
         Ok(LoneComponent::new(&self.component, self.descriptor()?))
     }
 
@@ -182,8 +182,8 @@ impl Subject for HostedComponent {
                 .map(drop)
                 .map_err(KmsFailure::into_failure);
         }
-        let lone_component = self.lone_component()?;
-        call(|| lone_component.check(&host_settings(settings)))
+        let standalone = self.standalone()?;
+        call(|| standalone.check(&host_settings(settings)))
     }
 
     fn decide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Decision, Failure> {
@@ -192,8 +192,8 @@ impl Subject for HostedComponent {
                 .decide(settings, metadata)
                 .map_err(KmsFailure::into_failure);
         }
-        let lone_component = self.seeded()?;
-        call(|| lone_component.provide(&host_settings(settings), metadata)).map(decision)
+        let standalone = self.seeded()?;
+        call(|| standalone.provide(&host_settings(settings), metadata)).map(decision)
     }
 
     fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure> {
@@ -202,8 +202,8 @@ impl Subject for HostedComponent {
                 .provide(settings, metadata)
                 .map_err(KmsFailure::into_failure);
         }
-        let lone_component = self.lone_component()?;
-        let provided = call(|| lone_component.provide(&host_settings(settings), metadata))?;
+        let standalone = self.standalone()?;
+        let provided = call(|| standalone.provide(&host_settings(settings), metadata))?;
         let key = provided.key(&self.derived);
         Ok(Provided {
             key: key.map_err(failed(FailureKind::Failure))?.expose().to_vec(),
@@ -212,8 +212,8 @@ impl Subject for HostedComponent {
     }
 
     fn answer(&self, settings: &Settings, host: &str) -> Result<String, Failure> {
-        let (lone_component, host) = (self.seeded()?, host_name(host)?);
-        let answer = call(|| lone_component.get(&host_settings(settings), &host))?;
+        let (standalone, host) = (self.seeded()?, host_name(host)?);
+        let answer = call(|| standalone.get(&host_settings(settings), &host))?;
         let name = match answer {
             Answer::Unknown => "unknown",
             Answer::Stored => "stored",
@@ -224,12 +224,12 @@ impl Subject for HostedComponent {
     }
 
     fn allows(&self, settings: &Settings, host: &str, change: Change) -> Result<(), Failure> {
-        let (lone_component, host) = (self.lone_component()?, host_name(host)?);
+        let (standalone, host) = (self.standalone()?, host_name(host)?);
         let change = match change {
             Change::Store => HostChange::Store,
             Change::Forget => HostChange::Forget,
         };
-        call(|| lone_component.allows(&host_settings(settings), &host, change))
+        call(|| standalone.allows(&host_settings(settings), &host, change))
     }
 
     fn ephemeral<'a>(
@@ -241,8 +241,9 @@ impl Subject for HostedComponent {
             true => &self.seeded,
             false => &self.component,
         };
-        let lender = Lender::new(component, self.descriptor()?, host_settings(settings))?;
-        Ok(Box::new(lender))
+        let resource =
+            HostedEphemeral::new(component, self.descriptor()?, host_settings(settings))?;
+        Ok(Box::new(resource))
     }
 }
 

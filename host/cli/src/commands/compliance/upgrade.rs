@@ -9,7 +9,7 @@ use keyhost_compliance::upgrade;
 use keyhost_sandbox::engine::Engine;
 
 use super::subject::{self, HostedComponent};
-use super::{LoadedCases, cases, fit, grants};
+use super::{LoadedCases, cases, grants, sanitize};
 use crate::cli::{Compliance, Global};
 
 /// Checks that `new` reads the metadata of `old`. Each is a component's path and its case file.
@@ -42,6 +42,6 @@ pub(crate) fn check(
         ),
         (Err(reason), _) | (_, Err(reason)) => Outcome::Skipped(reason),
     };
-    fit(&mut outcome);
+    sanitize(&mut outcome);
     Ok(outcome)
 }

@@ -1,4 +1,4 @@
-//! Puts the helper where the clients look for one.
+//! Links the helper into the plugin directory of OpenTofu and Terraform.
 
 use std::env;
 use std::fs;
@@ -10,7 +10,7 @@ use keyhost_policy::kind::PluginKind;
 
 use super::client_files;
 use crate::cli::{Global, Install};
-use crate::commands::init::in_quotes;
+use crate::commands::init::quoted_literal;
 use crate::files;
 use crate::invocation::HELPER_PROGRAM;
 use crate::stderr;
@@ -28,18 +28,18 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     let program = env::current_exe()
         .and_then(fs::canonicalize)
         .context("keyhost cannot find its own executable")?;
-    let done = install(&directory, &link, &program)?;
+    let outcome = install(&directory, &link, &program)?;
     // Clients run the helper in any directory.
     let config = std::path::absolute(global.config_path())?;
     let path = config
         .to_str()
         .context("the configuration's path is not UTF-8")?;
-    let mut arguments = vec![in_quotes(&format!("--config={path}"))];
+    let mut arguments = vec![quoted_literal(&format!("--config={path}"))];
     if let Some(helper) = helper {
-        arguments.push(in_quotes(&format!("--helper={helper}")));
+        arguments.push(quoted_literal(&format!("--helper={helper}")));
     }
     files::print(format!(
-        "{done}: {} -> {}\n\nAdd this to {}:\n\ncredentials_helper \"keyhost\" {{\n  args = [{}]\n}}\n",
+        "{outcome}: {} -> {}\n\nAdd this to {}:\n\ncredentials_helper \"keyhost\" {{\n  args = [{}]\n}}\n",
         files::shown(&link),
         files::shown(&program),
         client_files::cli_configuration(),
@@ -70,13 +70,13 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
     if fs::read_link(link).is_ok_and(|target| target == program) {
         return Ok("already installed");
     }
-    match installed(link, "move it away, then install again")? {
+    match is_installed(link, "move it away, then install again")? {
         false => {
             symlink(program, link).with_context(failed)?;
             Ok("installed")
         }
         true => {
-            // In one step: a client may look at any time.
+            // Replace the link atomically, because a client may use it at any time.
             let new = directory.join(format!(".{HELPER_PROGRAM}.{}", std::process::id()));
             symlink(program, &new).with_context(failed)?;
             fs::rename(&new, link).with_context(failed)?;
@@ -110,7 +110,7 @@ fn uninstall_everywhere() -> anyhow::Result<()> {
 
 fn uninstall(link: &Path) -> anyhow::Result<()> {
     let shown = files::shown(link);
-    let done = match installed(
+    let outcome = match is_installed(
         link,
         "keyhost did not install it; remove it yourself if you no longer need it",
     )? {
@@ -120,22 +120,22 @@ fn uninstall(link: &Path) -> anyhow::Result<()> {
             "removed"
         }
     };
-    files::print(format!("{done}: {shown}\n"))
+    files::print(format!("{outcome}: {shown}\n"))
 }
 
-/// Whether there is a link to a keyhost, which need not be there any more. What else
-/// stands there stays.
-fn installed(link: &Path, stays: &str) -> anyhow::Result<bool> {
+/// Whether `link` is a link to keyhost, even a dangling one. Any other file is left alone, and
+/// causes an error with `help`.
+fn is_installed(link: &Path, help: &str) -> anyhow::Result<bool> {
     let shown = files::shown(link);
     if fs::symlink_metadata(link).is_err() {
         return Ok(false);
     }
     let Ok(target) = fs::read_link(link) else {
-        bail!("{shown} exists and is not a symbolic link\nhelp: {stays}");
+        bail!("{shown} exists and is not a symbolic link\nhelp: {help}");
     };
     let name = target.file_name().unwrap_or_default();
     if !name.as_encoded_bytes().starts_with(b"keyhost") {
-        bail!("{shown} links to another program\nhelp: {stays}");
+        bail!("{shown} links to another program\nhelp: {help}");
     }
     Ok(true)
 }

@@ -1,4 +1,4 @@
-//! Values on their way to the command: never in arguments or files on a disk.
+//! Passes ephemeral values to the command, never in arguments or in files on disk.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -32,7 +32,7 @@ pub(super) enum Output {
 }
 
 impl Output {
-    /// Texts as they are, all else as JSON.
+    /// A string unchanged, and any other value as JSON.
     fn text(&self) -> Zeroizing<String> {
         match self {
             Self::Text(text) => text.clone(),
@@ -42,12 +42,12 @@ impl Output {
 }
 
 impl Values {
-    /// Notes which values a resource will have.
+    /// Registers a resource's output names before it is opened.
     pub(super) fn declare(&mut self, resource: &EphemeralResource) {
         let names = resource.output_names();
-        let none = names.map(|name| (name.to_owned(), Output::Other(Value::Null)));
+        let placeholders = names.map(|name| (name.to_owned(), Output::Other(Value::Null)));
         self.of
-            .insert(resource.address().to_string(), none.collect());
+            .insert(resource.address().to_string(), placeholders.collect());
     }
 
     pub(super) fn insert(&mut self, open: &OpenResource) -> anyhow::Result<()> {
@@ -68,14 +68,13 @@ impl Values {
         Ok(())
     }
 
-    /// Sets the variables that were asked for, and no others: a component never chooses
-    /// one.
+    /// Sets only the variables that the user requested. A component never chooses a variable name.
     pub(super) fn as_variables(
         &self,
-        wanted: &[(String, String)],
+        requested: &[(String, String)],
         child: &mut Command,
     ) -> anyhow::Result<()> {
-        for (variable, path) in wanted {
+        for (variable, path) in requested {
             let text = self.find(path)?.text();
             ensure!(
                 !text.contains('\0'),
@@ -94,8 +93,8 @@ impl Values {
             None => (None, path),
         };
         let mut found = self.of.iter().filter_map(|(other, values)| {
-            let here = address.is_none_or(|address| address == other);
-            here.then(|| values.get(name)).flatten()
+            let is_match = address.is_none_or(|address| address == other);
+            is_match.then(|| values.get(name)).flatten()
         });
         let names = self.names();
         let message = match (found.next(), found.next()) {
@@ -110,10 +109,10 @@ impl Values {
     }
 
     fn names(&self) -> String {
-        let each = self.of.iter().flat_map(|(address, values)| {
+        let names = self.of.iter().flat_map(|(address, values)| {
             values.keys().map(move |name| format!("{address}.{name}"))
         });
-        each.collect::<Vec<_>>().join(", ")
+        names.collect::<Vec<_>>().join(", ")
     }
 
     #[cfg(not(target_os = "linux"))]
@@ -121,8 +120,7 @@ impl Values {
         anyhow::bail!("--file-descriptor requires Linux\nhelp: use --env")
     }
 
-    /// Puts all values into a file in memory that nobody can change, as JSON,
-    /// and tells the command its path.
+    /// Writes all values as JSON to a sealed in-memory file, and passes its path to the command.
     #[cfg(target_os = "linux")]
     pub(super) fn as_file(&self, child: &mut Command) -> anyhow::Result<File> {
         use std::io::{Seek, Write};
@@ -130,7 +128,7 @@ impl Values {
 
         use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 
-        // It survives the start of the command, which is the next to start.
+        // No `CLOEXEC`: the command, which is the next process to start, inherits the descriptor.
         let file = memfd_create("keyhost-values", MemfdFlags::ALLOW_SEALING)
             .context("failed to create an in-memory file")?;
         let mut file = File::from(file);

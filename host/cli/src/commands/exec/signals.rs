@@ -1,4 +1,4 @@
-//! Signals that the command is told of.
+//! Handles the signals that are forwarded to the command.
 
 use std::sync::mpsc::Sender;
 
@@ -10,13 +10,13 @@ use signal_hook::iterator::Signals;
 use super::Event;
 use crate::background;
 
-const PASSED_ON: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+const FORWARDED: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
-/// Takes signals, in place of what they would do. What is ignored stays ignored, also by the
-/// command: `nohup` has it so.
-pub(super) fn take() -> anyhow::Result<Signals> {
-    let taken = PASSED_ON.into_iter().filter(|signal| !is_ignored(*signal));
-    Signals::new(taken).context("failed to install signal handlers")
+/// Intercepts the signals, replacing their default actions. An ignored signal stays ignored, and
+/// the command inherits that, as `nohup` requires.
+pub(super) fn intercept() -> anyhow::Result<Signals> {
+    let handled = FORWARDED.into_iter().filter(|signal| !is_ignored(*signal));
+    Signals::new(handled).context("failed to install signal handlers")
 }
 
 #[allow(unsafe_code)]
@@ -32,15 +32,15 @@ fn is_ignored(signal: i32) -> bool {
 
 /// Sends every signal to a channel.
 pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
-    let mut signals = take()?;
+    let mut signals = intercept()?;
     background::start(move || {
         let mut named = signals.forever().filter_map(Signal::from_named_raw);
         named.try_for_each(|signal| events.send(Event::Signal(signal)))
     })
 }
 
-/// Lets no signal that can be caught end this process.
+/// Keeps the forwarded signals from terminating this process.
 pub(super) fn ignore() -> anyhow::Result<()> {
-    let mut signals = take()?;
+    let mut signals = intercept()?;
     background::start(move || signals.forever().for_each(drop))
 }

@@ -1,5 +1,4 @@
-//! The passphrase that nobody else keeps: a file beside the configuration, which git must not
-//! take.
+//! The generated passphrase: a file beside the configuration, which must stay out of Git.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,26 +12,26 @@ use zeroize::Zeroizing;
 
 use crate::files::{self, Access};
 
-/// The file.
+/// The name of the passphrase file.
 pub(in crate::commands) const FILE: &str = "keyhost.passphrase";
 
 /// The length of a new passphrase before it is encoded, in bytes.
 const LENGTH: usize = 32;
 
-/// The longest `.gitignore` that is added to, in bytes.
-const LONGEST_GITIGNORE: usize = 1 << 20;
+/// The size of the largest `.gitignore` that keyhost appends to, in bytes.
+const MAXIMUM_GITIGNORE_SIZE: usize = 1 << 20;
 
-/// Makes a passphrase beside the configuration.
-pub(super) fn make(config: &Path, keyhost: &str) -> anyhow::Result<String> {
+/// Generates a passphrase file beside the configuration, and returns a report.
+pub(super) fn create(config: &Path, keyhost: &str) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
-    // It may have come with the module, and others know it.
+    // An existing file may have come with the module, in which case it is not secret.
     ensure!(
         fs::symlink_metadata(&secret).is_err(),
         "{0} already exists, and states may be encrypted with it\n\
          help: to keep using it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, it is not secret, so move it away",
         files::shown(&secret)
     );
-    // Before there is anything to commit.
+    // Ignore the file before creating it, so that it can never be committed by accident.
     let ignored = ignore(config)?;
     let bytes = Secret::new(random::bytes(LENGTH)?);
     let text = Zeroizing::new(hex::encode(bytes.expose()) + "\n");
@@ -58,16 +57,16 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
         "{} is a symbolic link\nhelp: add {FILE} to it yourself",
         files::shown(&path)
     );
-    let mut ignored = match file::read(&path, LONGEST_GITIGNORE) {
+    let mut ignored = match file::read(&path, MAXIMUM_GITIGNORE_SIZE) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         read => read
             .with_context(|| format!("{} cannot be read", files::shown(&path)))?
             .to_vec(),
     };
     let mut report = String::new();
-    // A later line could take it back.
-    let ours = format!("{FILE}\n");
-    if ignored != ours.as_bytes() && !ignored.ends_with(format!("\n{ours}").as_bytes()) {
+    // The entry must be last, because a later pattern could negate it.
+    let entry = format!("{FILE}\n");
+    if ignored != entry.as_bytes() && !ignored.ends_with(format!("\n{entry}").as_bytes()) {
         if ignored.last().is_some_and(|last| *last != b'\n') {
             ignored.push(b'\n');
         }
@@ -79,8 +78,8 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
     Ok(report)
 }
 
-/// Keeps a passphrase that may be there out of git.
-pub(super) fn hide(config: &Path) -> anyhow::Result<String> {
+/// Keeps the passphrase file out of git, if it exists.
+pub(super) fn ignore_if_present(config: &Path) -> anyhow::Result<String> {
     match config.with_file_name(FILE).exists() {
         true => ignore(config),
         false => Ok(String::new()),
@@ -103,17 +102,18 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether git commits changes of a file, whatever `.gitignore` says.
+/// Whether git tracks a file, in which case `.gitignore` has no effect on it.
 fn is_tracked(path: &Path) -> bool {
     is_listed(path, &["--cached"])
 }
 
-pub(super) fn is_listed(path: &Path, which: &[&str]) -> bool {
+pub(super) fn is_listed(path: &Path, options: &[&str]) -> bool {
     let listed = Command::new("git")
-        // It would run programs that the repository names: to look for changes, and to fetch.
+        // Otherwise git could run programs that the repository configures, to detect changes or to
+        // fetch.
         .args(["-c", "core.fsmonitor=false", "ls-files"])
         .envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")])
-        .args(which)
+        .args(options)
         .arg("--")
         .args(path.file_name())
         .current_dir(files::parent(path))

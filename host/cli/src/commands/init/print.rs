@@ -10,8 +10,8 @@ use crate::cli::{Global, InitPrint};
 use crate::files;
 use crate::global::utf8;
 
-pub(super) fn run(global: &Global, what: InitPrint) -> anyhow::Result<()> {
-    let (form, keyhost) = match what {
+pub(super) fn run(global: &Global, format: InitPrint) -> anyhow::Result<()> {
+    let (form, keyhost) = match format {
         InitPrint::Guard => return files::print(guard::CONTENTS),
         InitPrint::Hcl => (Form::Module, portable_command(global)?),
         InitPrint::Env => {

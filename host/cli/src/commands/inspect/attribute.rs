@@ -1,4 +1,4 @@
-//! An attribute that users write, in words and in JSON.
+//! Formats the attributes of a descriptor as text and JSON.
 
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_secrets::shown_text;
@@ -12,7 +12,7 @@ pub(crate) fn requirement(attribute: &Attribute) -> String {
     }
 }
 
-/// All that a descriptor has.
+/// All attributes of a descriptor, as a JSON array.
 pub(super) fn json(descriptor: &Descriptor) -> Value {
     let attributes = descriptor.attributes.iter().map(|attribute| {
         json!({

@@ -1,4 +1,4 @@
-//! What `inspect` adds for a KMS component.
+//! The part of `inspect` that is specific to KMS components.
 
 use keyhost::key_provider::kms::KmsComponent;
 use keyhost_policy::kind::PluginKind;
@@ -7,13 +7,13 @@ use serde_json::{Map, Value, json};
 
 use crate::cli::Global;
 
-pub(super) struct KmsFacts {
+pub(super) struct KmsInspection {
     pub(super) component: KmsComponent,
     /// Wrap URLs by block.
     destinations: Map<String, Value>,
 }
 
-impl KmsFacts {
+impl KmsInspection {
     pub(super) fn new(component: KmsComponent) -> Self {
         Self {
             component,

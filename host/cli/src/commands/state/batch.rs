@@ -1,4 +1,4 @@
-//! Many files at once: one that fails does not stop the others.
+//! Processes files in parallel. A failure does not stop the other files.
 
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -19,14 +19,14 @@ use crate::stderr;
 /// The unparsed contents of a file.
 pub(super) type Bytes = Zeroizing<Vec<u8>>;
 
-/// Files, and how many of them are worked on at once.
+/// The files of a command, and how many to process in parallel.
 pub(super) struct Batch<'a> {
     files: &'a [PathBuf],
     jobs: Option<usize>,
 }
 
 impl<'a> Batch<'a> {
-    /// Standard input ends with the first file, so it can be one of them at most.
+    /// Fails if standard input, which can be read only once, is listed twice.
     pub(super) fn new(files: &'a [PathBuf], jobs: Option<usize>) -> Result<Self, UsageError> {
         let streams = files.iter().filter(|path| files::is_standard_stream(path));
         if streams.count() > 1 {
@@ -37,7 +37,7 @@ impl<'a> Batch<'a> {
         Ok(Self { files, jobs })
     }
 
-    /// Suits the default number of jobs to the configuration's key providers.
+    /// Chooses the default number of jobs for the configuration's key providers.
     pub(super) fn tune_for(&mut self, config: &Config) {
         self.jobs
             .get_or_insert_with(|| parallelism(config, self.files));
@@ -47,7 +47,7 @@ impl<'a> Batch<'a> {
         self.files.len()
     }
 
-    /// Works on every file.
+    /// Runs `work` on every file, and returns the results in order.
     pub(super) fn map<T: Send>(
         &self,
         work: impl Fn(&Path) -> anyhow::Result<T> + Sync,
@@ -56,7 +56,7 @@ impl<'a> Batch<'a> {
         progress::map_files(self.files, self.jobs.unwrap_or_else(cores), work)
     }
 
-    /// Prints what each file's text and JSON say, and fails if any file did.
+    /// Prints each file's result as text or JSON, and fails if any file failed.
     pub(super) fn report(
         &self,
         format: Format,
@@ -83,8 +83,8 @@ impl<'a> Batch<'a> {
         self.finish(results)
     }
 
-    /// Fails if any file did: with its own error where there is one file only,
-    /// else after telling every error.
+    /// Fails if any file failed. With a single file, returns its error. With several, prints every
+    /// error and returns a summary.
     pub(super) fn finish<T>(&self, results: Vec<anyhow::Result<T>>) -> anyhow::Result<()> {
         let mut errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
         if self.len() > 1 && !errors.is_empty() {
@@ -95,7 +95,8 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Reads a file and works on what it holds. `failure` says what was not done.
+/// Reads and parses a file, and passes its contents to `work`. `failure` follows the file's name in
+/// errors, as in "cannot be verified".
 pub(super) fn with_contents<T>(
     path: &Path,
     failure: &str,

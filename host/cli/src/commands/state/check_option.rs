@@ -8,34 +8,34 @@ use super::batch::Batch;
 use crate::cli::StateFiles;
 use crate::files;
 
-/// Files that are not as they are to be.
+/// Some files failed `--check`.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{changed} of {all} files {be} not {wanted}{others}",
+    "{changed} of {all} files {be} not {expected}{others}",
     be = if *changed == 1 { "is" } else { "are" },
     others = if *unknown == 0 { String::new() } else { format!(", and {unknown} could not be checked") }
 )]
-struct NotAsWanted {
+struct CheckFailed {
     changed: usize,
     unknown: usize,
     all: usize,
-    wanted: &'static str,
+    expected: &'static str,
 }
 
-/// Prints the files that are not as wanted, one on a line, and fails if there are
-/// any. Files that could not be checked are told, too, and have the last word on
-/// the exit code: nobody knows what they are.
+/// Prints the files that fail `check`, one per line, and fails if there are any. Files that could
+/// not be checked are also reported. Their errors determine the exit code, because the status of
+/// those files is unknown.
 pub(super) fn run(
     files: &StateFiles,
     config: Option<&Config>,
-    wanted: &'static str,
-    is_as_wanted: impl Fn(&Path) -> anyhow::Result<bool> + Sync,
+    expected: &'static str,
+    check: impl Fn(&Path) -> anyhow::Result<bool> + Sync,
 ) -> anyhow::Result<()> {
     let mut batch = Batch::new(&files.files, files.jobs)?;
     if let Some(config) = config {
         batch.tune_for(config);
     }
-    let results = batch.map(is_as_wanted);
+    let results = batch.map(check);
     let checked = files.files.iter().zip(&results);
     let changed = checked.filter(|(_, result)| matches!(result, Ok(false)));
     let names: Vec<_> = changed.map(|(path, _)| files::shown(path) + "\n").collect();
@@ -45,11 +45,11 @@ pub(super) fn run(
     if names.is_empty() {
         return finished;
     }
-    let summary = NotAsWanted {
+    let summary = CheckFailed {
         changed: names.len(),
         unknown,
         all: batch.len(),
-        wanted,
+        expected,
     };
     match finished {
         Ok(()) => Err(summary.into()),

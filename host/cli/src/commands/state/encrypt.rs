@@ -27,7 +27,7 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
                          help: restore it from a backup"
                 )
             }
-            // What was interrupted can be repeated.
+            // Skip encrypted files, so that an interrupted command can be repeated.
             Contents::Encrypted(envelope) if destination.in_place => {
                 let outcome = Outcome {
                     changed: false,
@@ -44,7 +44,7 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
         };
         let (encryption, kind) = target?;
         let sealed = encryption.seal_with_identity(plaintext, kind, identity)?;
-        // OpenTofu lets it pass; here somebody asked for encryption.
+        // OpenTofu allows this method, but this command explicitly asks for encryption.
         if matches!(sealed, Sealed::Unencrypted(_)) {
             bail!(
                 "the primary method is `unencrypted`\n\

@@ -12,7 +12,7 @@ use super::batch::Batch;
 use crate::cli::{Format, StateInspect};
 use crate::files;
 
-/// Shows what files say without any key.
+/// Shows the information in files that can be read without a key.
 pub(crate) fn run(command: &StateInspect) -> anyhow::Result<()> {
     let batch = Batch::new(&command.files, Some(1))?;
     let results = batch.map(|path| {
@@ -36,46 +36,46 @@ fn text(path: &Path, size: usize, inspection: &Inspection) -> String {
         None => "not encrypted",
     };
     let mut text = format!("{}: {}, {state}\n", files::name(path), inspection.kind);
-    let mut say = |what: &str, said: &str| text += &format!("  {what:<14}  {said}\n");
-    say("size", &format!("{size} bytes"));
+    let mut row = |label: &str, value: &str| text += &format!("  {label:<14}  {value}\n");
+    row("size", &format!("{size} bytes"));
     if let Some(identity) = &inspection.identity {
         let serial = identity.serial.map(|serial| serial.to_string());
-        say("serial", serial.as_deref().unwrap_or("none"));
+        row("serial", serial.as_deref().unwrap_or("none"));
         let lineage = Some(fit(&identity.lineage)).filter(|lineage| !lineage.is_empty());
-        say("lineage", lineage.as_deref().unwrap_or("none"));
+        row("lineage", lineage.as_deref().unwrap_or("none"));
     }
     if let Some(facts) = &inspection.envelope {
-        say("version", VERSION);
-        say("encrypted data", &format!("{} bytes", facts.encrypted_data));
+        row("version", VERSION);
+        row("encrypted data", &format!("{} bytes", facts.encrypted_data));
         for entry in &facts.metadata {
             let parameters = match &entry.parameters {
                 Ok(parameters) => parameters_text(parameters),
                 Err(reason) => format!("\n    cannot be read: {}", fit(reason)),
             };
             let (key, length) = (fit(&entry.key), entry.length);
-            say("metadata", &format!("{key}, {length} bytes{parameters}"));
+            row("metadata", &format!("{key}, {length} bytes{parameters}"));
         }
         if facts.more > 0 {
-            say("metadata", &format!("and {} more", facts.more));
+            row("metadata", &format!("and {} more", facts.more));
         }
     }
     text
 }
 
-/// Each on a line of its own.
+/// Formats the parameters, one per line.
 fn parameters_text(Parameters { values, more }: &Parameters) -> String {
     if values.contains_key("encrypted_key")
         && let Some(Ok(recipients)) = values.get("recipients").map(Vec::<Recipient>::deserialize)
     {
         return recipients
             .iter()
-            .map(|one| format!("\n    recipient  {one}"))
+            .map(|recipient| format!("\n    recipient  {recipient}"))
             .collect();
     }
     let values = values.iter().map(|(name, value)| (fit(name), value));
     let values: Vec<_> = values.collect();
     let lengths = values.iter().map(|(name, _)| name.chars().count());
-    // A name can be as long as it likes; the others do not follow it.
+    // Cap the width, so that one long name does not widen every row.
     let width = lengths.max().unwrap_or(0).min(20);
     let lines = values.iter().map(|(name, value)| match value {
         Value::String(text) => format!("\n    {name:width$}  {}", fit(text)),

@@ -1,4 +1,4 @@
-//! Files that are read and written again, on the spot or elsewhere.
+//! Transforms files, in place or to another destination.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,21 +16,21 @@ use crate::error::UsageError;
 use crate::files::{self, Access};
 use crate::stderr;
 
-/// What became of a file.
+/// The result of transforming a file.
 pub(super) struct Outcome {
-    /// Whether it is another one now.
+    /// Whether the contents changed.
     pub(super) changed: bool,
-    /// The fallback that opened it.
+    /// The fallback method that decrypted the file, if any.
     pub(super) fallback: Option<String>,
 }
 
-/// Changes all files. On a file's failure nothing of it is written. `done` says what
-/// is done to them.
+/// Applies `change` to every file. Nothing is written for a file that fails. `verb` is the past
+/// participle for messages, such as "encrypted".
 pub(super) fn run(
     global: &Global,
     files: &StateFiles,
     destination: &Destination,
-    done: &str,
+    verb: &str,
     change: impl Fn(&Targets<'_>, Bytes) -> anyhow::Result<(Sealed, Outcome)> + Sync,
 ) -> anyhow::Result<()> {
     if !destination.in_place && files.files.len() > 1 {
@@ -41,9 +41,9 @@ pub(super) fn run(
     let config = global.load_config()?;
     batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
-    let failure = format!("cannot be {done}");
+    let failure = format!("cannot be {verb}");
     let results = batch.map(|path| {
-        one(path, destination, &failure, |bytes| {
+        rewrite_file(path, destination, &failure, |bytes| {
             let (sealed, outcome) = change(&targets, bytes)?;
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed
@@ -73,12 +73,12 @@ pub(super) fn run(
         })
     });
     if destination.in_place {
-        stderr::note(&summary(&results, done));
+        stderr::note(&summary(&results, verb));
     }
     batch.finish(results)
 }
 
-fn one(
+fn rewrite_file(
     path: &Path,
     destination: &Destination,
     failure: &str,
@@ -86,8 +86,8 @@ fn one(
 ) -> anyhow::Result<Outcome> {
     let in_place = destination.in_place;
     let output = destination.output.as_deref();
-    // Of two hard links, the one that is named is replaced.
-    let same = output.filter(|output| files::are_one(path, output));
+    // If the input and output are hard links to one file, the output path is replaced.
+    let same = output.filter(|output| files::is_same_file(path, output));
     if same.is_some() || in_place && !files::is_standard_stream(path) {
         return replace(same.unwrap_or(path), in_place, change)
             .with_context(|| format!("{} {failure}", files::name(path)));
@@ -101,7 +101,7 @@ fn one(
     Ok(outcome)
 }
 
-/// Who may read an output. A plaintext is its owner's alone.
+/// The permissions of an output file. Only the owner may read plaintext.
 fn access(sealed: &Sealed) -> Access {
     match sealed {
         Sealed::Envelope(_) => Access::Kept(0o600),
@@ -109,7 +109,8 @@ fn access(sealed: &Sealed) -> Access {
     }
 }
 
-/// Writes a file over itself: in place its access stays, as an output it has that of one.
+/// Overwrites the input file. With `--in-place` it keeps its permissions; as `--output` it gets
+/// those of an output file.
 fn replace(
     path: &Path,
     in_place: bool,
@@ -140,33 +141,33 @@ fn replace(
     Ok(outcome)
 }
 
-fn summary(results: &[anyhow::Result<Outcome>], done: &str) -> String {
-    let count = |wanted: fn(&Outcome) -> bool| {
+fn summary(results: &[anyhow::Result<Outcome>], verb: &str) -> String {
+    let count = |predicate: fn(&Outcome) -> bool| {
         let outcomes = results.iter().flatten();
-        outcomes.filter(|outcome| wanted(outcome)).count()
+        outcomes.filter(|outcome| predicate(outcome)).count()
     };
     let changed = count(|outcome| outcome.changed);
-    let mut summary = format!("{changed} of {} files {done}", results.len());
+    let mut summary = format!("{changed} of {} files {verb}", results.len());
     let by_fallback = count(|outcome| outcome.fallback.is_some());
     let failed = results.iter().filter(|result| result.is_err()).count();
-    for (number, what) in [
+    for (number, label) in [
         (by_fallback, "decrypted by a fallback"),
         (results.len() - changed - failed, "unchanged"),
         (failed, "failed"),
     ] {
         if number > 0 {
-            summary += &format!(", {number} {what}");
+            summary += &format!(", {number} {label}");
         }
     }
     summary
 }
 
-/// A file that is named twice, or by a link, is changed once.
+/// A file that is listed twice, or through a symbolic link, is changed only once.
 fn without_duplicates(paths: &[PathBuf]) -> Vec<PathBuf> {
     let mut seen = BTreeSet::new();
-    let once = paths.iter().filter(|path| match fs::canonicalize(path) {
+    let unique = paths.iter().filter(|path| match fs::canonicalize(path) {
         Ok(canonical) => seen.insert(canonical),
         Err(_) => true,
     });
-    once.cloned().collect()
+    unique.cloned().collect()
 }

@@ -12,7 +12,7 @@ use super::targets::Targets;
 use crate::cli::{Destination, Global, StateRotate};
 use crate::stderr;
 
-/// Encrypts states and plans anew, in their places.
+/// Re-encrypts states and plans in place.
 pub(crate) fn run(global: &Global, command: &StateRotate) -> anyhow::Result<()> {
     let files = &command.files;
     if command.check {

@@ -9,11 +9,11 @@ use keyhost_config::target::TargetName;
 
 use crate::cli::{Global, StateFiles};
 
-/// The targets that files of a command belong to.
+/// Selects the target for each of a command's files.
 pub(super) struct Targets<'a> {
     config: &'a Config,
     providers: KeyProviders<'a>,
-    /// The one that all files belong to, whatever they say.
+    /// The target from `--target`, which applies to all files regardless of their contents.
     chosen: Option<&'a TargetName>,
 }
 
@@ -37,7 +37,8 @@ impl<'a> Targets<'a> {
             .encrypt_only(target.methods[0].method.key_provider()?)
     }
 
-    /// The target of a file by what it says of itself, and what is to be in the file.
+    /// The encryption for a file's target, and the kind of plaintext to expect. Without `--target`,
+    /// the contents determine both.
     pub(super) fn of(
         &self,
         contents: &Contents,
@@ -45,8 +46,8 @@ impl<'a> Targets<'a> {
         let name = match (self.chosen, contents.kind()) {
             (Some(name), _) => name.clone(),
             (None, Kind::State) => TargetName::State,
-            // Where plans are not encrypted, an envelope that says nothing of a
-            // state is one all the same.
+            // An envelope without a serial or lineage looks like a plan. If the configuration does
+            // not encrypt plans, treat it as a state.
             (None, Kind::Plan)
                 if matches!(contents, Contents::Encrypted(_))
                     && !self.config.has_target(&TargetName::Plan) =>

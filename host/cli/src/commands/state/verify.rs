@@ -7,7 +7,7 @@ use super::targets::Targets;
 use crate::cli::{Global, StateVerify};
 use crate::files;
 
-/// Tells which method opens each file.
+/// Reports which method decrypts each file.
 pub(crate) fn run(global: &Global, command: &StateVerify) -> anyhow::Result<()> {
     let files = &command.files;
     let mut batch = Batch::new(&files.files, files.jobs)?;

@@ -60,7 +60,7 @@ fn details(key: &KeySummary) -> String {
         (Some(text), Some(fingerprint)) => {
             match text.split_once(' ') {
                 Some((kind, _)) => format!("{kind} {fingerprint}"),
-                // Those of plugins can be very long.
+                // The recipients of age plugins can be very long.
                 None if text.len() > 80 => format!("{text:.20}... {fingerprint}"),
                 None => text.clone(),
             }

@@ -19,7 +19,7 @@ use super::editable::Editable;
 use super::{changes, members, providers, rekey_command};
 use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
-use crate::commands::init::{guard, invocation, next_steps, own_config, quoted};
+use crate::commands::init::{command_prefix, guard, next_steps, own_config, quoted};
 use crate::files;
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
@@ -57,7 +57,7 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         None => write_config(global, &own, &keys)?,
     };
     report += &guard::install_chosen(&own, &command.guards)?;
-    files::print(report + &next_steps(&own, &invocation(global, &own)))
+    files::print(report + &next_steps(&own, &command_prefix(global, &own)))
 }
 
 /// Creates the file of a team key that the configuration already has.

@@ -1,4 +1,4 @@
-//! Bindings of the contract for guests written in C.
+//! Bindings of the plugin API for guests written in C.
 
 use wit_bindgen_c::Opts;
 use wit_bindgen_core::Files;
@@ -24,8 +24,8 @@ void __component_type_object_force_link_plugin(void) {}
 
 /// Generates `plugin.h` and `plugin.c` for a kind of component.
 ///
-/// Names in C are those of the contract without its package: `derivation_pbkdf2`,
-/// and `exports_key_provider_provide` for what the component defines.
+/// C names are the WIT names without the package: `derivation_pbkdf2` for an import, and
+/// `exports_key_provider_provide` for an export.
 pub(super) fn generate(kind: Kind) -> anyhow::Result<Files> {
     let (mut resolve, world) = contract::world(kind)?;
     let options = Opts {
@@ -40,7 +40,7 @@ pub(super) fn generate(kind: Kind) -> anyhow::Result<Files> {
     Ok(files)
 }
 
-/// The interfaces of a world, and what they are called in C.
+/// Maps each interface of a world to its name in C.
 fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
     let world = &resolve.worlds[world];
     let interfaces = world.imports.keys().chain(world.exports.keys());

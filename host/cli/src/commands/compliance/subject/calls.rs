@@ -1,4 +1,4 @@
-//! Calls of a component under judgement, with what it logs meanwhile.
+//! Calls a component under test, and records its log messages and the secrets that it sees.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -48,26 +48,26 @@ pub(super) fn visible_secrets() -> Vec<Vec<u8>> {
     SECRETS.take()
 }
 
-/// Keeps messages to be judged, and shows them where that is wanted.
+/// Records messages for the checks, and also prints them if `stderr` is set.
 pub(super) struct ThreadLog {
-    pub(super) shown: Option<Arc<StderrLog>>,
+    pub(super) stderr: Option<Arc<StderrLog>>,
 }
 
 impl LogSink for ThreadLog {
     fn record(&self, component: &str, level: Level, message: &str) {
-        if let Some(shown) = &self.shown {
-            shown.record(component, level, &shown_text::fit(message));
+        if let Some(stderr) = &self.stderr {
+            stderr.record(component, level, &shown_text::fit(message));
         }
         LOG.with_borrow_mut(|log| log.push(message.to_owned()));
     }
 }
 
-/// What this thread's last call logged.
+/// Takes the messages of this thread's last call.
 pub(super) fn log() -> Vec<String> {
     LOG.take()
 }
 
-/// Calls a component, with a log of its own.
+/// Calls a component, after clearing the records of this thread's last call.
 pub(super) fn call<T>(call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Failure> {
     LOG.take();
     SECRETS.take();
@@ -92,7 +92,7 @@ pub(super) fn failure(error: CallError) -> Failure {
     }
 }
 
-/// Makes any error a failure of a kind.
+/// Returns a function that converts any error to a failure of this kind.
 pub(super) fn failed<E: ToString>(kind: FailureKind) -> impl Fn(E) -> Failure {
     move |error| Failure {
         kind,

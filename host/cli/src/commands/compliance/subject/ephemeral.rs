@@ -1,4 +1,4 @@
-//! An ephemeral resource with a storage and a clock of its own.
+//! An ephemeral resource under test, with its own storage and clock.
 
 use std::sync::Arc;
 
@@ -14,10 +14,10 @@ use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
 
 use super::calls::{call, failed};
 
-/// When a standing clock begins: any time that is not near zero.
+/// The initial time of the manual clock. Any time that is not near zero will do.
 const START: u64 = 1_800_000_000;
 
-pub(super) struct Lender<'a> {
+pub(super) struct HostedEphemeral<'a> {
     component: Component,
     descriptor: &'a Descriptor,
     settings: Settings,
@@ -25,7 +25,7 @@ pub(super) struct Lender<'a> {
     clock: WallClock,
 }
 
-impl<'a> Lender<'a> {
+impl<'a> HostedEphemeral<'a> {
     pub(super) fn new(
         component: &Component,
         descriptor: &'a Descriptor,
@@ -51,10 +51,10 @@ fn lease(lease: HostLease) -> Lease {
     }
 }
 
-impl Ephemeral for Lender<'_> {
+impl Ephemeral for HostedEphemeral<'_> {
     fn open(&self) -> Result<Opened, Failure> {
-        let lone_component = LoneComponent::new(&self.component, self.descriptor);
-        let (outputs, opened) = call(|| lone_component.open(&self.settings, self.now()))?;
+        let standalone = LoneComponent::new(&self.component, self.descriptor);
+        let (outputs, opened) = call(|| standalone.open(&self.settings, self.now()))?;
         let secrets = outputs.secrets.iter();
         Ok(Opened {
             secrets: secrets

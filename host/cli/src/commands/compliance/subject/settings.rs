@@ -1,4 +1,4 @@
-//! A case's configuration, decoded as this host decodes one.
+//! Decodes a test case's configuration with this host's decoder.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -53,7 +53,7 @@ pub(super) fn decode(
     })
 }
 
-/// A configuration of a case's block.
+/// Parses a configuration that contains only a case's block.
 fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, ConfigError> {
     let text = match (kind, syntax) {
         (PluginKind::KeyProvider, Syntax::Hcl) => format!("encryption {{\n{block}\n}}\n"),
@@ -72,7 +72,7 @@ fn config(kind: PluginKind, syntax: Syntax, block: &str) -> Result<Config, Confi
     Config::parse(source, syntax, Path::new("."), &inputs)
 }
 
-/// The block that configures the component.
+/// Decodes the block that configures the component.
 fn decode_block(
     config: &Config,
     kind: PluginKind,
@@ -84,7 +84,7 @@ fn decode_block(
     config.decode_alone(address.ok_or_else(missing)?, descriptor)
 }
 
-/// The same settings, as this host has them.
+/// Converts the suite's settings to the host's.
 pub(super) fn host_settings(settings: &Settings) -> HostSettings {
     let secret = |bytes: &Vec<u8>| Secret::new(bytes.clone());
     let secrets = settings.secrets.iter();

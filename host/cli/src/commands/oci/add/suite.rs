@@ -55,7 +55,7 @@ pub(super) fn run(
 }
 
 fn report(verdict: &Verdict) -> anyhow::Result<String> {
-    let judgements = verdict
+    let results = verdict
         .result
         .as_ref()
         .map_err(|cause| anyhow!("cannot run the compliance suite: {cause}"))?;
@@ -67,8 +67,8 @@ fn report(verdict: &Verdict) -> anyhow::Result<String> {
         ("not applicable", 0),
     ];
     let mut details = String::new();
-    for judgement in judgements {
-        let (index, finding) = match &judgement.outcome {
+    for result in results {
+        let (index, finding) = match &result.outcome {
             Outcome::Passed(_) => (0, None),
             Outcome::Warned(findings) => (1, findings.first()),
             Outcome::Failed(findings) => (2, findings.first()),
@@ -78,7 +78,7 @@ fn report(verdict: &Verdict) -> anyhow::Result<String> {
         let (label, count) = &mut counts[index];
         *count += 1;
         if let Some(finding) = finding {
-            let (check, case) = (judgement.check.id, &finding.case);
+            let (check, case) = (result.check.id, &finding.case);
             details += &format!(
                 "  {check} {label} for {case}: expected {}, got {}\n",
                 finding.expected, finding.actual

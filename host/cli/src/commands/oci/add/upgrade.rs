@@ -53,7 +53,7 @@ impl Installed {
         }
     }
 
-    /// The case file that was published with the release, or that lies beside its file.
+    /// The case file that was published with the release, or the one next to its file.
     fn cases(&self, previous: &ComponentConfig) -> Option<PathBuf> {
         let Some(source) = &previous.source else {
             let beside = previous.path.with_extension("compliance.toml");

@@ -1,6 +1,8 @@
-//! Whether a signal reached the command by itself. Keys of the terminal do, and whatever else
-//! goes to the whole process group, such as that of `timeout`. Passed on, it would count twice:
-//! `tofu` takes a second one as "stop at once", and may lose its state.
+//! Detects whether a signal has already reached the command.
+//!
+//! Signals from the terminal, and others sent to the whole process group (as `timeout` does), reach
+//! it directly. Forwarding one would deliver it twice, and `tofu` treats a second signal as "stop
+//! at once" and may lose its state.
 
 use std::fs;
 use std::io;
@@ -15,18 +17,18 @@ use rustix::process::{Pid, Signal, getpgid, getpgrp};
 use super::signals;
 use crate::background;
 
-/// How long a signal can take to the witness.
-const LATEST: Duration = Duration::from_millis(200);
+/// How long to wait for a signal to reach the probe.
+const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// A process in the command's group that ends with the first signal. It also removes the run's
-/// socket where nobody else is left to do it.
-pub(super) struct Witness {
-    /// `None`: there is none, and everything is passed on.
+/// A process in the command's process group that exits on the first signal. It also removes the
+/// agent's socket if `keyhost exec` is killed.
+pub(super) struct SignalProbe {
+    /// `None` if the probe failed to start, in which case every signal is forwarded.
     process: Option<Child>,
     socket: Option<PathBuf>,
 }
 
-impl Witness {
+impl SignalProbe {
     pub(super) fn start(socket: Option<PathBuf>) -> Self {
         let program = std::env::current_exe();
         let started = program.and_then(|program| {
@@ -43,38 +45,38 @@ impl Witness {
         Self { process, socket }
     }
 
-    /// Whether the command has a signal that this process got.
+    /// Whether the command also received a signal that this process received.
     pub(super) fn has_reached(&mut self, command: Pid, signal: Signal) -> bool {
-        let Some(witness) = &mut self.process else {
+        let Some(probe) = &mut self.process else {
             return false;
         };
-        let end = Instant::now() + LATEST;
+        let deadline = Instant::now() + DELIVERY_TIMEOUT;
         let seen = loop {
-            match witness.try_wait() {
-                Ok(None) if Instant::now() < end => thread::sleep(Duration::from_millis(1)),
+            match probe.try_wait() {
+                Ok(None) if Instant::now() < deadline => thread::sleep(Duration::from_millis(1)),
                 Ok(None) | Err(_) => return false,
                 Ok(Some(status)) => break status.signal().or(status.code()),
             }
         };
         *self = Self::start(self.socket.take());
-        // A shell gives itself a group of its own.
+        // An interactive shell moves to its own process group.
         seen == Some(signal.as_raw())
             && getpgid(Some(command)).is_ok_and(|group| group == getpgrp())
     }
 }
 
-impl Drop for Witness {
+impl Drop for SignalProbe {
     fn drop(&mut self) {
-        if let Some(witness) = &mut self.process {
-            let _ = witness.kill();
-            let _ = witness.wait();
+        if let Some(probe) = &mut self.process {
+            let _ = probe.kill();
+            let _ = probe.wait();
         }
     }
 }
 
-/// What the witness does. It also ends when nobody needs it any more.
+/// The entry point of the probe process. It also exits when its standard input is closed.
 pub(super) fn run(socket: Option<PathBuf>) -> anyhow::Result<()> {
-    let mut signals = signals::take()?;
+    let mut signals = signals::intercept()?;
     background::start(move || {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         if let Some(directory) = socket.as_deref().and_then(Path::parent) {

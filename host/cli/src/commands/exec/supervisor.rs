@@ -1,5 +1,5 @@
-//! The keeper: a process of its own that opens, renews and closes. It ends when
-//! whoever started it closes its standard input, or is gone.
+//! The lease supervisor: a separate process that opens, renews and closes leases. It exits when its
+//! parent closes its standard input or exits.
 
 use std::env;
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
@@ -25,24 +25,24 @@ use crate::cli::{Exec, Global};
 use crate::error::CommandEnded;
 use crate::{background, stderr};
 
-/// What the keeper tells: everything once it is open, and the leases whenever one
-/// changes.
+/// A message from the supervisor. It has the current leases and, once all resources are open, their
+/// values.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Told {
+pub(super) struct Update {
     pub(super) values: Option<Values>,
-    pub(super) leases: Vec<KeptLease>,
+    pub(super) leases: Vec<LeaseState>,
 }
 
-/// What another process needs to keep a lease.
+/// The data that another process needs to take over a lease.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct KeptLease {
+pub(super) struct LeaseState {
     pub(super) address: String,
     private: String,
     renew_at: Option<u64>,
     pub(super) ends_at: Option<u64>,
 }
 
-impl KeptLease {
+impl LeaseState {
     pub(super) fn as_lease(&self) -> Lease {
         Lease {
             private: self.private.clone(),
@@ -52,11 +52,11 @@ impl KeptLease {
     }
 }
 
-/// The keeper, as the process sees it that runs the command.
-pub(super) struct Keeper(Child);
+/// The parent's handle to the lease supervisor.
+pub(super) struct Supervisor(Child);
 
-impl Keeper {
-    /// Starts one, with this process's configuration.
+impl Supervisor {
+    /// Starts a supervisor with this process's configuration.
     pub(super) fn start(
         global: &Global,
         exec: &Exec,
@@ -65,7 +65,7 @@ impl Keeper {
     ) -> anyhow::Result<Self> {
         let program = env::current_exe().context("keyhost cannot find its own executable")?;
         let mut command = Command::new(program);
-        global.pass_on(&mut command);
+        global.forward_options(&mut command);
         command
             .args(["exec", "--keep"])
             .args(exec.addresses.iter().map(ToString::to_string))
@@ -76,7 +76,7 @@ impl Keeper {
             )
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            // Keys of the terminal do not reach it.
+            // Signals from the terminal, such as Ctrl-C, must not reach the supervisor.
             .process_group(0);
         let mut child = command
             .spawn()
@@ -95,9 +95,9 @@ impl Keeper {
             loop {
                 let mut line = Zeroizing::new(Vec::new());
                 let read = output.read_until(b'\n', &mut line);
-                let told = read.ok().and_then(|_| serde_json::from_slice(&line).ok());
-                // Nobody listens any more after an error.
-                let _ = events.send(told.map_or(Event::KeeperGone, Event::Told));
+                let update = read.ok().and_then(|_| serde_json::from_slice(&line).ok());
+                // The receiver is gone after an error.
+                let _ = events.send(update.map_or(Event::SupervisorExited, Event::LeaseUpdate));
                 if line.is_empty() {
                     return;
                 }
@@ -106,7 +106,8 @@ impl Keeper {
         Ok(Self(child))
     }
 
-    /// Why it ended before it had opened everything. It told its own errors.
+    /// The error for a supervisor that exited before it had opened all resources. The supervisor
+    /// prints its own errors.
     pub(super) fn error(mut self) -> anyhow::Error {
         match self.0.wait() {
             Ok(status) => match (status.code(), status.signal()) {
@@ -120,12 +121,13 @@ impl Keeper {
         }
     }
 
-    /// Has everything closed.
+    /// Asks the supervisor to close all leases.
     pub(super) fn release(&mut self) {
         drop(self.0.stdin.take());
     }
 
-    /// Whether it closed everything, and told what not; `None` where it was killed.
+    /// Waits for the supervisor, and returns whether it closed all leases, or `None` if it was
+    /// killed. It reports unclosed leases itself.
     pub(super) fn has_closed_all(mut self) -> Option<bool> {
         let status = self.0.wait().ok()?;
         status.code().map(|code| code == 0)
@@ -137,19 +139,19 @@ impl Keeper {
     }
 }
 
-/// What the keeper does.
+/// The entry point of the supervisor process.
 pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     signals::ignore()?;
     let mut variables = Zeroizing::new(Vec::new());
     io::stdin().lock().read_until(b'\n', &mut variables)?;
     let variables = serde_json::from_slice(&variables)?;
-    let (gone, asked) = mpsc::channel::<()>();
+    let (shutdown_sender, shutdown) = mpsc::channel::<()>();
     let resources = command.addresses.len() as u64;
     background::start(move || {
-        // Whatever comes: the end of the input is what counts.
+        // Discard further input: only its end matters.
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        drop(gone);
-        // What hangs, such as a configuration that never comes, would keep it for ever.
+        drop(shutdown_sender);
+        // Exit even if the main thread hangs, for example while reading the configuration.
         thread::sleep(Duration::from_secs(CLOSE_SECONDS * (resources + 2)));
         process::exit(1);
     })?;
@@ -168,36 +170,36 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         values.find(output)?;
     }
     let report = Box::new(|error: &keyhost::Error| {
-        // Who runs the command tells that, also when this process hangs.
+        // The parent reports expired leases, so that they are reported even if this process hangs.
         if !matches!(error, keyhost::Error::Ended { .. }) {
             stderr::warning(&error.to_string());
         }
     });
     let mut leases = Leases::new(WallClock::system(), report);
     for resource in loaded {
-        if asked.try_recv() == Err(mpsc::TryRecvError::Disconnected) {
-            // Nobody waits for the values any more: what is open is closed.
+        if shutdown.try_recv() == Err(mpsc::TryRecvError::Disconnected) {
+            // The parent no longer waits for the values. Dropping `leases` closes the open ones.
             return Err(CommandEnded(1).into());
         }
         values.insert(leases.open(resource)?)?;
-        tell(&Told {
+        send(&Update {
             values: None,
-            leases: kept(&leases),
+            leases: snapshot(&leases),
         })?;
     }
-    let mut known = kept(&leases);
-    tell(&Told {
+    let mut last_sent = snapshot(&leases);
+    send(&Update {
         values: Some(values),
-        leases: known.clone(),
+        leases: last_sent.clone(),
     })?;
-    while asked.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+    while shutdown.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
         leases.renew_due();
-        let now = kept(&leases);
-        if now != known {
-            known.clone_from(&now);
-            tell(&Told {
+        let current = snapshot(&leases);
+        if current != last_sent {
+            last_sent.clone_from(&current);
+            send(&Update {
                 values: None,
-                leases: now,
+                leases: current,
             })?;
         }
     }
@@ -211,11 +213,11 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     }
 }
 
-fn kept(leases: &Leases) -> Vec<KeptLease> {
+fn snapshot(leases: &Leases) -> Vec<LeaseState> {
     let open = leases.open_resources();
     open.map(|resource| {
         let lease = resource.lease();
-        KeptLease {
+        LeaseState {
             address: resource.address().to_string(),
             private: lease.private.clone(),
             renew_at: lease.renew_at,
@@ -225,11 +227,11 @@ fn kept(leases: &Leases) -> Vec<KeptLease> {
     .collect()
 }
 
-fn tell(told: &Told) -> anyhow::Result<()> {
-    let mut line = Zeroizing::new(serde_json::to_vec(told)?);
+fn send(update: &Update) -> anyhow::Result<()> {
+    let mut line = Zeroizing::new(serde_json::to_vec(update)?);
     line.push(b'\n');
     match io::stdout().write_all(&line) {
-        // Where nobody reads, nobody waits either: what is open is closed.
+        // The parent has exited. Standard input then ends too, which closes the leases.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
         written => written.context("failed to pass on the ephemeral values"),
     }

@@ -1,0 +1,178 @@
+//! The parent process's view of the leases.
+
+use std::collections::BTreeSet;
+use std::sync::mpsc::{Receiver, Sender};
+use std::time::{Duration, Instant};
+
+use keyhost::clock::WallClock;
+use keyhost::ephemeral::EphemeralResources;
+use keyhost::ephemeral::lease::CLOSE_SECONDS;
+use keyhost::ephemeral::leases::Leases;
+use keyhost_config::Config;
+use serde_json::{Map, Value};
+
+use super::Event;
+use super::environment::Values;
+use super::supervisor::{LeaseState, Supervisor, Update};
+use crate::cli::{Exec, Global};
+use crate::error::CommandEnded;
+use crate::stderr;
+
+/// Manages the leases through the supervisor, or directly once the supervisor has exited.
+pub(super) struct LeaseManager<'a> {
+    global: &'a Global,
+    config: &'a Config,
+    supervisor: Option<Supervisor>,
+    /// The number of requested resources, which bounds the number of leases.
+    resources: u64,
+    /// The leases in the supervisor's latest update.
+    latest: Vec<LeaseState>,
+    /// The leases that this process has taken over from the supervisor.
+    taken_over: Option<Leases>,
+    /// The addresses of the leases whose expiry has been reported.
+    expired: BTreeSet<String>,
+    /// Whether a lease could not be taken over, and so stays open.
+    has_lost_lease: bool,
+}
+
+impl<'a> LeaseManager<'a> {
+    /// Starts a supervisor to open the resources, if there are any.
+    pub(super) fn start(
+        global: &'a Global,
+        config: &'a Config,
+        command: &Exec,
+        events: Sender<Event>,
+        variables: &Map<String, Value>,
+    ) -> anyhow::Result<Self> {
+        let supervisor = match command.addresses.is_empty() {
+            true => None,
+            false => Some(Supervisor::start(global, command, events, variables)?),
+        };
+        Ok(Self {
+            global,
+            config,
+            supervisor,
+            resources: command.addresses.len() as u64,
+            latest: Vec::new(),
+            taken_over: None,
+            expired: BTreeSet::new(),
+            has_lost_lease: false,
+        })
+    }
+
+    /// Waits until all resources are open, and returns their values. A signal aborts the wait.
+    pub(super) fn wait_for_values(&mut self, received: &Receiver<Event>) -> anyhow::Result<Values> {
+        if self.supervisor.is_none() {
+            return Ok(Values::default());
+        }
+        loop {
+            match received.recv()? {
+                Event::LeaseUpdate(mut update) => {
+                    let values = update.values.take();
+                    self.record(update);
+                    if let Some(values) = values {
+                        return Ok(values);
+                    }
+                }
+                Event::Signal(signal) => {
+                    let number = u8::try_from(signal.as_raw()).unwrap_or(0);
+                    return Err(CommandEnded(128 + number).into());
+                }
+                Event::SupervisorExited => {
+                    let supervisor = self.supervisor.take();
+                    return Err(supervisor.map_or_else(
+                        || anyhow::anyhow!("the lease supervisor is not running"),
+                        Supervisor::error,
+                    ));
+                }
+                Event::CommandExited(_) => {}
+            }
+        }
+    }
+
+    pub(super) fn record(&mut self, update: Update) {
+        self.latest = update.leases;
+    }
+
+    /// Renews the leases that this process has taken over, and reports expired leases.
+    pub(super) fn renew_due(&mut self) {
+        if let Some(leases) = &mut self.taken_over {
+            leases.renew_due();
+            return;
+        }
+        let now = WallClock::system().seconds();
+        for lease in &self.latest {
+            let has_ended = lease.ends_at.is_some_and(|end| end <= now);
+            if has_ended && self.expired.insert(lease.address.clone()) {
+                let user = lease.address.clone();
+                stderr::warning(&keyhost::Error::Ended { user }.to_string());
+            }
+        }
+    }
+
+    /// Takes over the leases after the supervisor has exited.
+    pub(super) fn take_over(&mut self) {
+        self.supervisor = None;
+        if self.latest.is_empty() {
+            return;
+        }
+        let mut leases = Leases::new(
+            WallClock::system(),
+            Box::new(|error| stderr::warning(&error.to_string())),
+        );
+        let latest = std::mem::take(&mut self.latest);
+        let names: Vec<_> = latest.iter().map(|lease| lease.address.as_str()).collect();
+        let names = names.join(", ");
+        stderr::warning(&format!(
+            "the lease supervisor exited; taking over the leases of {names}"
+        ));
+        if let Err(error) = self.resume(&latest, &mut leases) {
+            stderr::warning(&format!(
+                "cannot take over the leases of {names}, which stay open until they expire\n  {error:#}"
+            ));
+            self.has_lost_lease = true;
+        }
+        self.taken_over = Some(leases);
+    }
+
+    fn resume(&self, latest: &[LeaseState], leases: &mut Leases) -> anyhow::Result<()> {
+        let providers = self.global.key_providers(self.config);
+        let storage = self.global.storage(self.config)?;
+        let resources = EphemeralResources::new(providers, storage);
+        for lease in latest {
+            leases.keep(resources.resume(&lease.address.parse()?, lease.as_lease())?);
+        }
+        Ok(())
+    }
+
+    /// Closes all leases, and returns whether that succeeded. Failures have already been reported.
+    pub(super) fn close_all(mut self, received: &Receiver<Event>) -> bool {
+        if let Some(mut supervisor) = self.supervisor.take() {
+            supervisor.release();
+            let timeout = Duration::from_secs(CLOSE_SECONDS * (self.resources + 1));
+            let deadline = Instant::now() + timeout;
+            loop {
+                match received.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+                    Ok(Event::SupervisorExited) => match supervisor.has_closed_all() {
+                        Some(all) => return all,
+                        None => break,
+                    },
+                    Ok(_) => {}
+                    Err(_) => {
+                        supervisor.kill();
+                        break;
+                    }
+                }
+            }
+            self.take_over();
+        }
+        let Some(mut leases) = self.taken_over.take() else {
+            return !self.has_lost_lease;
+        };
+        let errors = leases.close_all();
+        for error in &errors {
+            stderr::warning(&error.to_string());
+        }
+        errors.is_empty() && !self.has_lost_lease
+    }
+}
