@@ -1,4 +1,4 @@
-//! Decrypts a state by the configuration `keyhost.hcl`.
+//! Decrypts a state with the configuration in `keyhost.hcl`.
 
 use std::error::Error;
 use std::io::{self, Write};

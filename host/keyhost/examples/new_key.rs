@@ -1,4 +1,4 @@
-//! Has a component make a new key, and makes it again by its metadata.
+//! Gets a new key from a key provider, then recovers the same key from its metadata.
 
 use std::error::Error;
 use std::io::{self, Write};
@@ -13,10 +13,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         .ok_or("the address of a key provider is missing")?;
     let config = Config::load("keyhost.hcl".as_ref(), &Inputs::default())?;
     let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
-    let made = providers.provide(&address.parse()?, &Purpose::Encrypt)?;
-    let again = providers.provide(&address.parse()?, &Purpose::Decrypt(made.metadata))?;
-    let is_same = again.keys.decryption_key == Some(made.keys.encryption_key);
-    let length = again.keys.encryption_key.len();
+    let new = providers.provide(&address.parse()?, &Purpose::Encrypt)?;
+    let stored = providers.provide(&address.parse()?, &Purpose::Decrypt(new.metadata))?;
+    let is_same = stored.keys.decryption_key == Some(new.keys.encryption_key);
+    let length = stored.keys.encryption_key.len();
     writeln!(io::stdout(), "{length} bytes, round-trips: {is_same}")?;
     Ok(())
 }

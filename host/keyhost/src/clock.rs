@@ -1,26 +1,26 @@
-//! What time it is, for leases: the system's clock, or one that a test sets.
+//! The clock for leases: the system clock, or a manual one for tests.
 
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// A clock of wall time, in seconds since 1970. It can jump in both directions.
+/// A wall clock, in seconds since 1970. It can jump in both directions.
 #[derive(Clone, Default)]
 pub struct WallClock(Option<Arc<AtomicU64>>);
 
 impl WallClock {
-    /// The system's clock.
+    /// The system clock.
     pub fn system() -> Self {
         Self(None)
     }
 
-    /// A clock that stands until it is set.
+    /// A manual clock, which changes only through [`Self::set`].
     pub fn standing(seconds: u64) -> Self {
         Self(Some(Arc::new(AtomicU64::new(seconds))))
     }
 
-    /// Sets a standing clock, and every copy of it. The system's clock stays.
+    /// Sets a manual clock and all its clones. Has no effect on the system clock.
     pub fn set(&self, seconds: u64) {
         if let Some(time) = &self.0 {
             time.store(seconds, Ordering::SeqCst);

@@ -1,4 +1,4 @@
-//! A component with its block read, ready to be asked.
+//! A loaded component together with its decoded block.
 
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
@@ -12,7 +12,7 @@ use crate::key_provider::block::Block;
 use crate::key_provider::keyring::Keyring;
 use crate::key_provider::texts::Texts;
 
-/// A component with its block read, ready to be asked.
+/// A component and the inputs for calling it.
 #[derive(Clone)]
 pub(crate) struct Configured {
     pub(crate) address: Address,
@@ -23,7 +23,7 @@ pub(crate) struct Configured {
 }
 
 impl Configured {
-    /// With an empty block.
+    /// Starts with an empty block.
     pub(crate) fn new(address: Address, component: &Component, descriptor: &Descriptor) -> Self {
         Self {
             address,
@@ -34,12 +34,12 @@ impl Configured {
         }
     }
 
-    /// What the component is asked with.
+    /// The input for a call to the component.
     pub(crate) fn given(&self) -> Given {
         self.block.given(&self.component, &self.keyring)
     }
 
-    /// The secret texts that the component had made in a call.
+    /// The secret strings that the component described during a call.
     pub(crate) fn texts(&self, made: Made) -> Texts {
         Texts::new(
             self.keyring.clone(),
@@ -50,13 +50,15 @@ impl Configured {
         )
     }
 
-    /// Opens an ephemeral resource; `now` is in seconds since 1970. The lease is there also
-    /// where the values are not those that the component declares.
+    /// Opens an ephemeral resource. `now` is in seconds since 1970.
+    ///
+    /// The lease is returned even if the outputs do not match the descriptor, so that the caller
+    /// can close it.
     pub(crate) fn open(&self, now: u64) -> Result<(Result<Outputs, CallError>, Lease), CallError> {
-        let answered = self.component.open(&self.given(), now)?;
-        let lease = answered.answer.lease.clone();
-        let texts = self.texts(answered.made);
-        let outputs = Outputs::of(&self.descriptor, answered.answer, &texts);
+        let response = self.component.open(&self.given(), now)?;
+        let lease = response.answer.lease.clone();
+        let texts = self.texts(response.made);
+        let outputs = Outputs::of(&self.descriptor, response.answer, &texts);
         Ok((outputs.map_err(CallError::contract), lease))
     }
 }

@@ -1,5 +1,5 @@
-//! Tokens for hosts. A credentials helper component decides; the host keeps the tokens,
-//! and hands each out for its own host alone.
+//! Per-host API tokens. A credentials helper component sets the policy. keyhost stores the tokens
+//! and returns each one only for its own host.
 
 pub mod action;
 mod legacy;
@@ -26,7 +26,8 @@ use action::CredentialsAction;
 use legacy::LegacyTokens;
 use object::CredentialsObject;
 
-/// The helper of the named type, or else the only one. The result is `None` if there are several.
+/// Selects the helper of type `named`, or else the only helper. Returns `None` if no type is named
+/// and there are several.
 ///
 /// # Errors
 /// [`Error::Config`] if there is none.
@@ -45,15 +46,15 @@ pub fn helper_address(config: &Config, named: Option<&str>) -> Result<Option<Add
 pub struct Credentials<'a> {
     services: Services<'a>,
     address: &'a Address,
-    /// Where its tokens are.
+    /// The bucket that holds this helper's tokens.
     bucket: String,
 }
 
 impl<'a> Credentials<'a> {
-    /// The helper of a block, with the key providers and the storage of its configuration.
+    /// Creates the helper at `address`, with the key providers and store of its configuration.
     ///
     /// # Errors
-    /// [`Error::Config`] where no such helper is configured.
+    /// [`Error::Config`] if no such helper is configured.
     pub fn new(
         address: &'a Address,
         providers: KeyProviders<'a>,
@@ -67,7 +68,7 @@ impl<'a> Credentials<'a> {
         })
     }
 
-    /// Loads the helper, and has it check its block.
+    /// Loads the helper and validates its block.
     pub fn check(&self) -> Result<()> {
         self.services.load(self.address)?;
         match self.services.config().has_target(&TargetName::Storage) {
@@ -101,16 +102,16 @@ impl<'a> Credentials<'a> {
         }))
     }
 
-    /// The credentials of a host, byte for byte as they were stored.
+    /// Returns a host's credentials. Stored credentials are returned byte for byte.
     pub fn get(&self, host: &HostName) -> Result<Option<CredentialsObject>> {
         let helper = self.services.load(self.address)?;
-        let answered = helper.component.get(&helper.given(), host);
-        let answered = answered.map_err(|cause| self.refused("get", host, cause))?;
+        let response = helper.component.get(&helper.given(), host);
+        let response = response.map_err(|cause| self.refused("get", host, cause))?;
         let unusable = |problem: String| Error::Token {
             host: host.clone(),
             problem,
         };
-        let object = match answered.answer {
+        let object = match response.answer {
             Answer::Unknown => return Ok(None),
             Answer::Stored if !self.has_token(host)? => {
                 if self.legacy(legacy::DEFAULT_NAME).contains(host)? {
@@ -130,7 +131,7 @@ impl<'a> Credentials<'a> {
                 tokens.get(host).map(CredentialsObject::from_token)
             }
             Answer::Fetched(text) => {
-                let token = helper.texts(answered.made).compute(text);
+                let token = helper.texts(response.made).compute(text);
                 let token = token.map_err(|cause| unusable(format!("computed\n  {cause}")))?;
                 Some(CredentialsObject::from_token(&token))
             }
@@ -139,17 +140,17 @@ impl<'a> Credentials<'a> {
         object.map_err(|cause| unusable(format!("used\n  {cause}")))
     }
 
-    /// Keeps the credentials of a host, in place of those before.
+    /// Stores a host's credentials, replacing any previous ones.
     pub fn store(&self, host: &HostName, object: &CredentialsObject) -> Result<()> {
-        self.ask("store", host, Change::Store)?;
+        self.authorize("store", host, Change::Store)?;
         let tokens = self.services.sealed()?.bucket(&self.bucket);
         Ok(tokens.set(host.as_str(), object.secret().expose())?)
     }
 
-    /// Deletes the credentials of a host; without any, nothing.
+    /// Deletes a host's credentials, if there are any.
     pub fn forget(&self, host: &HostName) -> Result<()> {
-        self.ask("forget", host, Change::Forget)?;
-        if self.keeps_tokens() {
+        self.authorize("forget", host, Change::Forget)?;
+        if self.has_encrypted_store() {
             self.legacy(legacy::DEFAULT_NAME).delete(host)?;
             let storage = &self.services.storage;
             storage.delete(&self.bucket, host.as_str())?;
@@ -157,11 +158,11 @@ impl<'a> Credentials<'a> {
         Ok(())
     }
 
-    /// The hosts of which there are tokens, stored or in the configuration.
+    /// Lists the hosts that have a stored or configured token.
     pub fn hosts(&self) -> Result<BTreeSet<String>> {
         let configured = self.services.config().tokens(self.address)?.into_keys();
         let mut hosts: BTreeSet<_> = configured.map(|host| host.to_string()).collect();
-        if self.keeps_tokens() {
+        if self.has_encrypted_store() {
             for bucket in [&self.bucket, &self.legacy(legacy::DEFAULT_NAME).bucket()] {
                 hosts.extend(self.hosts_in(bucket)?.iter().map(HostName::to_string));
             }
@@ -176,7 +177,7 @@ impl<'a> Credentials<'a> {
     /// that fails stays where it is.
     ///
     /// # Errors
-    /// [`Error`] if the storage or an old key is unavailable.
+    /// [`Error`] if the store or an old key is unavailable.
     pub fn migrate(
         &self,
         from: &str,
@@ -193,7 +194,7 @@ impl<'a> Credentials<'a> {
             let Some(object) = legacy.get(host, &keys)? else {
                 return Ok(false);
             };
-            self.ask("store", host, Change::Store)?;
+            self.authorize("store", host, Change::Store)?;
             let tokens = self.services.sealed()?.bucket(&self.bucket);
             let is_new = tokens.set_if_absent(host.as_str(), object.secret().expose())?;
             if self.get(host)?.is_none() {
@@ -215,7 +216,7 @@ impl<'a> Credentials<'a> {
         LegacyTokens { services, name }
     }
 
-    /// Skips names that are not normalized hosts, because others may write to the storage.
+    /// Skips names that are not normalized hosts, because others may write to the store.
     fn hosts_in(&self, bucket: &str) -> Result<Vec<HostName>> {
         let names = self.services.storage.keys(bucket)?;
         let host = |name: &String| {
@@ -226,19 +227,19 @@ impl<'a> Credentials<'a> {
         Ok(names.iter().filter_map(host).collect())
     }
 
-    /// Whether a token is stored. No key is derived for that.
+    /// Whether a token is stored. This derives no key.
     fn has_token(&self, host: &HostName) -> Result<bool> {
-        // A storage without a method is a mistake, and not an empty one.
+        // A store without an encryption method is a configuration error, not an empty store.
         self.services.config().target(&TargetName::Storage)?;
         Ok(self.services.storage.exists(&self.bucket, host.as_str())?)
     }
 
-    /// Without a method that encrypts the storage, there is nothing in it.
-    fn keeps_tokens(&self) -> bool {
+    /// A store without an encryption method cannot hold any tokens.
+    fn has_encrypted_store(&self) -> bool {
         self.services.config().has_target(&TargetName::Storage)
     }
 
-    fn ask(&self, action: &str, host: &HostName, change: Change) -> Result<()> {
+    fn authorize(&self, action: &str, host: &HostName, change: Change) -> Result<()> {
         let helper = self.services.load(self.address)?;
         let allowed = helper.component.allows(&helper.given(), host, change);
         allowed.map_err(|cause| self.refused(action, host, cause))

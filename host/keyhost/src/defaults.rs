@@ -1,4 +1,4 @@
-//! Where things of the user's lie when nobody says otherwise.
+//! Default locations of the user's configuration, cache and store.
 
 use std::env;
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use keyhost_config::lookup;
 
 use crate::unit::find_config;
 
-/// The configuration in the working directory.
+/// The name of the configuration file in the working directory.
 pub const CONFIG: &str = lookup::FILE_NAME;
 
 /// The configuration that `KEYHOST_CONFIG` names.
@@ -34,14 +34,14 @@ pub fn cache() -> Option<PathBuf> {
     Some(home?.join("keyhost"))
 }
 
-/// The file of a storage: `$XDG_DATA_HOME/keyhost/storage.redb` or
+/// The default store file: `$XDG_DATA_HOME/keyhost/storage.redb` or
 /// `~/.local/share/keyhost/storage.redb`.
 pub(crate) fn storage() -> Option<PathBuf> {
     let home = absolute("XDG_DATA_HOME").or_else(|| Some(absolute("HOME")?.join(".local/share")));
     Some(home?.join("keyhost/storage.redb"))
 }
 
-/// A directory that a variable of the environment names.
+/// The path in an environment variable, if it is absolute.
 fn absolute(variable: &str) -> Option<PathBuf> {
     let path = PathBuf::from(env::var_os(variable)?);
     path.is_absolute().then_some(path)

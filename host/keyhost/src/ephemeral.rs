@@ -1,4 +1,5 @@
-//! Values that live for one operation: opened, renewed while in use, closed.
+//! Ephemeral resources: values that are opened for one operation, renewed while in use, then
+//! closed.
 
 pub mod given;
 pub mod lease;
@@ -34,20 +35,20 @@ pub struct EphemeralResources<'a> {
 }
 
 impl<'a> EphemeralResources<'a> {
-    /// The resources of a configuration, with its key providers and its storage.
+    /// Uses the key providers and store of a configuration.
     pub fn new(providers: KeyProviders<'a>, storage: Arc<dyn Storage>) -> Self {
         Self {
             services: Services { providers, storage },
         }
     }
 
-    /// Loads a resource of the configuration, to be opened.
+    /// Loads a configured resource without opening it.
     pub fn load(&self, address: &Address) -> Result<EphemeralResource> {
         self.with_storage(self.services.load(address)?)
     }
 
-    /// As [`EphemeralResources::load`], of a component's type with attributes that a
-    /// program gives. The address is for messages.
+    /// Like [`EphemeralResources::load`], with attributes from the caller instead of a block. The
+    /// address selects the component type and appears in messages.
     pub fn load_given(
         &self,
         address: &Address,
@@ -58,7 +59,7 @@ impl<'a> EphemeralResources<'a> {
         self.with_storage(self.services.configure(address, &loaded, decoded)?)
     }
 
-    /// Takes up a lease that another process may have opened, to renew or to close it.
+    /// Resumes a lease, which another process may have opened, in order to renew or close it.
     pub fn resume(&self, address: &Address, lease: Lease) -> Result<OpenResource> {
         let loaded = self.of_type(address)?;
         let resource = Configured::new(address.clone(), &loaded.component, &loaded.descriptor);
@@ -69,7 +70,7 @@ impl<'a> EphemeralResources<'a> {
         })
     }
 
-    /// What every ephemeral resource component declares.
+    /// Returns every ephemeral resource component with its descriptor.
     pub fn types(&self) -> Result<Vec<(&'a ComponentConfig, Descriptor)>> {
         let components = self.components(|_| true)?.into_iter();
         components
@@ -80,12 +81,12 @@ impl<'a> EphemeralResources<'a> {
             .collect()
     }
 
-    /// The ephemeral resource components of the configuration whose names are
-    /// wanted. Only their files are looked at.
-    pub fn components(&self, wanted: impl Fn(&str) -> bool) -> Result<Vec<&'a ComponentConfig>> {
+    /// Returns the configured ephemeral resource components whose names pass `filter`. Only the
+    /// files of components that pass it are read.
+    pub fn components(&self, filter: impl Fn(&str) -> bool) -> Result<Vec<&'a ComponentConfig>> {
         let config = self.services.config();
         let mut components = Vec::new();
-        for configured in config.components().filter(|one| wanted(&one.name)) {
+        for configured in config.components().filter(|one| filter(&one.name)) {
             let kind = kind_of(&request(configured)).map_err(|cause| {
                 let place = config.place(configured);
                 Error::Refused { place, cause }
@@ -97,7 +98,7 @@ impl<'a> EphemeralResources<'a> {
         Ok(components)
     }
 
-    /// The key of a key provider, the same at every call.
+    /// Returns a key provider's stable key, which is the same on every call.
     pub fn key(&self, of: &Address) -> Result<Secret> {
         self.services.key(of)
     }
@@ -107,7 +108,7 @@ impl<'a> EphemeralResources<'a> {
         components.load(configured, PluginKind::EphemeralResource)
     }
 
-    /// The component of an address that need not be in the configuration.
+    /// Loads the component for an address's type. The address itself need not be configured.
     fn of_type(&self, address: &Address) -> Result<Arc<Loaded>> {
         self.component(self.services.config().pinned_component(address.kind())?)
     }

@@ -20,10 +20,10 @@ use crate::key_provider::weakness::{KeyError, Weakness};
 use crate::tofu::{RekeyError, TofuError};
 use crate::unit::UnitError;
 
-/// The result of everything that keyhost does.
+/// A result with the library's [`Error`].
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Whose fault an [`Error`] is.
+/// The category of an [`Error`], by its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Blame {
     /// The operator's configuration is wrong.
@@ -42,7 +42,7 @@ pub enum Error {
     /// The configuration is wrong.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// An attribute that a program gave cannot be used.
+    /// An attribute supplied by the caller is invalid.
     #[error(transparent)]
     Attribute(#[from] AttributeError),
 
@@ -51,18 +51,18 @@ pub enum Error {
     Refused {
         /// File, line and column of its block.
         place: String,
-        /// Why.
+        /// The reason for the refusal.
         cause: Refused,
     },
-    /// The engine does not start on this machine.
+    /// The WebAssembly engine cannot start on this machine.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// A component does not say what it is, or does not accept its block.
+    /// A component failed to describe itself, or rejected its block.
     #[error("{user} cannot be used\n  {cause}")]
     Unusable {
         /// The component or the block.
         user: String,
-        /// Why.
+        /// The underlying error.
         cause: CallError,
     },
     /// A component refused, failed, or was stopped.
@@ -70,18 +70,18 @@ pub enum Error {
     Call {
         /// The component or its block.
         user: String,
-        /// What it was to do.
+        /// The attempted operation.
         action: String,
-        /// Why it did not.
+        /// The underlying error.
         cause: CallError,
     },
-    /// A lease ended while its values were in use.
+    /// A lease expired while its values were in use.
     #[error("{user} expired while its values were in use\nhelp: give it a longer lifetime")]
     Ended {
         /// The block.
         user: String,
     },
-    /// A lease is too short, or does not end.
+    /// A lease is too short, or closing it timed out.
     #[error("{0}")]
     Lease(String),
     /// A component violated the contract.
@@ -89,7 +89,7 @@ pub enum Error {
     Contract {
         /// The key provider.
         address: Address,
-        /// What it did.
+        /// A description of the violation.
         breach: String,
     },
 
@@ -98,10 +98,10 @@ pub enum Error {
     Metadata {
         /// The key provider.
         address: Address,
-        /// Why.
+        /// The underlying error.
         cause: MetadataError,
     },
-    /// The key for new data is one that somebody else could know.
+    /// The key for new data could be known to an attacker.
     #[error(
         "the key from the component \"{}\" for {address} may not encrypt new data\n  {weakness}",
         address.kind()
@@ -109,21 +109,21 @@ pub enum Error {
     Weak {
         /// The key provider.
         address: Address,
-        /// Why.
+        /// The reason that the key is weak.
         weakness: Weakness,
     },
-    /// A key provider whose keys somebody else could have made is to protect a storage.
+    /// The store's method uses a key provider whose keys anyone with its public keys could forge.
     #[error(
         "{0} cannot protect the store\n  anyone with its public keys could replace the store's key\n\
          help: use a passphrase or a symmetric KMS key in the storage block's method"
     )]
     PublicKeys(Address),
-    /// A native key provider has no key.
+    /// A native key provider failed.
     #[error("{address}: {cause}")]
     Native {
         /// The key provider.
         address: Address,
-        /// Why.
+        /// The underlying error.
         cause: keyhost_native::Error,
     },
     /// A key cannot be computed.
@@ -131,10 +131,10 @@ pub enum Error {
     Key {
         /// The key provider.
         address: Address,
-        /// Why.
+        /// The underlying error.
         cause: KeyError,
     },
-    /// A key is not the one that it was.
+    /// A key provider's stable key no longer matches its recorded digest.
     #[error(
         "the key of {address} has changed\n\
          help: restore the old passphrase, or use the new one in a key provider with another name"
@@ -144,45 +144,45 @@ pub enum Error {
         address: Address,
     },
 
-    /// The storage failed.
+    /// The store failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The storage's key does not open.
+    /// The store's key cannot be decrypted.
     #[error("cannot decrypt the store's key, which may belong to another configuration\n  {0}")]
     StorageKey(Box<Error>),
-    /// What encrypts the storage's key is no key of a storage.
+    /// The store's key or a stored key record is malformed.
     #[error(
         "the store's key is damaged\n\
          help: restore the store from a backup, or delete it and store the tokens again"
     )]
     DamagedStorage,
-    /// What was stored, configured or fetched for a host is no token.
+    /// The stored, configured or fetched token for a host is unusable.
     #[error("the token for {host} cannot be {problem}")]
     Token {
         /// The host.
         host: HostName,
-        /// What cannot be done with it, and why.
+        /// The failed operation and its cause.
         problem: String,
     },
 
-    /// The file is no state or plan, or what is inside is not.
+    /// The file, or its decrypted content, is not a valid state or plan.
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
-    /// It is not encrypted, and no `unencrypted` method allows that.
+    /// The file is unencrypted, and no `unencrypted` method allows that.
     #[error(
         "the file is not encrypted, and the configuration has no unencrypted method\n\
          help: encrypt it with `keyhost state encrypt`, or add an `unencrypted` fallback"
     )]
     Plain,
-    /// One method does not open it.
+    /// One method cannot process the data.
     #[error("{0}")]
     Method(String),
-    /// No method opens it.
+    /// No configured method can decrypt the data.
     #[error("{}", describe_attempts(attempts, metadata_keys))]
     Closed {
         /// Every method that was tried, and why it failed.
         attempts: Vec<(String, Error)>,
-        /// The metadata keys that the file has.
+        /// The file's metadata keys.
         metadata_keys: Vec<String>,
     },
     /// There is no key to encrypt with.
@@ -190,29 +190,29 @@ pub enum Error {
     NoKey {
         /// The method.
         method: String,
-        /// Why.
+        /// The underlying error.
         cause: Box<Error>,
     },
-    /// The method does not encrypt.
+    /// The method failed to encrypt.
     #[error("{method} failed to encrypt\n  {cause}")]
     Seal {
         /// The method.
         method: String,
-        /// Why.
+        /// The underlying error.
         cause: String,
     },
-    /// What is encrypted would not open again.
+    /// The method's ciphertext would not decrypt again.
     #[error("{method} cannot decrypt what it just encrypted")]
     Unproven {
         /// The method.
         method: String,
     },
-    /// The `keyhost exec` that runs this process said so.
+    /// An error that has only a message, such as one from the agent of `keyhost exec`.
     #[error("{message}")]
     Run {
-        /// What it said.
+        /// The error message.
         message: String,
-        /// Whose fault it is.
+        /// The error's category.
         blame: Blame,
     },
     /// This user could not recover a new key from its metadata.
@@ -224,7 +224,7 @@ pub enum Error {
     /// The recovery identity cannot decrypt the data key.
     #[error("recovery failed\n  {0}")]
     Recovery(String),
-    /// keyhost cannot tell where a state is, or which key it must have.
+    /// keyhost cannot determine where a state is, or which key it must have.
     #[error(transparent)]
     Unit(#[from] UnitError),
     /// `tofu` or Terragrunt failed.
@@ -247,7 +247,7 @@ pub(crate) fn failure(message: impl ToString) -> Error {
 }
 
 impl Error {
-    /// Whose fault it is.
+    /// Returns the category of this error.
     pub fn blame(&self) -> Blame {
         match self {
             Self::Config(_)

@@ -20,13 +20,13 @@ use crate::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::key_provider::output::Output;
 use metadata::{ExternalData, FORMAT_VERSION, wrapped};
 
-/// The first line of every answer, before anything else is known.
+/// The first line of every response, which is written before the request is parsed.
 pub const HEADER: &str = "{\"magic\":\"OpenTofu-External-Key-Provider\",\"version\":1}\n";
 
-/// The most that is read from OpenTofu, in bytes: metadata of a long chain.
+/// The maximum request size, in bytes. It leaves room for the metadata of a long chain.
 const MAXIMUM_INPUT_SIZE: u64 = 4 << 20;
 
-/// OpenTofu's input cannot be used.
+/// An unusable request from OpenTofu.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ExternalError {
@@ -36,10 +36,10 @@ pub enum ExternalError {
     /// There was no input.
     #[error("standard input is empty; expected null or the stored metadata")]
     Empty,
-    /// There was too much.
+    /// The input exceeds the size limit.
     #[error("standard input is longer than {} MiB", MAXIMUM_INPUT_SIZE >> 20)]
     TooLong,
-    /// It is not JSON.
+    /// The input is not JSON.
     #[error("invalid JSON on standard input at line {line}, column {column}")]
     Syntax {
         /// The line.
@@ -47,10 +47,10 @@ pub enum ExternalError {
         /// The column.
         column: usize,
     },
-    /// It is JSON of another shape.
+    /// The input is JSON, but not a request.
     #[error("invalid request on standard input\n  {0}")]
     Shape(&'static str),
-    /// The metadata is not ours.
+    /// The metadata was not written by keyhost.
     #[error(
         "the stored metadata was not written by keyhost\n  {0}\n\
          help: check whether another external key provider encrypted this data"
@@ -58,8 +58,8 @@ pub enum ExternalError {
     Foreign(String),
 }
 
-/// Nothing of it is built before its size and form are known: a value of small parts
-/// takes a hundred times its text.
+/// The data stays unparsed until its size and shape are known, because a tree of small JSON values
+/// takes a hundred times the memory of its source.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Request<'a> {
@@ -73,7 +73,7 @@ struct Version {
 }
 
 #[derive(Serialize)]
-struct Answer {
+struct Response {
     keys: Keys,
     meta: Value,
 }
@@ -85,8 +85,8 @@ struct Keys {
     decryption_key: Option<Zeroizing<String>>,
 }
 
-/// Reads OpenTofu's request: `null`, `{"external_data":null}` and `{}` ask for
-/// an encryption key alone; everything else wants decryption.
+/// Reads OpenTofu's request. `null`, `{"external_data":null}` and `{}` ask only for an encryption
+/// key. Any other valid request is for decryption.
 pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
     let mut bytes = Vec::new();
     input
@@ -109,7 +109,7 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
                 column: error.column(),
             },
         })?;
-    // The parser takes lists for objects, too.
+    // serde also deserializes a struct from an array.
     if bytes.trim_ascii_start().starts_with(b"[") {
         return Err(ExternalError::Shape(shape));
     }
@@ -121,9 +121,8 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
 }
 
 fn stored(data: &str) -> Result<StoredMetadata, ExternalError> {
-    // Decryption is wanted and nothing is stored: the providers will say what
-    // they miss.
-    if serde_json::from_str(data).is_ok_and(|nothing: StoredMetadata| nothing.is_empty()) {
+    // A decryption request with empty metadata: each provider will report what it is missing.
+    if serde_json::from_str(data).is_ok_and(|metadata: StoredMetadata| metadata.is_empty()) {
         return Ok(StoredMetadata::new());
     }
     let version = serde_json::from_str(data).map(|version: Version| version.format_version);
@@ -136,19 +135,18 @@ fn stored(data: &str) -> Result<StoredMetadata, ExternalError> {
     Ok(data.metadata)
 }
 
-/// The body of an answer: keys in standard base64 with padding, and the
-/// metadata.
+/// Serializes a response body: the keys in standard base64 with padding, and the metadata.
 pub fn answer(output: Output) -> Result<Zeroizing<Vec<u8>>, serde_json::Error> {
     let encode = |bytes: &[u8]| Zeroizing::new(STANDARD.encode(bytes));
     let decryption_key = output.keys.decryption_key;
-    let answer = Answer {
+    let response = Response {
         keys: Keys {
             encryption_key: encode(output.keys.encryption_key.expose()),
             decryption_key: decryption_key.map(|key| encode(key.expose())),
         },
         meta: wrapped(&output.metadata),
     };
-    let mut body = Zeroizing::new(serde_json::to_vec(&answer)?);
+    let mut body = Zeroizing::new(serde_json::to_vec(&response)?);
     body.push(b'\n');
     Ok(body)
 }
@@ -162,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn every_form_of_encrypt_only() {
+    fn accepts_every_form_of_an_encryption_request() {
         for text in [
             "null",
             "null\n",
@@ -188,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_everything_else() {
+    fn rejects_malformed_requests() {
         for text in [
             "",
             "{",

@@ -1,9 +1,9 @@
 //! Encrypts OpenTofu states and plans with keys from sandboxed key providers.
 //!
-//! An operator's [`Config`] names vetted components. [`KeyProviders`] asks them how keys
-//! are made, and makes them; [`StateEncryption`] opens and seals states and plans as
-//! OpenTofu does. [`credentials`] and [`ephemeral`] work with the same keys, and with an
-//! encrypted [storage](storage).
+//! An operator's [`Config`] names vetted components. [`KeyProviders`] asks them how to derive keys,
+//! and performs the derivations. [`StateEncryption`] encrypts and decrypts states and plans as
+//! OpenTofu does. [`credentials`] and [`ephemeral`] use the same keys, and an encrypted
+//! [store](storage).
 //!
 //! This decrypts a state:
 //!
@@ -17,7 +17,7 @@
 #![doc = include_str!("../examples/new_key.rs")]
 //! ```
 //!
-//! Features: `compiler`, on by default, compiles components; `redis` keeps tokens on a
+//! Features: `compiler`, on by default, compiles components; `redis` stores tokens on a Redis
 //! server.
 
 pub mod agent;

@@ -1,5 +1,4 @@
-//! The components of a configuration: loaded when they are first needed, and asked once
-//! what they are.
+//! Loads a configuration's components on first use, and caches them with their descriptors.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -16,7 +15,7 @@ use keyhost_sandbox::plugins::component::Component;
 
 use crate::error::{Error, Result};
 
-/// The components of one configuration, for any number of threads.
+/// The components of one configuration. Threads can share it.
 pub(crate) struct Components<'a> {
     config: &'a Config,
     pub(crate) cache: Cache,
@@ -25,13 +24,13 @@ pub(crate) struct Components<'a> {
     loaded: Mutex<BTreeMap<String, Arc<Loaded>>>,
 }
 
-/// A component and what it says of itself.
+/// A component and its descriptor.
 pub(crate) struct Loaded {
     pub(crate) component: Component,
     pub(crate) descriptor: Descriptor,
 }
 
-/// How a configured component is loaded, whatever it is.
+/// Builds the request that loads a configured component, without restricting its plugin kind.
 pub fn request(configured: &ComponentConfig) -> Request<'_> {
     Request {
         sha256: configured.sha256,
@@ -51,13 +50,13 @@ impl<'a> Components<'a> {
         }
     }
 
-    /// A configured component that is to be of some kind.
+    /// Loads a configured component, which must be of the given kind.
     pub(crate) fn load(
         &self,
         configured: &ComponentConfig,
         kind: PluginKind,
     ) -> Result<Arc<Loaded>> {
-        // Held while one is loaded: no other thread compiles the same.
+        // The lock is held during loading, so that two threads never compile the same component.
         let mut all = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
         let loaded = all.get(&configured.name);
         if let Some(loaded) = loaded.filter(|loaded| loaded.component.kind() == kind) {

@@ -1,5 +1,4 @@
-//! A copy of all messages in a file, for callers that hide a program's
-//! standard error.
+//! Copies messages to a log file, for callers that hide a program's standard error.
 
 use std::env;
 use std::fs::{self, OpenOptions};
@@ -14,24 +13,24 @@ use chrono::DateTime;
 use keyhost_secrets::{message, shown_text};
 use rustix::fs::OFlags;
 
-/// The variable that names the file.
+/// The environment variable that names the file.
 const VARIABLE: &str = "KEYHOST_LOG_FILE";
 
-/// The largest file, in bytes. A full one is kept as FILE.old, and the one
-/// before is gone.
+/// The maximum file size, in bytes. A full log is renamed to `FILE.old`, replacing the previous
+/// one.
 const MAXIMUM_SIZE: u64 = 1 << 20;
 
-/// Appends a message to the file that the variable names. The first failure is told to
+/// Appends a message to the file that `KEYHOST_LOG_FILE` names. Only the first failure is passed to
 /// `warn`.
 pub fn append(text: &str, warn: impl FnOnce(&str)) {
-    static TOLD: Once = Once::new();
+    static WARNED: Once = Once::new();
     let Some(path) = env::var_os(VARIABLE).filter(|path| !path.is_empty()) else {
         return;
     };
     let path = PathBuf::from(path);
     if let Err(reason) = write(&path, text) {
         let path = shown_text::path(&path);
-        TOLD.call_once(|| warn(&format!("{VARIABLE}={path} cannot be written: {reason}")));
+        WARNED.call_once(|| warn(&format!("{VARIABLE}={path} cannot be written: {reason}")));
     }
 }
 
@@ -40,9 +39,9 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     let line = format!("{} {} {text}\n", time(), process::id());
     let mut file = open(path)?;
     if file.metadata()?.len() + line.len() as u64 > MAXIMUM_SIZE {
-        // Another process may have put a new one in its place meanwhile.
-        let (full, there) = (file.metadata()?, fs::symlink_metadata(path)?);
-        if (full.dev(), full.ino()) == (there.dev(), there.ino()) {
+        // Another process may have rotated the log in the meantime.
+        let (full, current) = (file.metadata()?, fs::symlink_metadata(path)?);
+        if (full.dev(), full.ino()) == (current.dev(), current.ino()) {
             let mut old = path.as_os_str().to_owned();
             old.push(".old");
             fs::rename(path, old)?;
@@ -69,7 +68,7 @@ fn open(path: &Path) -> io::Result<fs::File> {
     Ok(file)
 }
 
-/// As in RFC 3339, in UTC.
+/// The current time in RFC 3339 format, in UTC.
 fn time() -> String {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     let seconds = since.map_or(0, |since| since.as_secs());

@@ -1,4 +1,4 @@
-//! One component by itself, with secrets that are made up: to judge it.
+//! Runs a standalone component with test secrets, for compliance checks.
 
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
@@ -19,35 +19,35 @@ use crate::key_provider::{metadata, secret_attribute};
 
 pub use crate::key_provider::derived::DerivedKeys;
 
-/// A configuration block, decoded, with its secrets.
+/// A decoded configuration block, including its secrets.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
     /// The attributes that the component sees.
     pub attributes: Map<String, Value>,
     /// The secret attributes.
     pub secrets: Vec<(String, Secret)>,
-    /// The keys of key providers.
+    /// The keys of referenced key providers.
     pub keys: Vec<(String, KeyPair)>,
 }
 
-/// A component, and what it says of itself.
+/// A standalone component and its descriptor.
 pub struct LoneComponent<'a> {
     component: &'a Component,
     descriptor: &'a Descriptor,
 }
 
-/// What a key provider gave. The key is derived when it is asked for.
+/// A key provider's response. The key is derived on demand.
 pub struct Provided {
     keyring: Keyring,
     key: RingKey,
     /// The metadata to store.
     pub metadata: Option<String>,
-    /// What the call took.
+    /// The resources that the call used.
     pub usage: Usage,
 }
 
 impl<'a> LoneComponent<'a> {
-    /// A component with a configuration to be judged by.
+    /// Wraps a loaded component for testing.
     pub fn new(component: &'a Component, descriptor: &'a Descriptor) -> Self {
         Self {
             component,
@@ -55,13 +55,12 @@ impl<'a> LoneComponent<'a> {
         }
     }
 
-    /// Whether a configuration is valid: its secrets for the host, the rest for the
-    /// component.
+    /// Validates a configuration. The host checks the secrets, and the component checks the rest.
     pub fn check(&self, settings: &Settings) -> Result<(), CallError> {
         self.component.check(&self.configured(settings)?.given())
     }
 
-    /// Asks a key provider for a new key, or for that of stored data.
+    /// Requests a new key from a key provider, or the key for `stored` metadata.
     pub fn provide(
         &self,
         settings: &Settings,
@@ -76,29 +75,29 @@ impl<'a> LoneComponent<'a> {
         let stored = stored
             .map(|text| metadata::for_component("given", text, self.component.limits()))
             .transpose()
-            .map_err(|error| answered(ErrorKind::InvalidMetadata, error.to_string()))?;
+            .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.to_string()))?;
         let is_new = stored.is_none();
-        let answered = block.provide(self.component, &keyring, is_new, stored.as_deref())?;
+        let response = block.provide(self.component, &keyring, is_new, stored.as_deref())?;
         let chooses_keys = self.component.grants().choose_keys;
-        let key = keyring.add_result(&answered.recipe, answered.key, &block.keys, chooses_keys);
+        let key = keyring.add_result(&response.recipe, response.key, &block.keys, chooses_keys);
         Ok(Provided {
             keyring,
             key,
-            metadata: answered.metadata,
-            usage: answered.usage,
+            metadata: response.metadata,
+            usage: response.usage,
         })
     }
 
-    /// Asks a credentials helper which token a client gets.
+    /// Asks a credentials helper where a host's token comes from.
     pub fn get(&self, settings: &Settings, host: &HostName) -> Result<Answer, CallError> {
         let given = self.configured(settings)?.given();
         Ok(self.component.get(&given, host)?.answer)
     }
 
-    /// Asks a credentials helper whether a client may change what is stored.
+    /// Asks a credentials helper whether a client may change a host's stored token.
     ///
     /// # Errors
-    /// [`CallError`], also where it may not.
+    /// [`CallError`] if the call fails or the helper denies the change.
     pub fn allows(
         &self,
         settings: &Settings,
@@ -109,10 +108,10 @@ impl<'a> LoneComponent<'a> {
         self.component.allows(&given, host, change)
     }
 
-    /// Opens an ephemeral resource; `now` is in seconds since 1970.
+    /// Opens an ephemeral resource. `now` is in seconds since 1970.
     ///
     /// # Errors
-    /// [`CallError`], also where the values are not those that it declares.
+    /// [`CallError`] if the call fails or the outputs do not match the descriptor.
     pub fn open(&self, settings: &Settings, now: u64) -> Result<(Outputs, Lease), CallError> {
         let (outputs, lease) = self.configured(settings)?.open(now)?;
         Ok((outputs?, lease))
@@ -134,10 +133,11 @@ impl<'a> LoneComponent<'a> {
         let secrets = &settings.secrets;
         let keys = secret_attribute::read_all(keyring, self.descriptor, secrets, str::to_owned);
         let mut keys = keys.map_err(|(name, problem)| {
-            answered(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
+            guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
         })?;
         for (name, pair) in &settings.keys {
-            let missing = || answered(ErrorKind::Failure, format!("{name} has no decryption key"));
+            let missing =
+                || guest_error(ErrorKind::Failure, format!("{name} has no decryption key"));
             let key = key_of(pair).ok_or_else(missing)?;
             keys.push((name.clone(), keyring.add_key(key.clone(), name.clone())));
         }
@@ -148,7 +148,7 @@ impl<'a> LoneComponent<'a> {
     }
 }
 
-fn answered(kind: ErrorKind, message: String) -> CallError {
+fn guest_error(kind: ErrorKind, message: String) -> CallError {
     CallError::Guest { kind, message }
 }
 
@@ -161,18 +161,18 @@ fn decryption_key(pair: &KeyPair) -> Option<&Secret> {
 }
 
 impl Provided {
-    /// Why the key may not encrypt new data, if it may not.
+    /// The reason that the key may not encrypt new data, if there is one.
     pub fn weakness(&self) -> Option<String> {
         let weakness = self.keyring.weakness(self.key)?;
         Some(weakness.to_string())
     }
 
-    /// How the key is made, for people.
+    /// A human-readable description of the key's derivation.
     pub fn explain(&self) -> String {
         self.keyring.explain(self.key)
     }
 
-    /// Derives the key, unless it was a moment ago.
+    /// Derives the key, reusing recent derivations from `derived`.
     pub fn key(&self, derived: &DerivedKeys) -> Result<Secret, KeyError> {
         self.keyring.compute_key(self.key, derived)
     }

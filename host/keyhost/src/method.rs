@@ -1,4 +1,4 @@
-//! Methods at work: what an `encryption` block's `method` does with keys and data.
+//! Encrypts and decrypts data with a `method` of the `encryption` block.
 
 mod aes_gcm;
 mod external;
@@ -10,10 +10,10 @@ use keyhost_secrets::secret::Secret;
 
 use crate::error::{Error, Result};
 pub use external::read_external_answer;
-pub(crate) use keys::{Find, FreshKey, fresh};
+pub(crate) use keys::{FreshKey, KeyLookup, fresh};
 
 /// Decrypts data, and consumes it only on success.
-pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: Find<'_>) -> Result<Secret> {
+pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> Result<Secret> {
     let key = |source| keys::stored(source, find);
     match method {
         Method::Unencrypted => Err(Error::Method("the data is encrypted".to_owned())),
@@ -28,7 +28,8 @@ pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: Find<'_>) -> Resul
     }
 }
 
-/// Encrypts data, and gives nothing away that would not decrypt again: it would be lost.
+/// Encrypts data. A ciphertext that would not decrypt again is an error, because the data would be
+/// lost.
 pub(crate) fn seal(
     NamedMethod { address, method }: &NamedMethod,
     plaintext: Secret,

@@ -1,4 +1,4 @@
-//! Who can decrypt a state, according to its metadata.
+//! Determines from a state's metadata who can decrypt it.
 //!
 //! Metadata is unauthenticated. Use this module for reports, never to choose recipients.
 
@@ -57,7 +57,7 @@ impl Readers {
         Self::of(&unwrap(envelope.metadata.clone()).0)
     }
 
-    /// Those who are not known to be among `other`.
+    /// The readers that are not known to be in `other`.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
         let subtract = |left: &[Recipient], right: &[Recipient]| {
@@ -125,7 +125,7 @@ pub fn recipients(entry: &str) -> Option<Vec<Recipient>> {
     parse(entry).map(|(recipients, _)| recipients)
 }
 
-/// The recipients, and how many of the first are members of a team key.
+/// Returns the recipients, and the number of leading ones that are members of a team key.
 #[cfg(feature = "age")]
 fn parse(entry: &str) -> Option<(Vec<Recipient>, usize)> {
     crate::recovery::check_size(entry).ok()?;

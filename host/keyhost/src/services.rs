@@ -1,7 +1,7 @@
-//! What credentials helpers and ephemeral resources work with: secrets and keys of their
-//! blocks, and a storage that is encrypted.
+//! Host services for credentials helpers and ephemeral resources: the secrets and keys of their
+//! blocks, and the encrypted store.
 
-mod kept_key;
+mod stable_key;
 mod storage_key;
 
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::key_provider::keyring::Keyring;
 use crate::key_provider::provider::Request;
 use crate::loaded::Loaded;
 
-/// The key providers and the storage of a configuration.
+/// The key providers and store of a configuration.
 pub(crate) struct Services<'a> {
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) providers: KeyProviders<'a>,
@@ -31,7 +31,7 @@ impl<'a> Services<'a> {
         self.providers.config
     }
 
-    /// The storage with its key, which is made with the first use.
+    /// Opens the encrypted store. Its key is created on first use.
     pub(crate) fn sealed(&self) -> Result<SealedStorage> {
         storage_key::open(&self.providers, &self.storage)
     }
@@ -42,28 +42,27 @@ impl<'a> Services<'a> {
         self.sealed()
     }
 
-    /// The key of a key provider, the same at every call.
+    /// Returns a key provider's stable key, which is the same on every call.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
         self.providers.refuse_team(address)?;
         if self.providers.registered(address).is_none() {
             self.config().component(address)?;
         }
-        kept_key::get(
+        stable_key::get(
             &self.providers,
-            &self.sealed_for_reading(kept_key::BUCKET)?,
+            &self.sealed_for_reading(stable_key::BUCKET)?,
             address,
         )
     }
 
-    /// Loads the component of a block, and reads the block.
+    /// Loads a block's component and decodes the block.
     pub(crate) fn load(&self, address: &Address) -> Result<Configured> {
         let loaded = self.providers.load(address)?;
         let decoded = self.config().decode(address, &loaded.descriptor)?;
         self.configure(address, &loaded, decoded)
     }
 
-    /// Reads a block's secrets, puts keys in the place of references, and asks the
-    /// component whether it is valid.
+    /// Reads a block's secrets, resolves its key references, and has the component validate it.
     pub(crate) fn configure(
         &self,
         address: &Address,

@@ -1,4 +1,4 @@
-//! Where credentials are kept.
+//! Selects the store for credentials.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use keyhost_storage::{RedisStorage, StorageError};
 
 use crate::defaults;
 
-/// The storage of a configuration, or else `$XDG_DATA_HOME/keyhost/storage.redb` or
-/// `~/.local/share/keyhost/storage.redb`. Nothing is opened or connected before it is used.
+/// Returns the configured store, or else `$XDG_DATA_HOME/keyhost/storage.redb` or
+/// `~/.local/share/keyhost/storage.redb`. It is opened or connected only on first use.
 ///
 /// # Errors
-/// [`ConfigError`] where an address or a file of authorities cannot be used.
+/// [`ConfigError`] if a Redis URL or certificate is invalid.
 pub fn configured(config: &Config) -> Result<Arc<dyn Storage>, ConfigError> {
     Ok(match config.storage() {
         StorageConfig::Default => match defaults::storage() {
@@ -28,16 +28,16 @@ pub fn configured(config: &Config) -> Result<Arc<dyn Storage>, ConfigError> {
             url,
             ca_certificate,
         } => {
-            let wrong = |error: StorageError| ConfigError::new(error.to_string());
+            let invalid = |error: StorageError| ConfigError::new(error.to_string());
             let url = String::from_utf8_lossy(url.expose());
-            let mut redis = RedisStorage::new(&url).map_err(wrong)?;
+            let mut redis = RedisStorage::new(&url).map_err(invalid)?;
             if let Some(client) = config.storage_client_certificate() {
                 redis = redis
                     .with_client_certificate(&client.certificate, &client.key)
-                    .map_err(wrong)?;
+                    .map_err(invalid)?;
             }
             Arc::new(match ca_certificate {
-                Some(path) => redis.with_ca(path).map_err(wrong)?,
+                Some(path) => redis.with_ca(path).map_err(invalid)?,
                 None => redis,
             })
         }

@@ -1,4 +1,4 @@
-//! The examples, run.
+//! Runs the examples.
 
 use std::fs;
 use std::process::Command;
@@ -7,7 +7,7 @@ use keyhost_test_support::{component, example, guest};
 
 const STATE: &str = include_str!("../../cli/tests/transcripts/data/static.tfstate");
 
-/// Runs an example beside a configuration with one key.
+/// Runs an example in a directory whose configuration has one key.
 fn run(name: &str, argument: &str) -> String {
     let component = component("static", &guest("static"), "");
     let config = format!(
@@ -49,7 +49,7 @@ fn a_state_is_decrypted() {
 }
 
 #[test]
-fn a_key_is_made_and_comes_back() {
-    let told = run("new_key", "key_provider.static.a");
-    assert_eq!(told, "32 bytes, round-trips: true\n");
+fn a_new_key_round_trips() {
+    let output = run("new_key", "key_provider.static.a");
+    assert_eq!(output, "32 bytes, round-trips: true\n");
 }

@@ -17,51 +17,51 @@ use crate::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::key_provider::output::Output;
 pub use crate::tofu::names::{is_method_key as is_for_runs, metadata_key, provider_name};
 
-/// What a run is asked, as one JSON value.
+/// A request to the agent, sent as one JSON value.
 #[derive(Serialize, Deserialize)]
 #[deprecated(note = "use `keyhost::agent::Client`")]
 pub struct Question {
-    /// The configuration that the answer is to be of.
+    /// The path of the configuration that the request is for.
     pub config: PathBuf,
-    /// What is wanted of it.
+    /// The requested operation.
     pub wanted: Wanted,
 }
 
-/// What is wanted of a run.
+/// An operation that the agent performs.
 #[derive(Serialize, Deserialize)]
 #[deprecated(note = "use `keyhost::agent::Client`")]
 pub enum Wanted {
-    /// Whether it is a run of this configuration.
+    /// Checks whether the agent serves this configuration.
     Presence,
-    /// The key provider's key for all states and plans that the run writes, and the directory
-    /// of the module.
+    /// Gets the key that all states and plans written under the agent share. The fields are the key
+    /// provider's address and the module's directory.
     SharedKey(String, PathBuf),
-    /// A key of its own for new data.
+    /// Gets a fresh key for new data.
     NewKey(String),
-    /// The key of existing data.
+    /// Gets the key of existing data.
     StoredKey(String, StoredMetadata),
-    /// The key of existing data, to encrypt more with what it opens.
+    /// Gets the key of existing data, for a use in which it also protects new data.
     LastingKey(String, StoredMetadata),
-    /// What a credentials helper does.
+    /// Calls a credentials helper.
     Credentials {
-        /// Its type, where there are several.
+        /// The helper's type, if several are configured.
         helper: Option<String>,
-        /// What it is to do.
+        /// The action to perform.
         action: CredentialsAction,
     },
 }
 
-/// What a run answers, as one JSON value.
+/// The agent's response, sent as one JSON value.
 #[derive(Serialize, Deserialize)]
 #[deprecated(note = "use `keyhost::agent::Client`")]
 pub enum Answer {
-    /// It is another configuration's.
+    /// The agent serves a different configuration.
     Declined,
-    /// A key in hexadecimal, and the metadata by which it is made.
+    /// A key in hexadecimal, and the metadata that recovers it.
     Key(Zeroizing<String>, StoredMetadata),
-    /// A text for the client.
+    /// Output for the client.
     Text(Zeroizing<String>),
-    /// Why there is no answer, and whose fault that is.
+    /// An error message and its category.
     Failed(String, Blame),
 }
 

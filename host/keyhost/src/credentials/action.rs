@@ -3,15 +3,15 @@
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-/// What a credentials helper does for a client.
+/// An operation that a client requests from a credentials helper.
 #[derive(Clone, Serialize, Deserialize)]
 pub enum CredentialsAction {
-    /// Gives a host's credentials object, or `{}`.
+    /// Returns a host's credentials object, or `{}`.
     Get(String),
-    /// Keeps one.
+    /// Stores a host's credentials object.
     Store(String, Zeroizing<String>),
-    /// Deletes one.
+    /// Deletes a host's credentials object.
     Forget(String),
-    /// Gives the hosts that have one.
+    /// Lists the hosts that have credentials.
     List,
 }

@@ -1,4 +1,4 @@
-//! Credentials objects, as the clients of the protocol write and read them.
+//! Credentials objects of the credentials helper protocol.
 //! <https://developer.hashicorp.com/terraform/internals/credentials-helpers>
 
 use std::collections::HashSet;
@@ -10,33 +10,33 @@ use serde::de::{Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
-/// The longest object, in bytes. Tokens are far shorter.
+/// The maximum size of an object, in bytes. Real tokens are far shorter.
 pub const MAXIMUM_SIZE: usize = 256 << 10;
 
 /// The property that clients read.
 const TOKEN: &str = "token";
 
-/// The bytes are no credentials object. The texts show none of them.
+/// An invalid credentials object. The messages never quote the input.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ObjectError {
-    /// More than [`MAXIMUM_SIZE`].
+    /// The input exceeds [`MAXIMUM_SIZE`].
     #[error("the credentials are longer than {MAXIMUM_SIZE} bytes")]
     TooLong,
-    /// No JSON object, or one with a doubled property.
+    /// The input is not a JSON object, or has a duplicate property.
     #[error("expected one JSON object of the form {{\"token\":\"…\"}}")]
     NotAnObject,
-    /// A token that clients cannot send, or would send as an empty one.
+    /// The token is missing or empty, or clients cannot send it.
     #[error("the token {0}")]
     Token(&'static str),
 }
 
-/// A checked credentials object: its bytes as they came.
+/// A validated credentials object, in its original bytes.
 #[derive(Clone, Debug)]
 pub struct CredentialsObject(Secret);
 
 impl CredentialsObject {
-    /// Checks the bytes of an object. Surrounding white space is dropped.
+    /// Validates an object. Surrounding whitespace is dropped.
     pub fn parse(bytes: &[u8]) -> Result<Self, ObjectError> {
         let bytes = bytes.trim_ascii();
         if bytes.len() > MAXIMUM_SIZE {
@@ -50,10 +50,10 @@ impl CredentialsObject {
         Ok(Self(Secret::from(bytes)))
     }
 
-    /// The object of a token alone.
+    /// Creates an object that contains only `token`.
     ///
     /// # Errors
-    /// [`ObjectError::Token`].
+    /// [`ObjectError`] if the token is invalid or too long.
     pub(crate) fn from_token(token: &Secret) -> Result<Self, ObjectError> {
         let text =
             std::str::from_utf8(token.expose()).map_err(|_| ObjectError::Token("is not UTF-8"))?;
@@ -66,7 +66,7 @@ impl CredentialsObject {
         Self::parse(&bytes)
     }
 
-    /// The bytes.
+    /// The object as JSON.
     pub fn secret(&self) -> &Secret {
         &self.0
     }
@@ -79,7 +79,7 @@ fn check_token_value(json: &str) -> Result<(), ObjectError> {
     check_token(&text)
 }
 
-/// A client sends the token in a header.
+/// Clients send the token in an HTTP header, so it must be valid there.
 fn check_token(text: &str) -> Result<(), ObjectError> {
     if text.is_empty() {
         return Err(ObjectError::Token("is empty"));
@@ -90,7 +90,7 @@ fn check_token(text: &str) -> Result<(), ObjectError> {
     Ok(())
 }
 
-/// The fields of an object, their values as they are written.
+/// An object's fields, with their values unparsed.
 struct Fields<'a>(Vec<(String, &'a RawValue)>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Fields<'a> {
@@ -131,14 +131,14 @@ mod tests {
     }
 
     #[test]
-    fn keeps_the_bytes() {
+    fn parsing_preserves_the_original_bytes() {
         let text = r#"{ "token" : "abc", "expires":1e3,"more":{"a":[1,2]}}"#;
         let object = parse(&format!("\n{text}\n")).expect("object");
         assert_eq!(object.secret().expose(), text.as_bytes());
     }
 
     #[test]
-    fn refuses_what_clients_choke_on() {
+    fn rejects_objects_that_clients_cannot_use() {
         for text in [
             "",
             "null",

@@ -1,5 +1,4 @@
-//! Attributes that a program gives, in the place of a block in the
-//! configuration.
+//! Attributes that a caller supplies instead of a configuration block.
 
 use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::reference::Address;
@@ -8,23 +7,23 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
-/// An attribute that cannot be used.
+/// An invalid attribute.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the attribute \"{attribute}\" {problem}")]
 pub struct AttributeError {
-    /// The attribute.
+    /// The attribute's name.
     pub attribute: String,
-    /// What is wrong with it. It shows no value.
+    /// The problem. It never contains the value.
     pub problem: String,
 }
 
-/// Decodes attributes by what a component declares. Keys are addresses of key
-/// providers, as texts.
+/// Decodes attributes according to a component's descriptor. A key attribute is a string with the
+/// address of a key provider.
 pub(super) fn decode(
     attributes: &Map<String, Value>,
     descriptor: &Descriptor,
 ) -> Result<Decoded, AttributeError> {
-    let wrong = |attribute: &str, problem: String| AttributeError {
+    let invalid = |attribute: &str, problem: String| AttributeError {
         attribute: attribute.to_owned(),
         problem,
     };
@@ -32,7 +31,7 @@ pub(super) fn decode(
         .keys()
         .find(|name| descriptor.attribute(name).is_none());
     if let Some(name) = unknown {
-        return Err(wrong(
+        return Err(invalid(
             name,
             "is not supported by this resource type".to_owned(),
         ));
@@ -43,7 +42,7 @@ pub(super) fn decode(
         let given = attributes.get(name).filter(|value| !value.is_null());
         let Some(value) = given.or(attribute.default.as_ref()) else {
             if attribute.required {
-                return Err(wrong(name, "is missing".to_owned()));
+                return Err(invalid(name, "is missing".to_owned()));
             }
             continue;
         };
@@ -53,7 +52,7 @@ pub(super) fn decode(
                 .and_then(|text| Address::parse(PluginKind::KeyProvider, text).ok());
             let Some(address) = address else {
                 let form = "must have the form key_provider.TYPE.NAME";
-                return Err(wrong(name, form.to_owned()));
+                return Err(invalid(name, form.to_owned()));
             };
             let source = KeySource::Provider(address);
             decoded.keys.push((name.to_owned(), source));
@@ -65,7 +64,7 @@ pub(super) fn decode(
             continue;
         }
         if !attribute.kind.accepts(value) {
-            return Err(wrong(name, format!("must be {}", attribute.kind)));
+            return Err(invalid(name, format!("must be {}", attribute.kind)));
         }
         decoded.attributes.insert(name.to_owned(), value.clone());
     }
@@ -99,7 +98,7 @@ mod tests {
         }
     }
 
-    fn told(given: &Value) -> String {
+    fn outcome(given: &Value) -> String {
         match decode(given.as_object().expect("object"), &descriptor()) {
             Ok(decoded) => format!(
                 "{} {} {}",
@@ -112,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn decodes_what_is_declared_and_nothing_else() {
+    fn decodes_declared_attributes_and_rejects_invalid_ones() {
         let key = "key_provider.static.a";
         for (given, expected) in [
             (json!({ "key": key }), "32 0 1"),
@@ -132,7 +131,7 @@ mod tests {
                 "the attribute \"other\" is not supported by this resource type",
             ),
         ] {
-            assert_eq!(told(&given), expected);
+            assert_eq!(outcome(&given), expected);
         }
     }
 }

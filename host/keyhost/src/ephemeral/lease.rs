@@ -1,4 +1,4 @@
-//! A resource, from its opening to its close.
+//! The life cycle of one resource: open, renew and close.
 
 use std::sync::mpsc;
 use std::thread;
@@ -12,14 +12,14 @@ use super::outputs::Outputs;
 use crate::configured::Configured;
 use crate::error::{Error, Result};
 
-/// How long one close may take, in seconds.
+/// The timeout for closing one resource, in seconds.
 pub const CLOSE_SECONDS: u64 = 10;
 
-/// A resource with its component loaded and its keys at hand. It is not open.
+/// A resource whose component is loaded and whose keys are resolved, but which is not open yet.
 #[derive(Clone)]
 pub struct EphemeralResource(pub(super) Configured);
 
-/// An open resource. To be closed, whatever happens.
+/// An open resource. The caller must close it, even after an error.
 pub struct OpenResource {
     pub(super) resource: EphemeralResource,
     pub(super) outputs: Outputs,
@@ -27,33 +27,34 @@ pub struct OpenResource {
 }
 
 impl EphemeralResource {
-    /// The address.
+    /// The resource's address.
     pub fn address(&self) -> &Address {
         &self.0.address
     }
 
-    /// The names of the values that it will have.
+    /// The names of its declared outputs.
     pub fn output_names(&self) -> impl Iterator<Item = &str> {
         let outputs = self.0.descriptor.outputs.iter();
         outputs.map(|output| output.name.as_str())
     }
 
-    /// Makes the values and begins a lease; `now` is in seconds since 1970. Where the
-    /// values break the contract, the lease is ended at once.
+    /// Produces the outputs and starts a lease. `now` is in seconds since 1970.
+    ///
+    /// If the outputs violate the contract, the lease is closed immediately.
     pub fn open(self, now: u64) -> Result<OpenResource> {
         let opened = self.0.open(now);
         let (outputs, lease) = opened.map_err(|cause| self.failed("open", cause))?;
-        let breach = outputs.as_ref().err().cloned();
+        let violation = outputs.as_ref().err().cloned();
         let open = OpenResource {
             resource: self,
             outputs: outputs.unwrap_or_default(),
             lease,
         };
-        let Some(breach) = breach else {
+        let Some(violation) = violation else {
             return Ok(open);
         };
-        let error = open.resource.failed("open", breach);
-        // The breach is what there is to tell.
+        let error = open.resource.failed("open", violation);
+        // The contract violation takes precedence over a failure to close.
         let _ = open.close();
         Err(error)
     }
@@ -68,26 +69,25 @@ impl EphemeralResource {
 }
 
 impl OpenResource {
-    /// The address.
+    /// The resource's address.
     pub fn address(&self) -> &Address {
         self.resource.address()
     }
 
-    /// The values. One that was taken up again has none.
+    /// The outputs. A resumed resource has none.
     pub fn outputs(&self) -> &Outputs {
         &self.outputs
     }
 
-    /// The lease as it is now.
+    /// The current lease.
     pub fn lease(&self) -> &Lease {
         &self.lease
     }
 
-    /// Extends the lease; `now` is in seconds since 1970. Where that fails it stays what
-    /// it was.
+    /// Extends the lease. `now` is in seconds since 1970.
     ///
     /// # Errors
-    /// [`Error::Call`].
+    /// [`Error::Call`] if the component fails. The lease is then unchanged.
     pub fn renew(&mut self, now: u64) -> Result<()> {
         let renewed = self.resource.0.component.renew(&self.lease.private, now);
         self.lease = renewed.map_err(|cause| self.resource.failed("renew", cause))?;
@@ -97,20 +97,20 @@ impl OpenResource {
     /// Ends the lease, within [`CLOSE_SECONDS`].
     ///
     /// # Errors
-    /// [`Error`]; the lease may be open until it runs out.
+    /// If the component fails or times out. The lease may then stay open until it expires.
     pub fn close(self) -> Result<()> {
         let user = self.address().to_string();
-        let (done, ended) = mpsc::channel();
+        let (sender, receiver) = mpsc::channel();
         let started = thread::Builder::new().spawn(move || {
             let closed = self.resource.0.component.close(&self.lease.private);
             let closed = closed.map_err(|cause| self.resource.failed("close", cause));
-            // Nobody waits any more when it took too long.
-            let _ = done.send(closed);
+            // After a timeout, the receiver is gone.
+            let _ = sender.send(closed);
         });
-        let too_long = || Error::Lease(format!("{user} failed to close within {CLOSE_SECONDS} s"));
-        started.map_err(|_| too_long())?;
-        ended
+        let timed_out = || Error::Lease(format!("{user} failed to close within {CLOSE_SECONDS} s"));
+        started.map_err(|_| timed_out())?;
+        receiver
             .recv_timeout(Duration::from_secs(CLOSE_SECONDS))
-            .unwrap_or_else(|_| Err(too_long()))
+            .unwrap_or_else(|_| Err(timed_out()))
     }
 }

@@ -1,5 +1,5 @@
-//! All open resources of one operation: renewed in time, closed once each, the
-//! last first, however the operation ends.
+//! Tracks the open resources of one operation. They are renewed when due, and each is closed once,
+//! in reverse order, however the operation ends.
 
 use std::time::Instant;
 
@@ -8,26 +8,26 @@ use super::renewal::Renewal;
 use crate::clock::WallClock;
 use crate::error::{Error, Result};
 
-/// Open resources.
+/// A set of open resources, which are closed when it is dropped.
 pub struct Leases {
     clock: WallClock,
-    open: Vec<Kept>,
-    /// Takes errors that nobody waits for.
+    open: Vec<Tracked>,
+    /// Receives errors that cannot be returned to a caller.
     report: Box<dyn Fn(&Error) + Send>,
 }
 
-struct Kept {
+struct Tracked {
     resource: OpenResource,
     renewal: Option<Renewal>,
-    /// Whether the last renewal failed, which is reported once.
+    /// Whether the last renewal failed. Consecutive failures are reported once.
     failing: bool,
-    /// Whether its end was reported.
-    ended: bool,
+    /// Whether the lease's expiry has been reported.
+    expired: bool,
 }
 
 impl Leases {
-    /// No open resources yet. `report` takes failed renewals, and failed closes
-    /// where nobody asks for them.
+    /// Creates an empty set. `report` receives problems with leases, such as failed renewals, and
+    /// failures to close on drop.
     pub fn new(clock: WallClock, report: Box<dyn Fn(&Error) + Send>) -> Self {
         Self {
             clock,
@@ -36,11 +36,11 @@ impl Leases {
         }
     }
 
-    /// Opens a resource and keeps it.
+    /// Opens a resource and adds it to the set.
     pub fn open(&mut self, resource: EphemeralResource) -> Result<&OpenResource> {
         let resource = resource.open(self.clock.seconds())?;
         if let Some(renewal) = self.plan(&resource)
-            && renewal.is_hasty()
+            && renewal.has_minimum_delay()
         {
             let user = resource.address();
             (self.report)(&Error::Lease(format!(
@@ -50,33 +50,33 @@ impl Leases {
         Ok(self.keep(resource))
     }
 
-    /// Keeps an open resource.
+    /// Adds a resource that is already open.
     pub fn keep(&mut self, resource: OpenResource) -> &OpenResource {
         let renewal = self.plan(&resource);
         let position = self.open.len();
-        self.open.push(Kept {
+        self.open.push(Tracked {
             resource,
             renewal,
             failing: false,
-            ended: false,
+            expired: false,
         });
         &self.open[position].resource
     }
 
     /// The resources, in the order in which they were opened.
     pub fn open_resources(&self) -> impl Iterator<Item = &OpenResource> {
-        self.open.iter().map(|kept| &kept.resource)
+        self.open.iter().map(|tracked| &tracked.resource)
     }
 
-    /// Renews what is due. To be called at least every second.
+    /// Renews the leases that are due. Call this at least once a second.
     pub fn renew_due(&mut self) {
         for position in 0..self.open.len() {
             let now = self.clock.seconds();
-            let kept = &mut self.open[position];
-            let ends_at = kept.resource.lease().ends_at;
-            if !kept.ended && ends_at.is_some_and(|end| end <= now) {
-                kept.ended = true;
-                let user = kept.resource.address().to_string();
+            let tracked = &mut self.open[position];
+            let ends_at = tracked.resource.lease().ends_at;
+            if !tracked.expired && ends_at.is_some_and(|end| end <= now) {
+                tracked.expired = true;
+                let user = tracked.resource.address().to_string();
                 (self.report)(&Error::Ended { user });
             }
             let due = self.open[position].renewal;
@@ -88,9 +88,9 @@ impl Leases {
                 Ok(()) => self.plan(&self.open[position].resource),
                 Err(_) => Some(Renewal::retry(self.clock.seconds(), Instant::now())),
             };
-            let kept = &mut self.open[position];
-            kept.renewal = renewal;
-            let reported = std::mem::replace(&mut kept.failing, renewed.is_err());
+            let tracked = &mut self.open[position];
+            tracked.renewal = renewal;
+            let reported = std::mem::replace(&mut tracked.failing, renewed.is_err());
             if let Err(error) = &renewed
                 && !reported
             {
@@ -99,11 +99,11 @@ impl Leases {
         }
     }
 
-    /// Closes everything, the last first, and says what failed.
+    /// Closes all resources in reverse order, and returns the errors.
     pub fn close_all(&mut self) -> Vec<Error> {
         let mut errors = Vec::new();
-        while let Some(kept) = self.open.pop() {
-            errors.extend(kept.resource.close().err());
+        while let Some(tracked) = self.open.pop() {
+            errors.extend(tracked.resource.close().err());
         }
         errors
     }
@@ -118,7 +118,7 @@ impl Leases {
     }
 }
 
-/// Also after a panic.
+/// Closes the resources even after a panic.
 impl Drop for Leases {
     fn drop(&mut self) {
         for error in self.close_all() {

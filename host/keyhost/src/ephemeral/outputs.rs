@@ -1,4 +1,4 @@
-//! What a component gave, held against what it declares. Its secret texts are made here.
+//! Validates a component's outputs against its descriptor, and computes the secret ones.
 
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::plugins::ephemeral_resource::{Opened, Part};
@@ -7,17 +7,17 @@ use serde_json::{Map, Value};
 
 use crate::key_provider::texts::Texts;
 
-/// The values of an open resource.
+/// The outputs of an open resource.
 #[derive(Clone, Debug, Default)]
 pub struct Outputs {
-    /// Those that the component sees.
+    /// The public outputs, which the component can see.
     pub values: Map<String, Value>,
-    /// The others, UTF-8.
+    /// The secret outputs, in UTF-8.
     pub secrets: Vec<(String, Secret)>,
 }
 
 impl Outputs {
-    /// Every declared value once, and nothing else. The error says what is wrong.
+    /// Requires every declared output exactly once, and no others.
     pub(crate) fn of(
         descriptor: &Descriptor,
         opened: Opened,
@@ -49,18 +49,19 @@ impl Outputs {
     }
 }
 
-/// What public text may have beside letters and digits. With a line break, or the `@` of
-/// an address, a component could decide what the secret is, or where it goes.
-const PUBLIC: [char; 5] = ['-', '.', '_', '~', '='];
+/// The characters that a public part may contain besides letters and digits. With a line break, or
+/// the `@` of a URL, a component could control the secret's value or where it is sent.
+const PUBLIC_PUNCTUATION: [char; 5] = ['-', '.', '_', '~', '='];
 
-/// Puts a secret text together. Public text alone would be a secret that the component
-/// knows.
+/// Concatenates the parts of a secret output. At least one must be secret, because the component
+/// would otherwise know the whole value.
 fn join(parts: &[Part], texts: &Texts) -> Result<Secret, String> {
     if !parts.iter().any(|part| matches!(part, Part::Secret(_))) {
         return Err("the output is declared secret, but has no secret part".to_owned());
     }
-    let is_public =
-        |character: char| character.is_ascii_alphanumeric() || PUBLIC.contains(&character);
+    let is_public = |character: char| {
+        character.is_ascii_alphanumeric() || PUBLIC_PUNCTUATION.contains(&character)
+    };
     let mut joined = Vec::new();
     for part in parts {
         let part = match part {
@@ -74,7 +75,7 @@ fn join(parts: &[Part], texts: &Texts) -> Result<Secret, String> {
         };
         joined.push(part);
     }
-    // In one piece: a buffer that grows leaves copies behind.
+    // Allocate once, because a buffer that grows leaves copies behind.
     let mut text = Vec::with_capacity(joined.iter().map(Secret::len).sum());
     for part in &joined {
         text.extend_from_slice(part.expose());

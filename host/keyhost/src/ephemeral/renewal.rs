@@ -1,25 +1,25 @@
-//! When to renew. Wall clocks jump, laptops sleep, machines are late: a lease is
-//! due when the wall clock says so, or when as much time has passed.
+//! Schedules renewals. Wall clocks jump and machines suspend or stall, so a renewal is due as soon
+//! as either the wall clock or the monotonic clock reaches it.
 
 use std::time::{Duration, Instant};
 
-/// The most time that is left to a lease when it is renewed, in seconds.
-const LONGEST_MARGIN: u64 = 60;
+/// The earliest that a lease is renewed ahead of its requested time, in seconds.
+const MAXIMUM_MARGIN: u64 = 60;
 
-/// The least time between two renewals, in seconds: a component that names the
-/// past is asked again, but not without end.
-const LEAST_PAUSE: u64 = 1;
+/// The minimum delay between renewals, in seconds. It prevents a busy loop if a component requests
+/// a time in the past.
+const MINIMUM_DELAY: u64 = 1;
 
-/// How long after a renewal that failed the next one is tried, in seconds.
+/// The delay before a failed renewal is retried, in seconds.
 const RETRY_AFTER: u64 = 5;
 
-/// When to renew a lease that wants to be renewed at `renew_at`: a minute before,
-/// or when half of its time is left, and never in the past. All times are in
+/// Returns the time at which to renew a lease that requests renewal at `renew_at`. That is a minute
+/// early or halfway there, whichever is later, and at least a second from `now`. All times are in
 /// seconds since 1970.
 pub fn with_margin(renew_at: u64, now: u64) -> u64 {
     let left = renew_at.saturating_sub(now);
-    let margin = (left / 2).min(LONGEST_MARGIN);
-    now.saturating_add((left - margin).max(LEAST_PAUSE))
+    let margin = (left / 2).min(MAXIMUM_MARGIN);
+    now.saturating_add((left - margin).max(MINIMUM_DELAY))
 }
 
 /// A planned renewal.
@@ -32,13 +32,13 @@ pub struct Renewal {
 }
 
 impl Renewal {
-    /// The renewal of a lease that wants to be renewed at `renew_at`, both times
+    /// Schedules the renewal of a lease that requests one at `renew_at`. `renew_at` and `now` are
     /// in seconds since 1970.
     pub fn plan(renew_at: u64, now: u64, instant: Instant) -> Self {
         Self::after(with_margin(renew_at, now).saturating_sub(now), now, instant)
     }
 
-    /// The next try after one that failed.
+    /// Schedules a retry after a failed renewal.
     pub(crate) fn retry(now: u64, instant: Instant) -> Self {
         Self::after(RETRY_AFTER, now, instant)
     }
@@ -51,13 +51,13 @@ impl Renewal {
         }
     }
 
-    /// Whether it comes as soon as any can.
-    pub(crate) fn is_hasty(&self) -> bool {
-        self.pause.as_secs() <= LEAST_PAUSE
+    /// Whether the renewal is scheduled at the minimum delay.
+    pub(crate) fn has_minimum_delay(&self) -> bool {
+        self.pause.as_secs() <= MINIMUM_DELAY
     }
 
-    /// Whether it is time: by the wall clock, which a sleep of the machine moves
-    /// on, or by the time that has passed, which no clock can turn back.
+    /// Whether the renewal is due by the wall clock, which advances while the machine is suspended,
+    /// or by the monotonic clock, which cannot be set back.
     pub(crate) fn is_due(&self, now: u64, instant: Instant) -> bool {
         now >= self.at || instant.saturating_duration_since(self.planned) >= self.pause
     }
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn leaves_a_margin() {
+    fn renews_ahead_of_the_requested_time() {
         let start = Instant::now();
         for (lease, pause) in [
             (300, 240),
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn the_past_is_no_busy_loop() {
+    fn a_renewal_time_in_the_past_causes_no_busy_loop() {
         let start = Instant::now();
         for renew_at in [0, NOW - 1, NOW] {
             let renewal = Renewal::plan(renew_at, NOW, start);
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_slept_is_late_and_renews_at_once() {
+    fn renews_immediately_after_a_suspend() {
         let start = Instant::now();
         let renewal = Renewal::plan(NOW + 300, NOW, start);
         assert!(renewal.is_due(NOW + 7_200, start + seconds(1)));

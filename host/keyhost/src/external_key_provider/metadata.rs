@@ -1,5 +1,5 @@
-//! What OpenTofu stores for a provider of the type `external`:
-//! `{"external_data":…}`, with what the program said.
+//! The metadata that OpenTofu stores for an `external` provider: the program's own metadata,
+//! wrapped as `{"external_data":…}`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +14,12 @@ use crate::key_provider::metadata::StoredMetadata;
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
 
-/// How much of what keyhost said is looked into, in bytes, and in how many entries. Small
-/// parts take many times their text.
-const MOST_WRAPPED: (usize, usize) = (1 << 20, 100);
+/// Limits on the wrapped keyhost metadata that is parsed: total bytes, and number of entries. Small
+/// JSON values take many times the memory of their source.
+const WRAPPED_LIMITS: (usize, usize) = (1 << 20, 100);
 
-/// What keyhost says. Each provider's metadata is a text, so that it survives the
-/// way through OpenTofu's own representation.
+/// The metadata that keyhost returns to OpenTofu. Each provider's metadata is a string, so that
+/// OpenTofu's decoding and re-encoding cannot change it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct ExternalData {
@@ -27,7 +27,7 @@ pub(super) struct ExternalData {
     pub(super) metadata: BTreeMap<String, String>,
 }
 
-/// What OpenTofu stores of it.
+/// Wraps metadata in the form that OpenTofu stores.
 pub(super) fn wrapped(metadata: &StoredMetadata) -> Value {
     json!({ "external_data": { "format_version": FORMAT_VERSION, "metadata": metadata } })
 }
@@ -38,27 +38,27 @@ struct Stored<T> {
     external_data: T,
 }
 
-/// How a file holds the metadata of programs, so that what is written in its place
-/// opens for the same clients.
+/// Records how a file's metadata entries were wrapped, so that the same clients can decrypt a
+/// rewritten file.
 #[derive(Debug, Default)]
 pub struct Wrapping {
-    /// Where keyhost's own stands, and the keys in each.
+    /// The entries that wrap keyhost's metadata, each with the metadata keys inside it.
     keyhost: Vec<(String, BTreeSet<String>)>,
-    /// Where that of other programs stands.
+    /// The entries of other external programs.
     others: BTreeSet<String>,
-    /// Where that of OpenTofu's own providers stands.
+    /// The entries of OpenTofu's built-in providers.
     unwrapped: BTreeSet<String>,
-    /// Whether a provider's metadata stands there in more than one version: what opens for one
-    /// client does not for another.
+    /// Whether copies of a provider's metadata differ, so that some clients can decrypt the file
+    /// and others cannot. Also set if the limit on wrapped entries is reached.
     pub(crate) is_altered: bool,
 }
 
-/// Finds each provider's own metadata in what OpenTofu stored.
+/// Extracts each provider's own metadata from the entries that OpenTofu stored.
 pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
     let mut wrapping = Wrapping::default();
     let mut metadata = StoredMetadata::new();
     let mut inner = StoredMetadata::new();
-    let (mut room, most) = MOST_WRAPPED;
+    let (mut remaining_bytes, maximum_entries) = WRAPPED_LIMITS;
     let mut counted = BTreeSet::new();
     for (key, text) in stored {
         let Ok(Stored { external_data }) = serde_json::from_str::<Stored<&RawValue>>(&text) else {
@@ -73,11 +73,11 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
         } else {
             external_data.get().len()
         };
-        let data = (length <= room && wrapping.keyhost.len() < most)
+        let data = (length <= remaining_bytes && wrapping.keyhost.len() < maximum_entries)
             .then(|| serde_json::from_str::<ExternalData>(external_data.get()).ok());
         match data.flatten() {
             Some(data) if data.format_version == FORMAT_VERSION => {
-                room -= length;
+                remaining_bytes -= length;
                 counted.insert(digest);
                 let keys = data.metadata.keys().cloned().collect();
                 wrapping.keyhost.push((key, keys));
@@ -92,15 +92,17 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
             }
         }
     }
-    if wrapping.keyhost.len() == most {
-        // Nobody needs so many: what is written in its place has none of them.
+    if wrapping.keyhost.len() == maximum_entries {
+        // No legitimate file has this many entries, so a rewritten file keeps none of them.
         wrapping = Wrapping {
             is_altered: true,
             ..Wrapping::default()
         };
     }
     for (key, text) in inner {
-        wrapping.is_altered |= metadata.get(&key).is_some_and(|open| *open != text);
+        wrapping.is_altered |= metadata
+            .get(&key)
+            .is_some_and(|unwrapped| *unwrapped != text);
         metadata.entry(key).or_insert(text);
     }
     (metadata, wrapping)
@@ -108,7 +110,7 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
 
 impl Wrapping {
     /// Restores the entries of `external` providers whose program is keyhost itself, which
-    /// [`unwrap`] has taken apart.
+    /// [`unwrap`] has flattened.
     pub(crate) fn restore(&self, metadata: &mut StoredMetadata, external: &[String]) {
         for (name, keys) in self
             .keyhost
@@ -131,11 +133,12 @@ impl Wrapping {
         self
     }
 
-    /// Whether a run finds a provider's metadata, too, where keyhost put it for all clients.
-    pub(crate) fn is_whole(&self, run: &str, provider: &str) -> bool {
-        let is_open = self.unwrapped.contains(provider);
-        if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == run) {
-            return keys.contains(provider) || !is_open;
+    /// Whether the agent, which reads the entry `agent_key`, finds the metadata of `provider` as
+    /// other clients do.
+    pub(crate) fn is_whole(&self, agent_key: &str, provider: &str) -> bool {
+        let is_unwrapped = self.unwrapped.contains(provider);
+        if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
+            return keys.contains(provider) || !is_unwrapped;
         }
         // After a rename, the agent finds the metadata only if it is under the common name too.
         let has_copy = self
@@ -143,13 +146,17 @@ impl Wrapping {
             .iter()
             .any(|(key, keys)| key == COMMON_KEY && !keys.is_empty());
         let was_renamed = !has_copy && self.keyhost.iter().any(|(key, _)| is_method_key(key));
-        let is_replaced = self.others.contains(run) || self.unwrapped.contains(run);
-        !(was_renamed || is_open && is_replaced)
+        let is_replaced = self.others.contains(agent_key) || self.unwrapped.contains(agent_key);
+        !(was_renamed || is_unwrapped && is_replaced)
     }
 
-    /// Stores new metadata for every client: as it is for OpenTofu's own providers, and wrapped
-    /// under `run` and under each name that held keyhost's metadata before.
-    pub(crate) fn wrap(&self, mut metadata: StoredMetadata, run: Option<String>) -> StoredMetadata {
+    /// Stores new metadata for every client: unwrapped for OpenTofu's built-in providers, and
+    /// wrapped under `agent_key` and under each name that held keyhost's metadata before.
+    pub(crate) fn wrap(
+        &self,
+        mut metadata: StoredMetadata,
+        agent_key: Option<String>,
+    ) -> StoredMetadata {
         let copy = wrapped(&metadata).to_string();
         for (_, text) in metadata
             .iter_mut()
@@ -157,7 +164,11 @@ impl Wrapping {
         {
             *text = format!("{{\"external_data\":{text}}}");
         }
-        let names = self.keyhost.iter().map(|(key, _)| key.clone()).chain(run);
+        let names = self
+            .keyhost
+            .iter()
+            .map(|(key, _)| key.clone())
+            .chain(agent_key);
         metadata.extend(names.map(|name| (name, copy.clone())));
         metadata
     }
@@ -173,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn each_form_is_found_and_kept() {
+    fn every_kind_of_entry_is_unwrapped_and_rewrapped() {
         let own = r#"{"external_data":{"format_version":1,"metadata":{"a":"{\"salt\":1}"}}}"#;
         let other = r#"{"external_data":{"format_version":1,"metadata":{"b":"{\"salt\":2}"}}}"#;
         let empty = r#"{"external_data":{"format_version":1,"metadata":{}}}"#;
@@ -201,29 +212,34 @@ mod tests {
         }
     }
 
-    /// A file that keyhost encrypted opens for OpenTofu's own provider and in a run, also after
-    /// its provider and method have other names.
+    /// OpenTofu's built-in provider and the agent can both decrypt a file that keyhost encrypted,
+    /// even after its provider and method are renamed.
     #[test]
-    fn a_run_finds_what_keyhost_encrypted() {
-        let run = |key: &str| {
+    fn metadata_is_written_for_both_opentofu_and_the_agent() {
+        let agent_entry = |key: &str| {
             let text = r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#;
             text.replace("\"a\"", &format!("\"{key}\""))
         };
         let first = Wrapping::default().wrap(metadata([("a", "{}")]), Some("run.m".to_owned()));
-        assert_eq!(first, metadata([("a", "{}"), ("run.m", &run("a"))]));
+        assert_eq!(first, metadata([("a", "{}"), ("run.m", &agent_entry("a"))]));
         let (found, wrapping) = unwrap(first.clone());
         assert!(!wrapping.is_altered);
         assert_eq!(found, metadata([("a", "{}")]));
         assert_eq!(wrapping.wrap(found, Some("run.m".to_owned())), first);
         let next = wrapping.wrap(metadata([("b", "{}")]), Some("run.n".to_owned()));
-        let expected = [("b", "{}"), ("run.m", &*run("b")), ("run.n", &run("b"))];
+        let expected = [
+            ("b", "{}"),
+            ("run.m", &*agent_entry("b")),
+            ("run.n", &agent_entry("b")),
+        ];
         assert_eq!(next, metadata(expected));
     }
 
-    /// Whoever can write the file can make a run fail that others would not notice.
+    /// An attacker who can write the file could break it for the agent without affecting other
+    /// clients.
     #[test]
-    fn a_run_that_would_find_something_else_is_noticed() {
-        for (for_run, is_whole) in [
+    fn a_tampered_agent_entry_is_detected() {
+        for (agent_entry, is_whole) in [
             (
                 r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#,
                 true,
@@ -238,15 +254,16 @@ mod tests {
             ),
             (r#"{"foo":1}"#, false),
         ] {
-            let (_, wrapping) = unwrap(metadata([("a", "{}"), ("run.m", for_run)]));
-            assert_eq!(wrapping.is_whole("run.m", "a"), is_whole, "{for_run}");
+            let (_, wrapping) = unwrap(metadata([("a", "{}"), ("run.m", agent_entry)]));
+            assert_eq!(wrapping.is_whole("run.m", "a"), is_whole, "{agent_entry}");
             assert!(wrapping.is_whole("run.n", "a"));
         }
     }
 
-    /// Rotating would write them again, beside its own, and look into no more than before.
+    /// Otherwise rotation would copy an attacker's entries next to its own, and exceed the limit on
+    /// parsed entries.
     #[test]
-    fn what_others_add_is_bounded() {
+    fn injected_entries_are_bounded() {
         let empty = r#"{"external_data":{"format_version":1,"metadata":{}}}"#.to_owned();
         let many = (0..1_000).map(|number| (number.to_string(), empty.clone()));
         let (_, wrapping) = unwrap(many.collect());
@@ -262,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_in_the_open_is_not_replaced() {
+    fn a_wrapped_copy_does_not_override_an_unwrapped_entry() {
         let own = r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#;
         let (found, wrapping) = unwrap(metadata([("a", "{\"n\":1}"), ("e", own)]));
         assert!(wrapping.is_altered);
@@ -270,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_stays_as_it_is() {
+    fn unrecognized_entries_are_unchanged() {
         for text in [
             "",
             "{}",

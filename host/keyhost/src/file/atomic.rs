@@ -35,7 +35,7 @@ pub(super) fn replace(
         file.sync_all()?;
         check()
     };
-    // Before anything is written: later there may be no descriptor left.
+    // Open the directory first, because no file descriptor may be available after writing.
     let opened = File::open(directory);
     let file = match unnamed(directory, path, fill)? {
         Some(file) => file,
@@ -112,8 +112,8 @@ fn named(
         // The original message names the temporary file, which would confuse users.
         .map_err(|error| {
             let kind = error.kind();
-            let told = error.to_string();
-            let cause = told.split(" at path ").next().unwrap_or_default();
+            let message = error.to_string();
+            let cause = message.split(" at path ").next().unwrap_or_default();
             io::Error::new(
                 kind,
                 match kind {
@@ -142,16 +142,16 @@ mod tests {
             .collect()
     }
 
-    fn fine(_: &File) -> io::Result<()> {
+    fn no_op(_: &File) -> io::Result<()> {
         Ok(())
     }
 
     #[test]
-    fn makes_and_replaces_a_file() {
+    fn creates_and_replaces_a_file() {
         let directory = tempfile::tempdir().expect("directory");
         let path = directory.path().join("a");
         for text in ["first", "second"] {
-            replace(&path, &|writer| write!(writer, "{text}"), fine, || Ok(())).expect("replaced");
+            replace(&path, &|writer| write!(writer, "{text}"), no_op, || Ok(())).expect("replaced");
             assert_eq!(fs::read_to_string(&path).expect("read"), text);
             assert_eq!(listing(directory.path()), ["a"]);
         }
@@ -164,15 +164,15 @@ mod tests {
     }
 
     #[test]
-    fn whatever_fails_leaves_the_old_file_and_nothing_else() {
+    fn any_failure_leaves_only_the_old_file() {
         let directory = tempfile::tempdir().expect("directory");
         let path = directory.path().join("a");
         fs::write(&path, "old").expect("write");
         let failure = || Err(io::Error::other("no"));
         for failed in [
-            replace(&path, &|_| failure(), fine, || Ok(())),
+            replace(&path, &|_| failure(), no_op, || Ok(())),
             replace(&path, &|_| Ok(()), |_| failure(), || Ok(())),
-            replace(&path, &|_| Ok(()), fine, failure),
+            replace(&path, &|_| Ok(()), no_op, failure),
             named(directory.path(), &path, |_| failure()).map(|file| (file, None)),
         ] {
             assert!(failed.is_err());
@@ -180,12 +180,12 @@ mod tests {
             assert_eq!(listing(directory.path()), ["a"]);
         }
         let nowhere = directory.path().join("nowhere/a");
-        assert!(replace(&nowhere, &|_| Ok(()), fine, || Ok(())).is_err());
+        assert!(replace(&nowhere, &|_| Ok(()), no_op, || Ok(())).is_err());
     }
 
-    /// Not every file system can do this, and the file is in its place already.
+    /// Not every file system can sync a directory, and the file has already been replaced.
     #[test]
-    fn a_directory_that_cannot_be_synced_is_warned_of() {
+    fn a_failed_directory_sync_is_a_warning() {
         assert!(sync_directory(File::open(".")).is_none());
         for directory in [
             File::open("/proc"),
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_without_a_name_is_in_no_listing() {
+    fn an_unnamed_file_is_invisible_while_it_is_written() {
         let directory = tempfile::tempdir().expect("directory");
         let path = directory.path().join("a");
         let fill = |_: &mut File| {

@@ -71,7 +71,7 @@ impl LockedFile {
         })
     }
 
-    /// Whether others than the owner may read it.
+    /// Whether anyone but the owner may read the file.
     pub fn is_readable_by_others(&self) -> bool {
         self.metadata.mode() & 0o044 != 0
     }
@@ -100,9 +100,9 @@ impl LockedFile {
 
     fn swap(&self, content: Content<'_>, access: Access) -> io::Result<(File, Vec<Warning>)> {
         let keep_access = |new: &File| {
-            let made = new.metadata()?;
+            let created = new.metadata()?;
             let (uid, gid) = (self.metadata.uid(), self.metadata.gid());
-            if (made.uid(), made.gid()) != (uid, gid) {
+            if (created.uid(), created.gid()) != (uid, gid) {
                 fchown(new, Some(uid), Some(gid)).map_err(|error| {
                     io::Error::other(format!(
                         "cannot preserve the file's owner or group: {error}"
@@ -113,7 +113,7 @@ impl LockedFile {
                 Access::OwnerOnly => OWNER_ONLY,
                 Access::Kept(_) => self.mode()?,
             };
-            // After the owner, whose change takes some bits away.
+            // This comes after `fchown`, which clears the setuid and setgid bits.
             new.set_permissions(Permissions::from_mode(mode))
         };
         let (new, unsynced) =
@@ -143,9 +143,9 @@ impl LockedFile {
         Ok(self.file.metadata()?.mode() & PERMISSIONS)
     }
 
-    /// Not every writer locks, and some put the time of the last change back.
+    /// Detects concurrent changes. Not every writer takes the lock, and some restore the mtime.
     fn refuse_changed(&self) -> io::Result<()> {
-        let known = |metadata: &Metadata| {
+        let fingerprint = |metadata: &Metadata| {
             (
                 metadata.dev(),
                 metadata.ino(),
@@ -157,12 +157,14 @@ impl LockedFile {
             )
         };
         let changed_at = |metadata: &Metadata| (metadata.ctime(), metadata.ctime_nsec());
-        // Another hard link that goes away counts as a change of the file.
+        // Removing another hard link also changes the ctime, but is not a modification.
         let is_touched = |now: &Metadata| {
             changed_at(now) != changed_at(&self.metadata) && now.nlink() == self.metadata.nlink()
         };
         match fs::metadata(&self.path) {
-            Ok(now) if known(&now) == known(&self.metadata) && !is_touched(&now) => Ok(()),
+            Ok(now) if fingerprint(&now) == fingerprint(&self.metadata) && !is_touched(&now) => {
+                Ok(())
+            }
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Err(io::Error::other(
                 "another process modified the file, so it was not replaced\n\
@@ -183,7 +185,7 @@ mod tests {
     const KEPT: Access = Access::Kept(0o600);
 
     #[test]
-    fn what_was_changed_meanwhile_is_not_overwritten() {
+    fn a_concurrent_change_is_not_overwritten() {
         let directory = tempfile::tempdir().expect("directory");
         let path = directory.path().join("a");
         let other = directory.path().join("b");
@@ -207,7 +209,7 @@ mod tests {
             fs::write(&path, "old").expect("write");
             let original = LockedFile::open(&path).expect("open");
             assert_eq!(*original.read(10).expect("read"), b"old");
-            // Clocks of file systems are coarse.
+            // File system timestamps are coarse.
             std::thread::sleep(std::time::Duration::from_millis(20));
             change();
             let now = fs::read(&path).ok();
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn another_name_may_go_away_meanwhile() {
+    fn removing_another_hard_link_is_not_a_change() {
         let directory = tempfile::tempdir().expect("directory");
         let (path, other) = (directory.path().join("a"), directory.path().join("b"));
         fs::write(&path, "old").expect("write");
@@ -239,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_leads_to_what_is_replaced() {
+    fn replacing_a_symbolic_link_replaces_its_target() {
         let directory = tempfile::tempdir().expect("directory");
         let (path, link) = (directory.path().join("a"), directory.path().join("link"));
         fs::write(&path, "old").expect("write");
@@ -253,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_in_the_clear_is_the_owners_until_it_is_in_its_place() {
+    fn plaintext_is_owner_only_until_it_is_renamed() {
         let directory = tempfile::tempdir().expect("directory");
         let path = directory.path().join("a");
         fs::write(&path, "old").expect("write");

@@ -1,4 +1,4 @@
-//! AES-GCM, as OpenTofu has it.
+//! OpenTofu's `aes_gcm` method.
 
 use keyhost_secrets::crypto::{CryptoError, aead};
 use keyhost_secrets::secret::Secret;
@@ -6,17 +6,17 @@ use keyhost_secrets::secret::Secret;
 use super::keys::FreshKey;
 use crate::error::{Error, Result};
 
-/// Decrypts; the key comes with what people see it called.
+/// Decrypts `data`. `key` returns the key and a description of it for error messages.
 pub(super) fn open(
     data: &mut Vec<u8>,
     aad: &[u8],
     key: impl FnOnce() -> Result<(Secret, String)>,
 ) -> Result<Secret> {
-    // Before a key is derived for nothing.
-    let (length, least) = (data.len(), aead::OVERHEAD);
-    if length < least {
+    // Check the length first, to avoid a needless key derivation.
+    let (length, minimum) = (data.len(), aead::OVERHEAD);
+    if length < minimum {
         return Err(Error::Method(format!(
-            "the encrypted data is too short: {length} bytes, but the minimum is {least}\n\
+            "the encrypted data is too short: {length} bytes, but the minimum is {minimum}\n\
              help: the file is damaged; restore it from a backup"
         )));
     }
@@ -32,14 +32,14 @@ pub(super) fn open(
     Ok(Secret::new(std::mem::take(data)))
 }
 
-/// Encrypts; `None`: the key would not come back.
+/// Encrypts `plaintext`. Returns `None` if the key does not round-trip.
 pub(super) fn seal(
     plaintext: Secret,
     fresh: &FreshKey,
     aad: &[u8],
 ) -> std::result::Result<Option<Vec<u8>>, String> {
     let key = fresh.key.as_ref();
-    let Some(key) = key.filter(|key| fresh.returning.as_ref() == Some(key)) else {
+    let Some(key) = key.filter(|key| fresh.decryption_key.as_ref() == Some(key)) else {
         return Ok(None);
     };
     let sealed = aead::seal_in_place(key, plaintext.into_bytes(), aad);

@@ -1,10 +1,10 @@
-//! The client of OpenTofu's external encryption method protocol, version 1: a
-//! program gets a key and a payload as JSON on standard input, and answers with
-//! a header line and another payload on standard output.
+//! The client of OpenTofu's external encryption method protocol, version 1. A program receives a
+//! key and a payload as JSON on standard input, and responds with a header line and another payload
+//! on standard output.
 //! <https://opentofu.org/docs/language/state/encryption/#external-experimental-1>
 
-mod answer;
 mod request;
+mod response;
 
 use std::process::Command;
 use std::time::Duration;
@@ -14,67 +14,67 @@ use keyhost_secrets::secret::Secret;
 
 use super::keys::FreshKey;
 use crate::key_provider::external::program::TIMEOUT;
-use answer::PROTOCOL;
 use request::Request;
+use response::PROTOCOL;
 
-/// The most that a program may answer, in bytes, whatever it was given.
-const MAXIMUM_ANSWER_SIZE: usize = 1 << 30;
+/// The absolute limit on a response, in bytes.
+const MAXIMUM_RESPONSE_SIZE: usize = 1 << 30;
 
-/// Programs may compress: an answer may be this many times as long as what was
-/// given.
+/// Programs may compress data, so a response may be this many times as long as the input.
 const MAXIMUM_EXPANSION: usize = 64;
 
-/// An answer may always have this many bytes.
-const MINIMUM_ANSWER_ALLOWANCE: usize = 64 << 20;
+/// The response size that is allowed in addition to that, in bytes.
+const BASE_RESPONSE_SIZE: usize = 64 << 20;
 
-/// Has a program encrypt, and decrypt again. `None`: that gave something else.
+/// Encrypts with a program, then decrypts the result as a check. Returns `None` if the plaintext
+/// does not round-trip.
 pub(super) fn seal(
     plaintext: &Secret,
     fresh: &FreshKey,
     external: &ExternalMethod,
 ) -> Result<Option<Vec<u8>>, String> {
-    if fresh.key.is_some() != fresh.returning.is_some() {
+    if fresh.key.is_some() != fresh.decryption_key.is_some() {
         return Ok(None);
     }
     let encrypt = &external.encrypt_command;
     let sealed = run(encrypt, fresh.key.as_ref(), plaintext.expose())?;
     let decrypt = &external.decrypt_command;
-    let opened = run(decrypt, fresh.returning.as_ref(), sealed.expose());
-    let returns = opened.is_ok_and(|opened| opened == *plaintext);
-    Ok(returns.then(|| std::mem::take(&mut *sealed.into_bytes())))
+    let opened = run(decrypt, fresh.decryption_key.as_ref(), sealed.expose());
+    let round_trips = opened.is_ok_and(|opened| opened == *plaintext);
+    Ok(round_trips.then(|| std::mem::take(&mut *sealed.into_bytes())))
 }
 
-/// Has a program encrypt or decrypt a payload. It gets this process's
-/// environment and working directory, and the key on standard input alone. It is
-/// stopped where it takes longer than [`TIMEOUT`]. The error says why it did not, and
-/// is fit to be shown.
+/// Runs a program to encrypt or decrypt a payload.
+///
+/// The program inherits this process's environment and working directory, and receives the key only
+/// on standard input. It is killed after [`TIMEOUT`]. The error message is safe to print.
 pub(super) fn run(
     command: &[String],
     key: Option<&Secret>,
     payload: &[u8],
 ) -> Result<Secret, String> {
-    run_within(TIMEOUT, command, key, payload)
+    run_with_timeout(TIMEOUT, command, key, payload)
 }
 
-/// Reads an answer in one piece. `true`: it has a payload.
+/// Parses a complete response of an external method, and returns whether it is valid.
 #[doc(hidden)]
 pub fn read_external_answer(bytes: &[u8]) -> bool {
     PROTOCOL.parse(bytes).is_ok()
 }
 
-fn run_within(
-    limit: Duration,
+fn run_with_timeout(
+    timeout: Duration,
     words: &[String],
     key: Option<&Secret>,
     payload: &[u8],
 ) -> Result<Secret, String> {
     let maximum = MAXIMUM_EXPANSION
         .saturating_mul(payload.len())
-        .saturating_add(MINIMUM_ANSWER_ALLOWANCE)
-        .min(MAXIMUM_ANSWER_SIZE);
+        .saturating_add(BASE_RESPONSE_SIZE)
+        .min(MAXIMUM_RESPONSE_SIZE);
     let mut command = Command::new(&words[0]);
     let request = Request::new(key, payload);
-    let response = PROTOCOL.call(command.args(&words[1..]), request, limit, maximum);
+    let response = PROTOCOL.call(command.args(&words[1..]), request, timeout, maximum);
     response.map_err(|error| error.to_string())
 }
 

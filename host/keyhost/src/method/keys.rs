@@ -1,4 +1,4 @@
-//! Where a method's keys come from: written out, or of key providers.
+//! Resolves a method's keys, which are either literal or from a key provider.
 
 use keyhost_config::decode::KeySource;
 use keyhost_config::reference::Address;
@@ -10,23 +10,23 @@ use crate::key_provider::metadata::{StoredMetadata, listed};
 use crate::key_provider::output::DecryptionKey;
 use crate::key_provider::round_trip::Recovery;
 
-/// What one file alone is encrypted with.
+/// A new key for encrypting a single file.
 #[derive(Default)]
 pub(crate) struct FreshKey {
-    /// `None`: the method takes no key.
+    /// `None` if the method takes no key.
     pub(super) key: Option<Secret>,
-    /// The key that opens the file.
-    pub(super) returning: Option<Secret>,
+    /// The key that a reader of the file will get, if there is one.
+    pub(super) decryption_key: Option<Secret>,
     pub(crate) metadata: StoredMetadata,
 }
 
-/// A new key, where a method takes some.
+/// Obtains a new key, if the method takes one.
 pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) -> Result<FreshKey> {
     Ok(match source {
         None => FreshKey::default(),
         Some(KeySource::Literal(pair)) => FreshKey {
             key: Some(pair.encryption_key.clone()),
-            returning: pair.decryption_key.clone(),
+            decryption_key: pair.decryption_key.clone(),
             metadata: StoredMetadata::new(),
         },
         Some(KeySource::Provider(address)) => {
@@ -34,7 +34,7 @@ pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) ->
                 providers.confirmed(address, |address| providers.generate(address))?;
             let key = output.keys.encryption_key;
             FreshKey {
-                returning: match recovery {
+                decryption_key: match recovery {
                     Recovery::Verified | Recovery::Denied(_) => Some(key.clone()),
                     Recovery::OneWay(_) => None,
                 },
@@ -45,11 +45,11 @@ pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) ->
     })
 }
 
-/// Finds a key provider's key of existing data.
-pub(crate) type Find<'a> = &'a dyn Fn(&Address) -> Result<DecryptionKey>;
+/// Looks up a key provider's key for existing data.
+pub(crate) type KeyLookup<'a> = &'a dyn Fn(&Address) -> Result<DecryptionKey>;
 
-/// The key of existing data, and what people see it called.
-pub(super) fn stored(source: &KeySource, find: Find<'_>) -> Result<(Secret, String)> {
+/// Returns the key for existing data, and a description of it for error messages.
+pub(super) fn stored(source: &KeySource, find: KeyLookup<'_>) -> Result<(Secret, String)> {
     match source {
         KeySource::Literal(pair) => {
             let key = pair.decryption_key.clone();

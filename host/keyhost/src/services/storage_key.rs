@@ -1,5 +1,5 @@
-//! The storage's key: random, made once, and encrypted by the storage's method as a state
-//! would be.
+//! The store's key. It is random, generated once, and encrypted like a state with the `storage`
+//! block's method.
 
 use std::sync::Arc;
 
@@ -14,14 +14,15 @@ use crate::error::{Blame, Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::state::{STORAGE_KEY, StateEncryption};
 
-/// Where the storage has its own key, and nothing else in the clear.
-const PLACE: (&str, &str) = ("storage", "key");
+/// The bucket and name of the encrypted key, which is stored without [`SealedStorage`].
+const LOCATION: (&str, &str) = ("storage", "key");
 
-/// Where the key stays as the last method encrypted it, as long as there is a fallback.
-const BEFORE: &str = "key before";
+/// The name of the key's copy under the previous method, which is kept while a fallback is
+/// configured.
+const PREVIOUS: &str = "key before";
 
-/// What follows the key, in hexadecimal.
-const END: &str = "\"}";
+/// The end of the plaintext, which is [`STORAGE_KEY`], the key in hexadecimal, and this suffix.
+const SUFFIX: &str = "\"}";
 
 /// Opens the store with the key that its own configuration file names, whatever `TF_ENCRYPTION`
 /// says. A store that was created with the merged settings still opens with them.
@@ -34,7 +35,7 @@ pub(super) fn open(
     };
     open_with(&providers.for_config(own), storage).or_else(|error| {
         // The file may leave a value to `TF_ENCRYPTION`.
-        match error.blame() == Blame::Configuration || storage.exists(PLACE.0, PLACE.1)? {
+        match error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
             true => open_with(providers, storage).map_err(|_| error),
             false => Err(error),
         }
@@ -50,35 +51,35 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
     }
     let has_fallback = target.methods.len() > 1;
     let encryption = StateEncryption::new(target, providers);
-    let (bucket, name) = PLACE;
+    let (bucket, name) = LOCATION;
     let mut sealed = storage.get(bucket, name)?;
     if sealed.is_none() {
         let key = Secret::new(random::bytes(KEY_LENGTH).map_err(failed)?);
         let new = seal(&encryption, &key)?;
-        // Not every method may give it back.
+        // Check that the key round-trips before storing it.
         unseal(&encryption, new.clone())?;
         if storage.set_if_absent(bucket, name, &new)? {
             return Ok(SealedStorage::new(Arc::clone(storage), key));
         }
-        // Another process was first, and its key counts.
+        // Another process won the race, so use its key.
         sealed = storage.get(bucket, name)?;
     }
     let sealed = sealed.ok_or(Error::DamagedStorage)?;
     let (key, by_fallback) = match unseal(&encryption, sealed.clone()) {
         Ok((key, true)) => {
-            storage.set(bucket, BEFORE, &sealed)?;
+            storage.set(bucket, PREVIOUS, &sealed)?;
             (key, true)
         }
         Ok(opened) => {
             // Deleting a missing entry is still a write, which a read-only user may not do.
-            if !has_fallback && storage.exists(bucket, BEFORE)? {
-                storage.delete(bucket, BEFORE)?;
+            if !has_fallback && storage.exists(bucket, PREVIOUS)? {
+                storage.delete(bucket, PREVIOUS)?;
             }
             opened
         }
         // The passphrase that encrypted it last may have been mistyped.
-        Err(error) => match storage.get(bucket, BEFORE)? {
-            Some(before) => unseal(&encryption, before).map_err(|_| error)?,
+        Err(error) => match storage.get(bucket, PREVIOUS)? {
+            Some(previous) => unseal(&encryption, previous).map_err(|_| error)?,
             None => return Err(error),
         },
     };
@@ -90,23 +91,23 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
 
 /// Fails if `bucket` has entries but the key is gone. A new key would make them look corrupt.
 pub(super) fn require_for(storage: &dyn Storage, bucket: &str) -> Result<()> {
-    let has_key = || storage.exists(PLACE.0, PLACE.1);
-    // The second look covers another process that has just stored the first entry.
+    let has_key = || storage.exists(LOCATION.0, LOCATION.1);
+    // The second check covers another process that has just stored the first entry.
     if has_key()? || storage.keys(bucket)?.is_empty() || has_key()? {
         return Ok(());
     }
     Err(StorageError::MissingKey.into())
 }
 
-/// The key, and whether a fallback opened it.
+/// Returns the key, and whether a fallback decrypted it.
 fn unseal(encryption: &StateEncryption<'_>, sealed: Vec<u8>) -> Result<(Secret, bool)> {
     let contents = Contents::of(Zeroizing::new(sealed)).map_err(|_| Error::DamagedStorage)?;
     let opened = encryption.open(contents, Kind::State);
     let opened = opened.map_err(|cause| Error::StorageKey(Box::new(cause)))?;
-    let written = opened.plaintext.expose();
-    let written = written.strip_prefix(STORAGE_KEY.as_bytes());
-    let written = written.and_then(|written| written.strip_suffix(END.as_bytes()));
-    let key = hex::decode(written.ok_or(Error::DamagedStorage)?);
+    let encoded = opened.plaintext.expose();
+    let encoded = encoded.strip_prefix(STORAGE_KEY.as_bytes());
+    let encoded = encoded.and_then(|encoded| encoded.strip_suffix(SUFFIX.as_bytes()));
+    let key = hex::decode(encoded.ok_or(Error::DamagedStorage)?);
     let key = key.map_err(|_| Error::DamagedStorage)?;
     let key = Secret::new(key);
     if key.len() != KEY_LENGTH {
@@ -117,7 +118,7 @@ fn unseal(encryption: &StateEncryption<'_>, sealed: Vec<u8>) -> Result<(Secret, 
 
 fn seal(encryption: &StateEncryption<'_>, key: &Secret) -> Result<Vec<u8>> {
     let key = Zeroizing::new(hex::encode(key.expose()));
-    let plaintext = Secret::from([STORAGE_KEY, &key, END].concat());
+    let plaintext = Secret::from([STORAGE_KEY, &key, SUFFIX].concat());
     let sealed = encryption.seal(plaintext, Kind::State)?;
     let mut bytes = Vec::new();
     sealed.write(&mut bytes).map_err(failed)?;
@@ -125,7 +126,7 @@ fn seal(encryption: &StateEncryption<'_>, key: &Secret) -> Result<Vec<u8>> {
 }
 
 fn failed(reason: impl ToString) -> StorageError {
-    StorageError::Failed(PLACE.0.to_owned(), reason.to_string())
+    StorageError::Failed(LOCATION.0.to_owned(), reason.to_string())
 }
 
 #[cfg(test)]
@@ -142,7 +143,7 @@ mod tests {
 
     use super::*;
 
-    /// A new key in its place would lose all that the old one encrypted.
+    /// A replacement key would lose everything that the old one encrypted.
     #[test]
     fn a_damaged_key_is_never_replaced() {
         let key: Vec<u8> = (0..32).collect();
@@ -156,21 +157,21 @@ encryption {{\n  method \"aes_gcm\" \"a\" {{
         let config = config.expect("configuration");
         let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
         let storage: Arc<dyn Storage> = Arc::new(MemoryStorage::default());
-        let (bucket, name) = PLACE;
+        let (bucket, name) = LOCATION;
         open(&providers, &storage).expect("a new key");
-        open(&providers, &storage).expect("the same");
-        let whole = storage.get(bucket, name).expect("it reads").expect("a key");
-        let text = String::from_utf8(whole.clone()).expect("JSON");
+        open(&providers, &storage).expect("the existing key");
+        let intact = storage.get(bucket, name).expect("read").expect("a key");
+        let text = String::from_utf8(intact.clone()).expect("JSON");
         for damaged in [
             Vec::new(),
             b"{}".to_vec(),
-            whole[..whole.len() / 2].to_vec(),
+            intact[..intact.len() / 2].to_vec(),
             text.replace("encrypted_data\":\"", "encrypted_data\":\"AAAA")
                 .into_bytes(),
         ] {
-            storage.set(bucket, name, &damaged).expect("it writes");
+            storage.set(bucket, name, &damaged).expect("write");
             assert!(open(&providers, &storage).is_err());
-            assert_eq!(storage.get(bucket, name).expect("it reads"), Some(damaged));
+            assert_eq!(storage.get(bucket, name).expect("read"), Some(damaged));
         }
     }
 }

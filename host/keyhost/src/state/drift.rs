@@ -72,12 +72,12 @@ impl Drift {
                 ..Readers::of(&new)
             },
         };
-        let changed = parameters(&new).into_iter().filter_map(|(name, wanted)| {
+        let changed = parameters(&new).into_iter().filter_map(|(name, expected)| {
             let (_, found) = old
                 .iter()
-                .find(|(other, found)| *other == name && *found != wanted)?;
+                .find(|(other, found)| *other == name && *found != expected)?;
             Some(fit(&format!(
-                "{name} is {found}, but {wanted} is configured"
+                "{name} is {found}, but {expected} is configured"
             )))
         });
         Ok(Self {

@@ -1,5 +1,7 @@
-//! What an envelope says in the clear. All of it is hostile, none of it authenticated: texts
-//! are cut where they are long, and still have to be made fit to be shown.
+//! Reads the unencrypted parts of an envelope.
+//!
+//! All of this data is untrusted and unauthenticated. Long strings are truncated, but the caller
+//! must still sanitize them before display.
 
 use keyhost_policy::limits::Limits;
 use keyhost_secrets::shown_text::cut;
@@ -11,34 +13,34 @@ use crate::external_key_provider::names::{COMMON_KEY, is_method_key};
 use crate::key_provider::metadata;
 use crate::readers::{self, Readers};
 
-/// The most metadata entries that are shown.
+/// The maximum number of metadata entries shown.
 const MAXIMUM_ENTRIES: usize = 100;
 
-/// The most values of one entry that are shown, those within others included.
+/// The maximum number of values shown per entry, including nested ones.
 const MAXIMUM_VALUES: usize = 100;
 
-/// The most metadata that is copied for unwrapping, in bytes.
+/// The maximum size of metadata that is copied for unwrapping, in bytes.
 const MAXIMUM_UNWRAPPED: u64 = 4 << 20;
 
-/// What can be told of a file without any key.
+/// The information about a file that is available without a key.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Inspection {
-    /// What it is, or what is inside.
+    /// Whether the file holds a state or a plan.
     pub kind: Kind,
     /// Serial and lineage. Plans have none.
     pub identity: Option<Identity>,
-    /// What only an encrypted file has.
+    /// The envelope's details, if the file is encrypted.
     pub envelope: Option<EnvelopeFacts>,
 }
 
-/// What an envelope says.
+/// The unencrypted details of an envelope.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvelopeFacts {
     /// The length of nonce, ciphertext and tag, in bytes.
     pub encrypted_data: usize,
-    /// The providers' metadata, in the order of their keys; what repeats others for runs is left out.
+    /// The providers' metadata, sorted by key. The copies kept for the agent are omitted.
     pub metadata: Vec<Entry>,
-    /// How many entries there are besides these.
+    /// The number of entries omitted because of the limit.
     pub more: usize,
 }
 
@@ -47,23 +49,23 @@ pub struct EnvelopeFacts {
 pub struct Entry {
     /// The provider's address or alias.
     pub key: String,
-    /// The length of the stored text, in bytes.
+    /// The length of the stored metadata, in bytes.
     pub length: usize,
     /// The parameters, or why they cannot be read.
     pub parameters: Result<Parameters, String>,
 }
 
-/// What one provider stored.
+/// The parameters that one provider stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parameters {
     /// The first values. For a key wrapped with age, `recipients` is complete.
     pub values: Map<String, Value>,
-    /// How many values were left out, those within them not counted.
+    /// The number of omitted values, not counting those nested in them.
     pub more: usize,
 }
 
 impl Inspection {
-    /// Reads what a file says.
+    /// Inspects a file's contents.
     pub fn of(contents: &Contents) -> Result<Self, EnvelopeError> {
         Self::read(contents, false)
     }
@@ -83,7 +85,7 @@ impl Inspection {
             },
             Contents::Plain(Kind::State, plaintext) => Self {
                 kind: Kind::State,
-                identity: Some(shown(&Identity::of_state(plaintext.expose())?)),
+                identity: Some(truncated(&Identity::of_state(plaintext.expose())?)),
                 envelope: None,
             },
             Contents::Encrypted(envelope) => Self::of_envelope(envelope, unwraps_recipients),
@@ -91,14 +93,14 @@ impl Inspection {
     }
 
     fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
-        // That of runs repeats the others, or has them inside.
+        // The agent's entries wrap the providers' metadata, and usually duplicate other entries.
         let lengths = envelope.metadata.values().map(|text| text.len() as u64);
         let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;
         let unwrapped = is_small.then(|| unwrap(envelope.metadata.clone()));
         let is_altered = unwrapped
             .as_ref()
             .is_some_and(|(_, found)| found.is_altered);
-        // What somebody else put under such a name is no copy.
+        // An entry that another program wrote under one of the agent's names is not a copy.
         let is_foreign =
             |key: &str| (unwrapped.as_ref()).is_some_and(|(all, _)| all.contains_key(key));
         let has_recipients = unwraps_recipients
@@ -131,7 +133,7 @@ impl Inspection {
         });
         Self {
             kind: envelope.kind(),
-            identity: envelope.identity.as_ref().map(shown),
+            identity: envelope.identity.as_ref().map(truncated),
             envelope: Some(EnvelopeFacts {
                 encrypted_data: envelope.encrypted_data.len(),
                 metadata: entries.collect(),
@@ -141,7 +143,7 @@ impl Inspection {
     }
 }
 
-fn shown(identity: &Identity) -> Identity {
+fn truncated(identity: &Identity) -> Identity {
     Identity {
         serial: identity.serial,
         lineage: cut(&identity.lineage),
@@ -156,52 +158,52 @@ fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
     let Ok(Value::Object(mut fields)) = serde_json::from_str(text) else {
         return Err("not a JSON object".to_owned());
     };
-    let mut room = Room {
-        left: MAXIMUM_VALUES,
+    let mut budget = Budget {
+        remaining: MAXIMUM_VALUES,
         more: 0,
     };
     if recipients.is_some() {
         fields.remove("recipients");
     }
-    let mut values = room.fields(fields);
+    let mut values = budget.fields(fields);
     if let Some(recipients) = recipients {
         values.insert("recipients".to_owned(), serde_json::json!(recipients));
     }
     Ok(Parameters {
         values,
-        more: room.more,
+        more: budget.more,
     })
 }
 
-/// How many values are still shown, and how many are not.
-struct Room {
-    left: usize,
+/// Counts how many more values may be shown, and how many were omitted.
+struct Budget {
+    remaining: usize,
     more: usize,
 }
 
-impl Room {
+impl Budget {
     fn fields(&mut self, fields: Map<String, Value>) -> Map<String, Value> {
         let fields = fields.into_iter();
-        let shown = fields.filter_map(|(name, value)| Some((cut(&name), self.value(value)?)));
-        shown.collect()
+        let truncated = fields.filter_map(|(name, value)| Some((cut(&name), self.value(value)?)));
+        truncated.collect()
     }
 
-    /// The check bounded the depth.
+    /// The recursion is bounded, because the metadata's depth has been checked.
     fn value(&mut self, value: Value) -> Option<Value> {
-        if self.left == 0 {
+        if self.remaining == 0 {
             self.more += 1;
             return None;
         }
-        self.left -= 1;
+        self.remaining -= 1;
         Some(match value {
             Value::String(text) => Value::String(cut(&text)),
             Value::Array(elements) => {
                 let elements = elements.into_iter();
-                let shown = elements.filter_map(|value| self.value(value));
-                let mut shown: Vec<_> = shown.collect();
-                // Collecting can keep the room of all elements.
-                shown.shrink_to_fit();
-                Value::Array(shown)
+                let truncated = elements.filter_map(|value| self.value(value));
+                let mut truncated: Vec<_> = truncated.collect();
+                // `collect` can reuse the original allocation, sized for all elements.
+                truncated.shrink_to_fit();
+                Value::Array(truncated)
             }
             Value::Object(fields) => Value::Object(self.fields(fields)),
             other => other,
@@ -226,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_cut_and_not_changed() {
+    fn strings_are_truncated_but_not_sanitized() {
         let metadata = json!({
             "salt": "AA==",
             "\u{1b}[2J": ["\u{202e}evil", {"deep\r": "\u{0}"}],
@@ -256,9 +258,9 @@ mod tests {
         );
     }
 
-    /// Every entry as large as can be read, and as many as an envelope may have.
+    /// Uses as many entries as an envelope may have, each as large as can be read.
     #[test]
-    fn much_metadata_is_counted_and_not_shown() {
+    fn excess_metadata_is_counted_but_omitted() {
         let flat: Vec<_> = (0..1_000).map(|number| format!("\"{number}\":0")).collect();
         let nested = format!("{{\"a\":[{}{{}}]}}", "0,".repeat(5_000));
         let values = [format!("{{{}}}", flat.join(",")), nested];
@@ -289,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_said_and_not_shown() {
+    fn unreadable_metadata_is_reported_as_an_error() {
         let huge = format!("{{\"a\":\"{}\"}}", "x".repeat(70_000));
         for (text, reason) in [
             ("[]", "the metadata k is not a JSON object"),

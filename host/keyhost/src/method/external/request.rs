@@ -1,5 +1,5 @@
-//! What a program is told, made piece by piece: a state can be large, and is
-//! not to lie in memory once more.
+//! The request to an external method. It is encoded in chunks, to avoid another copy of a large
+//! state in memory.
 
 use std::io::{self, BufRead, Read};
 
@@ -8,14 +8,14 @@ use base64::engine::general_purpose::STANDARD;
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
-/// How much of the payload is encoded at once, in bytes: a multiple of three,
-/// so that no piece is padded but the last.
-const PIECE: usize = 48 << 10;
+/// The number of payload bytes encoded at once. It is a multiple of three, so that only the last
+/// chunk is padded.
+const CHUNK_SIZE: usize = 48 << 10;
 
-/// `{"key":"…","payload":"…"}`, in base64; without a key where there is none.
+/// Streams `{"key":"…","payload":"…"}` with base64 values. `key` is omitted if there is none.
 pub(super) struct Request<'a> {
     rest: &'a [u8],
-    piece: Zeroizing<Vec<u8>>,
+    chunk: Zeroizing<Vec<u8>>,
     sent: usize,
     ended: bool,
 }
@@ -27,7 +27,7 @@ impl<'a> Request<'a> {
             None => start.extend_from_slice(b"{\"payload\":\""),
             Some(key) => {
                 let key = Zeroizing::new(STANDARD.encode(key.expose()));
-                // Grown once, so that no copy of the key stays behind.
+                // Allocate once, so that no copy of the key is left behind.
                 start.reserve_exact(key.len() + 32);
                 start.extend_from_slice(b"{\"key\":\"");
                 start.extend_from_slice(key.as_bytes());
@@ -36,7 +36,7 @@ impl<'a> Request<'a> {
         }
         Self {
             rest: payload,
-            piece: start,
+            chunk: start,
             sent: 0,
             ended: false,
         }
@@ -44,20 +44,20 @@ impl<'a> Request<'a> {
 }
 
 impl BufRead for Request<'_> {
-    /// Empty at the end.
+    /// Returns an empty slice at the end of the request.
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.sent == self.piece.len() && !self.ended {
-            let (piece, rest) = self.rest.split_at(PIECE.min(self.rest.len()));
+        if self.sent == self.chunk.len() && !self.ended {
+            let (chunk, rest) = self.rest.split_at(CHUNK_SIZE.min(self.rest.len()));
             self.rest = rest;
             self.sent = 0;
-            self.piece = Zeroizing::new(if piece.is_empty() {
+            self.chunk = Zeroizing::new(if chunk.is_empty() {
                 self.ended = true;
                 b"\"}\n".to_vec()
             } else {
-                STANDARD.encode(piece).into_bytes()
+                STANDARD.encode(chunk).into_bytes()
             });
         }
-        Ok(&self.piece[self.sent..])
+        Ok(&self.chunk[self.sent..])
     }
 
     fn consume(&mut self, length: usize) {
@@ -77,37 +77,37 @@ impl Read for Request<'_> {
 mod tests {
     use std::io::Read;
 
-    use super::{PIECE, Request};
+    use super::{CHUNK_SIZE, Request};
     use keyhost_secrets::secret::Secret;
 
-    fn all(mut request: Request<'_>, step: usize) -> String {
+    fn read_all(mut request: Request<'_>, step: usize) -> String {
         let mut text = String::new();
-        let mut piece = vec![0; step];
-        while let length @ 1.. = request.read(&mut piece).expect("a piece") {
-            text += std::str::from_utf8(&piece[..length]).expect("UTF-8");
+        let mut chunk = vec![0; step];
+        while let length @ 1.. = request.read(&mut chunk).expect("a chunk") {
+            text += std::str::from_utf8(&chunk[..length]).expect("UTF-8");
         }
         text
     }
 
     #[test]
-    fn is_what_opentofu_sends() {
+    fn matches_the_request_that_opentofu_sends() {
         let key = Secret::from(&b"key"[..]);
         assert_eq!(
-            all(Request::new(Some(&key), b"payload"), 5),
+            read_all(Request::new(Some(&key), b"payload"), 5),
             "{\"key\":\"a2V5\",\"payload\":\"cGF5bG9hZA==\"}\n"
         );
         assert_eq!(
-            all(Request::new(None, b"payload"), 1_000),
+            read_all(Request::new(None, b"payload"), 1_000),
             "{\"payload\":\"cGF5bG9hZA==\"}\n"
         );
     }
 
     #[test]
-    fn pieces_join_without_padding() {
-        let payload = vec![255; PIECE * 2 + 1];
-        let text = all(Request::new(None, &payload), 10_000);
+    fn only_the_last_chunk_is_padded() {
+        let payload = vec![255; CHUNK_SIZE * 2 + 1];
+        let text = read_all(Request::new(None, &payload), 10_000);
         let encoded = text.len() - "{\"payload\":\"\"}\n".len();
-        assert_eq!(encoded, (PIECE * 2 + 1).div_ceil(3) * 4);
+        assert_eq!(encoded, (CHUNK_SIZE * 2 + 1).div_ceil(3) * 4);
         assert_eq!(text.find('='), Some(text.len() - 5));
     }
 }

@@ -1,7 +1,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
-use super::{Secret, TIMEOUT, run, run_within};
+use super::{Secret, TIMEOUT, run, run_with_timeout};
 
 const HEADER: &str = r#"echo '{"magic":"OpenTofu-External-Encryption-Method","version":1}'"#;
 
@@ -13,29 +13,29 @@ fn key() -> Secret {
     Secret::from(&b"0123456789abcdef"[..])
 }
 
-fn ask(script: &str) -> Result<String, String> {
-    let answer = run(&shell(script), Some(&key()), b"payload")?;
-    Ok(String::from_utf8(answer.expose().to_vec()).expect("UTF-8"))
+fn call(script: &str) -> Result<String, String> {
+    let response = run(&shell(script), Some(&key()), b"payload")?;
+    Ok(String::from_utf8(response.expose().to_vec()).expect("UTF-8"))
 }
 
 fn error(script: &str) -> String {
-    ask(script).expect_err(script)
+    call(script).expect_err(script)
 }
 
 #[test]
-fn a_program_gets_key_and_payload_and_answers() {
+fn a_program_receives_the_key_and_payload_and_responds() {
     let directory = tempfile::tempdir().expect("directory");
     let file = directory.path().join("request");
     let script = format!(
         "{HEADER}; cat >{}; echo '{{\"payload\":\"YW5zd2Vy\"}}'",
         file.display()
     );
-    assert_eq!(ask(&script).expect("answer"), "answer");
+    assert_eq!(call(&script).expect("response"), "answer");
     assert_eq!(
         fs::read_to_string(&file).expect("request"),
         "{\"key\":\"MDEyMzQ1Njc4OWFiY2RlZg==\",\"payload\":\"cGF5bG9hZA==\"}\n"
     );
-    run(&shell(&script), None, b"payload").expect("answer");
+    run(&shell(&script), None, b"payload").expect("response");
     assert_eq!(
         fs::read_to_string(&file).expect("request"),
         "{\"payload\":\"cGF5bG9hZA==\"}\n"
@@ -43,33 +43,33 @@ fn a_program_gets_key_and_payload_and_answers() {
 }
 
 #[test]
-fn base64_may_have_line_breaks_and_headers_more_fields() {
+fn accepts_wrapped_base64_and_extra_header_fields() {
     let script = r#"echo '{"version":1,"magic":"OpenTofu-External-Encryption-Method","more":[]}'
         printf '%s' '{"payload":"YW5z\nd2Vy\n"}'"#;
-    assert_eq!(ask(script).expect("answer"), "answer");
+    assert_eq!(call(script).expect("response"), "answer");
 }
 
 #[test]
-fn a_program_need_not_read_what_it_is_given() {
+fn a_program_need_not_read_its_input() {
     let script = format!("exec <&-; {HEADER}; echo '{{\"payload\":\"YQ==\"}}'");
     let large = vec![7; 1 << 20];
-    let answer = run(&shell(&script), None, &large).expect("answer");
-    assert_eq!(answer.expose(), b"a");
+    let response = run(&shell(&script), None, &large).expect("response");
+    assert_eq!(response.expose(), b"a");
 }
 
 #[test]
-fn large_payloads_go_both_ways_at_once() {
-    // It answers while it is still asked: both pipes are full.
+fn large_payloads_stream_in_both_directions() {
+    // The program responds while the request is still being written, so both pipes fill up.
     let script = format!("{HEADER}; sed 's/.*\"payload\"/{{\"payload\"/'");
     let large: Vec<u8> = (0..3_000_001_u32)
         .map(|number| number.to_le_bytes()[0])
         .collect();
-    let answer = run(&shell(&script), Some(&key()), &large).expect("answer");
-    assert!(answer.expose() == large);
+    let response = run(&shell(&script), Some(&key()), &large).expect("response");
+    assert!(response.expose() == large);
 }
 
 #[test]
-fn what_does_not_speak_the_protocol_is_refused() {
+fn protocol_violations_are_rejected() {
     let good = r#"{"payload":"YQ=="}"#;
     for (script, part) in [
         ("true".to_owned(), "missing header line"),
@@ -111,7 +111,7 @@ fn what_does_not_speak_the_protocol_is_refused() {
 }
 
 #[test]
-fn a_failure_shows_nothing_of_what_the_program_said() {
+fn an_error_does_not_quote_the_program_output() {
     let message = error("tee /dev/stderr >/dev/null; echo no such key >&2; exit 7");
     assert_eq!(
         message,
@@ -122,7 +122,7 @@ fn a_failure_shows_nothing_of_what_the_program_said() {
 }
 
 #[test]
-fn a_program_that_is_missing_is_named() {
+fn a_missing_program_is_named_without_its_arguments() {
     let command = vec!["/nowhere/program".to_owned(), "--token=x".to_owned()];
     let message = run(&command, None, b"x").expect_err("missing");
     assert!(
@@ -135,37 +135,37 @@ fn a_program_that_is_missing_is_named() {
 
 #[test]
 fn endless_output_is_stopped() {
-    let begun = Instant::now();
+    let started = Instant::now();
     let message = error(&format!("{HEADER}; exec yes"));
     assert!(
         message.contains("the response of the program sh exceeds"),
         "{message}"
     );
-    assert!(begun.elapsed() < TIMEOUT / 2);
+    assert!(started.elapsed() < TIMEOUT / 2);
 }
 
 #[test]
-fn a_child_that_is_left_behind_holds_nothing_back() {
-    let begun = Instant::now();
+fn a_background_child_does_not_delay_the_response() {
+    let started = Instant::now();
     let script = format!("sleep 20 & {HEADER}; echo '{{\"payload\":\"YQ==\"}}'");
-    assert_eq!(ask(&script).expect("answer"), "a");
-    assert!(begun.elapsed() < Duration::from_secs(15));
+    assert_eq!(call(&script).expect("response"), "a");
+    assert!(started.elapsed() < Duration::from_secs(15));
 }
 
 #[test]
-fn a_child_that_chatters_holds_nothing_back() {
-    let begun = Instant::now();
+fn a_child_that_floods_stderr_does_not_delay_the_response() {
+    let started = Instant::now();
     for pipes in ["", ">/dev/null"] {
         let script = format!(
             "{{ timeout 20 yes >&2; }} {pipes} & {HEADER}; echo '{{\"payload\":\"YQ==\"}}'"
         );
-        assert_eq!(ask(&script).expect("answer"), "a");
+        assert_eq!(call(&script).expect("response"), "a");
     }
-    assert!(begun.elapsed() < Duration::from_secs(15));
+    assert!(started.elapsed() < Duration::from_secs(15));
 }
 
 #[test]
-fn a_program_that_hangs_is_stopped_and_waited_for() {
+fn a_hanging_program_is_killed_and_reaped() {
     let directory = tempfile::tempdir().expect("directory");
     for (number, hang) in [
         "exec sleep 100",
@@ -177,8 +177,8 @@ fn a_program_that_hangs_is_stopped_and_waited_for() {
     {
         let file = directory.path().join(number.to_string());
         let script = format!("echo $$ >{}; echo waiting >&2; {hang}", file.display());
-        let limit = Duration::from_millis(300);
-        let result = run_within(limit, &shell(&script), None, b"x");
+        let timeout = Duration::from_millis(300);
+        let result = run_with_timeout(timeout, &shell(&script), None, b"x");
         let stopped =
             "the program sh timed out after 0 seconds\nhelp: check whether it is waiting for input";
         assert_eq!(result.expect_err(hang), stopped, "{hang}");
@@ -197,11 +197,11 @@ fn a_program_that_hangs_is_stopped_and_waited_for() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
-fn keys_and_payloads_are_no_arguments() {
+fn keys_and_payloads_are_not_passed_as_arguments() {
     let file = tempfile::NamedTempFile::new().expect("file");
-    let place = file.path().display();
+    let path = file.path().display();
     error(&format!(
-        "cat >/dev/null; cat </proc/$$/cmdline >{place}; exit 1"
+        "cat >/dev/null; cat </proc/$$/cmdline >{path}; exit 1"
     ));
     let arguments = fs::read_to_string(file.path()).expect("arguments");
     assert!(arguments.contains("cmdline"), "{arguments}");

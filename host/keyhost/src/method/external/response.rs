@@ -1,4 +1,4 @@
-//! What a program answers: a header line, and after it a payload.
+//! The response of an external method: a header line followed by a payload.
 
 use std::borrow::Cow;
 
@@ -19,7 +19,7 @@ pub(super) const PROTOCOL: Protocol<Secret> = Protocol {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Body<'a> {
-    /// As in Go, one that is missing is empty.
+    /// As in Go, a missing payload is empty.
     #[serde(default, borrow)]
     payload: Option<Cow<'a, str>>,
 }
@@ -30,7 +30,7 @@ fn parse_body(body: &[u8]) -> Result<Secret, &'static str> {
     let payload = body.and_then(|body| body.payload);
     let payload = match payload.unwrap_or_default() {
         Cow::Borrowed(text) => STANDARD.decode(text),
-        // Escapes in it are line breaks, which base64 often has.
+        // The string had JSON escapes, typically the line breaks of wrapped base64.
         Cow::Owned(text) => {
             let mut text = Zeroizing::new(text);
             text.retain(|character| !matches!(character, '\r' | '\n'));

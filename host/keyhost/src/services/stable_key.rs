@@ -1,6 +1,6 @@
-//! A key that stays the same. A key provider makes a new key at every call, and its
-//! metadata brings an earlier one back: the host keeps the first metadata, and the key's
-//! digest, by which another passphrase is noticed.
+//! Stable keys. A key provider generates a new key on every call, but can recover an earlier one
+//! from its metadata. The host therefore stores the first key's metadata, along with the key's
+//! digest to detect a changed passphrase.
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::secret::Secret;
@@ -12,13 +12,13 @@ use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::StoredMetadata;
 
-/// Where the storage has them, by address.
+/// The bucket of key records, indexed by key provider address.
 pub(super) const BUCKET: &str = "keys";
 
 #[derive(Serialize, Deserialize)]
-struct Kept {
+struct KeyRecord {
     metadata: StoredMetadata,
-    /// SHA-256. The storage is encrypted.
+    /// The key's SHA-256 digest. It is safe to record, because the store is encrypted.
     digest: String,
 }
 
@@ -28,11 +28,11 @@ pub(super) fn get(
     address: &Address,
 ) -> Result<Secret> {
     let (bucket, name) = (storage.bucket(BUCKET), address.to_string());
-    let mut kept = bucket.get(&name)?;
-    if kept.is_none() {
+    let mut record = bucket.get(&name)?;
+    if record.is_none() {
         let output = providers.confirmed(address, |address| providers.new_key(address))?;
         let key = output.keys.encryption_key;
-        let new = Kept {
+        let new = KeyRecord {
             metadata: output.metadata,
             digest: Digest::of(key.expose()).to_string(),
         };
@@ -40,13 +40,14 @@ pub(super) fn get(
         if bucket.set_if_absent(&name, &new)? {
             return Ok(key);
         }
-        // Another process was first, and its key counts.
-        kept = bucket.get(&name)?;
+        // Another process won the race, so use its key.
+        record = bucket.get(&name)?;
     }
-    let kept = kept.ok_or(Error::DamagedStorage)?;
-    let kept: Kept = serde_json::from_slice(kept.expose()).map_err(|_| Error::DamagedStorage)?;
-    let key = providers.decryption_key(address, &kept.metadata)?.key;
-    if Digest::of(key.expose()).to_string() != kept.digest {
+    let record = record.ok_or(Error::DamagedStorage)?;
+    let record: KeyRecord =
+        serde_json::from_slice(record.expose()).map_err(|_| Error::DamagedStorage)?;
+    let key = providers.decryption_key(address, &record.metadata)?.key;
+    if Digest::of(key.expose()).to_string() != record.digest {
         return Err(Error::ChangedKey {
             address: address.clone(),
         });
