@@ -1,5 +1,5 @@
-//! Cryptography that guests ask the host for. Everything here is native, and
-//! bounded by the caller's limits before it starts.
+//! The cryptography that the host performs for guests. It all runs natively, so callers must apply
+//! their limits before starting an operation.
 
 pub mod aead;
 pub mod encoding;
@@ -18,7 +18,7 @@ pub enum HashFunction {
 }
 
 impl HashFunction {
-    /// What people call it.
+    /// The display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Sha256 => "SHA256",
@@ -34,7 +34,7 @@ impl HashFunction {
         }
     }
 
-    /// The length of a block that is hashed at once, in bytes.
+    /// The length of an input block in bytes.
     pub(crate) const fn block_length(self) -> usize {
         match self {
             Self::Sha256 => 64,
@@ -43,14 +43,14 @@ impl HashFunction {
     }
 }
 
-/// Why an operation could not be done.
+/// A failed cryptographic operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CryptoError {
-    /// A parameter is outside what the operation takes.
+    /// A parameter is invalid or out of range.
     #[error("{0}")]
     InvalidParameter(String),
-    /// A sealed message was changed, or sealed under another key.
+    /// The ciphertext was modified, or encrypted with another key or associated data.
     #[error("authentication failed: wrong key, wrong associated data, or changed data")]
     AuthenticationFailed,
 }

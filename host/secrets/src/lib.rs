@@ -1,5 +1,4 @@
-//! Secrets in memory: wiped, hidden from what is printed, and the cryptography that
-//! works with them.
+//! Secret handling: memory that is wiped, redaction of output, and cryptography on secrets.
 
 pub mod crypto;
 pub mod file;

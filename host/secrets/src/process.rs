@@ -1,4 +1,5 @@
-//! What the whole process does: it keeps secrets off disks, and loses no output.
+//! Process-wide safeguards: keeping secrets out of core dumps and panic messages, and detecting a
+//! closed standard output.
 
 use std::cell::Cell;
 use std::io::{self, Write};
@@ -14,40 +15,39 @@ thread_local! {
     static QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs work whose panics are caught and told otherwise: nothing is printed of
-/// them.
+/// Runs `work` without printing this thread's panics, for callers that catch and report them.
 pub fn quietly<T>(work: impl FnOnce() -> T) -> T {
-    struct Loud(bool);
+    struct RestoreQuiet(bool);
 
-    impl Drop for Loud {
+    impl Drop for RestoreQuiet {
         fn drop(&mut self) {
             QUIET.set(self.0);
         }
     }
 
-    let _loud = Loud(QUIET.replace(true));
+    let _restore = RestoreQuiet(QUIET.replace(true));
     work()
 }
 
-/// No core files, and no other process of the user may read this one's memory.
-/// To be called first. A kernel that refuses is no reason to stop.
+/// Disables core dumps, hides panic messages and, on Linux, stops the user's other processes from
+/// reading this one's memory. Call it first. Kernel refusals are ignored.
 pub fn harden() {
     let none = Rlimit {
         current: Some(0),
         maximum: Some(0),
     };
-    // The text of a panic can hold anything, also a secret.
+    // A panic message could contain a secret, so print only the location.
     panic::set_hook(Box::new(|panic| {
         if !QUIET.get() {
-            let place = panic.location().map(ToString::to_string);
-            let place = place.unwrap_or_default();
+            let location = panic.location().map(ToString::to_string);
+            let location = location.unwrap_or_default();
             let _ = writeln!(
                 io::stderr(),
-                "error: keyhost panicked at {place}. This is a bug: please report it"
+                "error: keyhost panicked at {location}. This is a bug: please report it"
             );
         }
     }));
-    // Nothing is lost where one of the two is not possible: the other holds.
+    // Either call prevents core dumps, so it is acceptable for one to fail.
     let _ = setrlimit(Resource::Core, none);
     #[cfg(target_os = "linux")]
     let _ = set_dumpable_behavior(DumpableBehavior::NotDumpable);
@@ -76,14 +76,14 @@ macro_rules! detect_closed_output {
 #[doc(hidden)]
 #[allow(unsafe_code)]
 pub extern "C" fn record_closed_output() {
-    // SAFETY: the number is not used beyond this call, which a closed one fails.
+    // SAFETY: the descriptor is used only for one `fcntl` call, which fails if it is closed.
     let stdout = unsafe { BorrowedFd::borrow_raw(1) };
     let closed = rustix::io::fcntl_getfd(stdout).is_err();
     CLOSED.store(closed, Ordering::Relaxed);
 }
 
-/// Whether standard output was closed when the program started: what is written to it is
-/// lost. The program has to invoke [`detect_closed_output!`](crate::detect_closed_output).
+/// Whether standard output was closed when the program started, in which case all output is lost.
+/// The program has to invoke [`detect_closed_output!`](crate::detect_closed_output).
 pub fn is_output_closed() -> bool {
     CLOSED.load(Ordering::Relaxed)
 }

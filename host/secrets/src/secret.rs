@@ -8,9 +8,8 @@ use zeroize::Zeroizing;
 
 use crate::memory;
 
-/// Secret bytes, shared by reference. They stay out of swap space as far as the system
-/// lets the user lock memory, and are overwritten with zeros when the last reference is
-/// dropped. `Debug` shows only their number.
+/// Reference-counted secret bytes. They are kept out of swap as far as the system's limit on locked
+/// memory allows, and are zeroed when the last reference is dropped. `Debug` shows only the length.
 #[derive(Clone)]
 pub struct Secret(Arc<Bytes>);
 
@@ -25,18 +24,18 @@ impl Drop for Bytes {
 }
 
 impl Secret {
-    /// Takes over bytes; no other copy is made.
+    /// Takes ownership of `bytes` without copying them.
     pub fn new(bytes: Vec<u8>) -> Self {
         memory::lock(&bytes);
         Self(Arc::new(Bytes(Zeroizing::new(bytes))))
     }
 
-    /// The bytes.
+    /// Borrows the secret bytes.
     pub fn expose(&self) -> &[u8] {
         &self.0.0
     }
 
-    /// The bytes, to be changed: copied only where others share them.
+    /// Returns the bytes as an owned buffer. They are copied only if other references exist.
     pub fn into_bytes(self) -> Zeroizing<Vec<u8>> {
         std::mem::take(&mut Arc::unwrap_or_clone(self.0).0)
     }
@@ -64,7 +63,7 @@ impl From<String> for Secret {
     }
 }
 
-/// Compares in time that depends on the lengths alone.
+/// Compares in constant time: the duration depends only on the lengths.
 impl PartialEq for Secret {
     fn eq(&self, other: &Self) -> bool {
         self.expose().ct_eq(other.expose()).into()
@@ -84,7 +83,7 @@ impl fmt::Debug for Secret {
 pub struct KeyPair {
     /// The key for new data.
     pub encryption_key: Secret,
-    /// The key of existing data; absent where nothing is to be decrypted.
+    /// The key for existing data, or `None` if there is nothing to decrypt.
     pub decryption_key: Option<Secret>,
 }
 
@@ -93,16 +92,16 @@ mod tests {
     use super::Secret;
 
     #[test]
-    fn bytes_are_copied_only_where_they_are_shared() {
+    fn into_bytes_copies_only_a_shared_secret() {
         let secret = Secret::new(b"abc".to_vec());
-        let place = secret.expose().as_ptr();
+        let address = secret.expose().as_ptr();
         let shared = secret.clone();
-        assert_ne!(shared.into_bytes().as_ptr(), place);
-        assert_eq!(secret.into_bytes().as_ptr(), place);
+        assert_ne!(shared.into_bytes().as_ptr(), address);
+        assert_eq!(secret.into_bytes().as_ptr(), address);
     }
 
     #[test]
-    fn debug_shows_no_byte() {
+    fn debug_shows_only_the_length() {
         let secret = Secret::from("hunter2".to_owned());
         assert_eq!(format!("{secret:?}"), "Secret(7 bytes)");
     }

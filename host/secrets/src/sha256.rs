@@ -1,5 +1,5 @@
-//! SHA-256 digests as people write and compare them. The hash functions that components can
-//! ask for are in [`crypto`](crate::crypto).
+//! SHA-256 digests that can be parsed, displayed and compared. The hash functions available to
+//! components are in [`crypto`](crate::crypto).
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 pub struct Digest([u8; 32]);
 
 impl Digest {
-    /// The digest of some bytes.
+    /// Hashes `bytes`.
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }
@@ -28,7 +28,7 @@ impl fmt::Display for Digest {
     }
 }
 
-/// The text is not a digest.
+/// The string is not a valid digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a SHA-256 digest must be 64 hexadecimal digits")]
 pub struct ParseDigestError;

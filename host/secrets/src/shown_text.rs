@@ -1,5 +1,5 @@
-//! Text that a guest wrote and a person will read: bounded, on one line,
-//! without control characters, and without secrets that the host knows.
+//! Sanitizes untrusted text, such as a guest's messages, for display. The result is one line of
+//! bounded length, without control characters or known secrets.
 
 mod key_material;
 
@@ -14,33 +14,34 @@ use zeroize::Zeroizing;
 
 use crate::secret::Secret;
 
-/// The most characters of one message.
+/// The maximum length of a message, in characters.
 const MAXIMUM_CHARACTERS: usize = 1_000;
 
-/// How much of a text is looked at, in bytes.
+/// The maximum input that is searched for secrets, in bytes.
 const MAXIMUM_SEARCHED: usize = 64 << 10;
 
-/// How much of a text can be shown, in bytes. What lies beyond is searched all
-/// the same, so that no secret is cut in two.
+/// The maximum input that can be shown, in bytes. The search continues past it, so that a secret
+/// that spans the cut is still redacted.
 const MAXIMUM_SHOWN: usize = 8 << 10;
 
-/// Shorter secrets are not searched for: they are part of any text.
+/// Shorter secrets are not masked, because they occur in ordinary text by chance.
 const MINIMUM_REDACTED_LENGTH: usize = 4;
 
-/// Of longer spellings the beginning is searched for, and all after it hidden.
-const MAXIMUM_SPELLING: usize = 1 << 10;
+/// Only this many bytes of an encoded secret are matched. After such a match, the rest of the text
+/// is hidden.
+const MAXIMUM_PATTERN_LENGTH: usize = 1 << 10;
 
-/// The secrets that are searched for: those of the configuration come first.
+/// The maximum number of secrets tracked. Those of the configuration are added first.
 const MAXIMUM_SECRETS: usize = 256;
 
-/// The most spaces in a row.
+/// The maximum number of consecutive spaces.
 const MAXIMUM_SPACES: usize = 3;
 
-/// What stands in a secret's place.
+/// The replacement for a secret.
 const MARKER: &str = "[redacted]";
 
-/// A path on one line: file names can hold anything, also what GitHub takes for a command where
-/// a line begins with it. A key or token that was given in place of a path is hidden.
+/// Sanitizes a path. File names can contain anything, including a leading `::`, which GitHub
+/// Actions treats as a command. A key or token that was given in place of a path is hidden.
 pub fn path(path: &Path) -> String {
     if key_material::is_in(path) {
         return "[redacted: looks like a key or token, not a path]".to_owned();
@@ -89,11 +90,11 @@ impl Redactions {
         })
     }
 
-    /// Makes a guest's text fit to be shown.
+    /// Sanitizes untrusted text for display, and redacts the known secrets.
     pub fn fit(&self, text: &str) -> String {
         let text = &text[..text.floor_char_boundary(MAXIMUM_SEARCHED)];
         let beginning = &text[..text.floor_char_boundary(MAXIMUM_SHOWN)];
-        let mut hidden = self.hidden(text).into_iter().peekable();
+        let mut hidden = self.secret_ranges(text).into_iter().peekable();
         let mut redacted = String::new();
         let mut covered = 0;
         for (offset, character) in beginning.char_indices() {
@@ -112,7 +113,8 @@ impl Redactions {
         if self.is_escaped_in(&redacted) {
             return MARKER.to_owned();
         }
-        // Unseen, they would fill a line, and what follows would look like one of our own.
+        // A long run of spaces could wrap the line and make the rest look like keyhost's own
+        // output.
         let mut spaces = 0;
         let mut rest = redacted.chars().filter(|character| {
             spaces = match character.is_whitespace() && !character.is_control() {
@@ -129,14 +131,14 @@ impl Redactions {
         if is_cut && !shown.ends_with('…') {
             shown.push('…');
         }
-        // In a log, GitHub takes this for a command, too.
+        // GitHub Actions treats a log line that starts with `::` as a command.
         if shown.trim_start().starts_with("::") {
             shown.insert(0, '\\');
         }
         shown
     }
 
-    /// Whether a text has a secret with escapes in it, of JSON, an address or a language.
+    /// Whether `text` contains a secret written with JSON, URL, HTML or string literal escapes.
     fn is_escaped_in(&self, text: &str) -> bool {
         if !text.contains(['\\', '%', '&']) {
             return false;
@@ -144,34 +146,34 @@ impl Redactions {
         let plain = unescaped(text.as_bytes());
         let mut secrets = self.secrets.iter();
         secrets.any(|secret| {
-            let start = &secret.expose()[..secret.len().min(MAXIMUM_SPELLING)];
+            let start = &secret.expose()[..secret.len().min(MAXIMUM_PATTERN_LENGTH)];
             memmem::find(&plain, &unescaped(start)).is_some()
         })
     }
 
-    /// The places of secrets in a text, in order.
-    fn hidden(&self, text: &str) -> Vec<(usize, usize)> {
-        let mut places = Vec::new();
-        for spelling in self.secrets.iter().flat_map(spellings) {
-            for start in memmem::find_iter(text.as_bytes(), &*spelling) {
-                let end = match spelling.len() {
-                    ..MAXIMUM_SPELLING => start + spelling.len(),
+    /// The byte ranges of secrets in `text`, sorted.
+    fn secret_ranges(&self, text: &str) -> Vec<(usize, usize)> {
+        let mut ranges = Vec::new();
+        for encoded in self.secrets.iter().flat_map(encodings) {
+            for start in memmem::find_iter(text.as_bytes(), &*encoded) {
+                let end = match encoded.len() {
+                    ..MAXIMUM_PATTERN_LENGTH => start + encoded.len(),
                     _ => text.len(),
                 };
-                places.push((start, end));
+                ranges.push((start, end));
             }
         }
-        places.sort_unstable();
-        places
+        ranges.sort_unstable();
+        ranges
     }
 }
 
-/// Makes a guest's text fit to be shown, where no secret is known.
+/// Sanitizes untrusted text for display, without redacting any secrets.
 pub fn fit(text: &str) -> String {
     Redactions::default().fit(text)
 }
 
-/// The beginning of a text, as long as what is shown of one. It is not made fit.
+/// Truncates text to the maximum length of a message, without sanitizing it.
 pub fn cut(text: &str) -> String {
     match text.char_indices().nth(MAXIMUM_CHARACTERS) {
         Some((end, _)) => format!("{}…", &text[..end]),
@@ -179,24 +181,25 @@ pub fn cut(text: &str) -> String {
     }
 }
 
-/// A secret as itself, in hexadecimal and in base64.
-fn spellings(secret: &Secret) -> [Zeroizing<Vec<u8>>; 4] {
+/// A secret as raw bytes, in lowercase and uppercase hexadecimal, and in base64.
+fn encodings(secret: &Secret) -> [Zeroizing<Vec<u8>>; 4] {
     let bytes = secret.expose();
-    let start = &bytes[..bytes.len().min(MAXIMUM_SPELLING)];
+    let start = &bytes[..bytes.len().min(MAXIMUM_PATTERN_LENGTH)];
     [
         start.to_vec(),
         hex::encode(start).into_bytes(),
         hex::encode_upper(start).into_bytes(),
         STANDARD_NO_PAD.encode(start).into_bytes(),
     ]
-    .map(|spelling| {
-        let mut spelling = Zeroizing::new(spelling);
-        spelling.truncate(MAXIMUM_SPELLING);
-        spelling
+    .map(|encoded| {
+        let mut encoded = Zeroizing::new(encoded);
+        encoded.truncate(MAXIMUM_PATTERN_LENGTH);
+        encoded
     })
 }
 
-/// A text without its escapes, however often it was escaped.
+/// Decodes backslash, URL and numeric HTML escapes. Extra backslashes from repeated escaping are
+/// dropped.
 pub fn unescaped(text: &[u8]) -> Zeroizing<Vec<u8>> {
     let mut plain = Zeroizing::new(Vec::with_capacity(text.len()));
     let mut rest = text;
@@ -212,7 +215,7 @@ pub fn unescaped(text: &[u8]) -> Zeroizing<Vec<u8>> {
             (b'&', [b'#', digits @ ..]) => entity(digits),
             _ => None,
         };
-        // Only some escapes name characters, the others bytes.
+        // `\u` and `&#` escapes denote characters. The others denote bytes.
         let names_character = matches!((first, after), (b'&', _) | (b'\\', [b'u', ..]));
         match found {
             Some((code, length)) => {
@@ -236,7 +239,8 @@ fn hexadecimal(digits: &[u8], length: usize) -> Option<u32> {
     u32::from_str_radix(digits, 16).ok()
 }
 
-/// The number of a character in HTML or XML, after `&#`, and how long all of it is.
+/// Parses a numeric HTML or XML character reference after its `&#`. Returns the code point and the
+/// length from `#` to `;`.
 fn entity(digits: &[u8]) -> Option<(u32, usize)> {
     let end = digits.iter().take(8).position(|byte| *byte == b';')?;
     let text = std::str::from_utf8(&digits[..end]).ok()?;
@@ -247,7 +251,7 @@ fn entity(digits: &[u8]) -> Option<(u32, usize)> {
     Some((code.ok()?, end + 2))
 }
 
-/// A text of several lines, fit to be shown. Secrets and length are not looked at.
+/// Sanitizes text but keeps its line breaks. It neither redacts secrets nor limits the length.
 pub fn lines(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {
@@ -259,14 +263,14 @@ pub fn lines(text: &str) -> String {
     shown
 }
 
-/// Whether GitHub or Azure would take the rest of a line for a command, in a log: `##[…]` and
-/// `##vso[…]`.
+/// Whether appending `character` to `text` would start a logging command of GitHub Actions or Azure
+/// Pipelines: `##[…]` or `##vso[…]`.
 pub fn begins_command(text: &str, character: char) -> bool {
-    let is_of_name = |character: char| character.is_ascii_alphanumeric();
-    character == '[' && text.trim_end_matches(is_of_name).ends_with("##")
+    let is_name_character = |character: char| character.is_ascii_alphanumeric();
+    character == '[' && text.trim_end_matches(is_name_character).ends_with("##")
 }
 
-/// Adds a character, spelled out where it could do harm.
+/// Appends a character, escaping it if it is unsafe to display.
 fn push(text: &mut String, character: char) {
     if begins_command(text, character) {
         text.push('\\');
@@ -297,8 +301,8 @@ pub fn is_invisible(character: char) -> bool {
         )
 }
 
-/// Neither a control character, nor one that changes the direction of text or does not
-/// show, nor what XML cannot have.
+/// Whether a character is safe to display. That excludes control characters, bidirectional
+/// controls, blank and zero-width characters, and code points that XML forbids.
 pub fn is_harmless(character: char) -> bool {
     !character.is_control()
         && u32::from(character) & 0xfffe != 0xfffe
@@ -332,21 +336,21 @@ mod tests {
     }
 
     #[test]
-    fn hides_secrets_in_every_usual_spelling() {
+    fn redacts_secrets_in_every_common_encoding() {
         let redactions = redactions(&["hunter22"]);
-        for spelling in [
+        for encoded in [
             "hunter22",
             "68756e7465723232",
             "68756E7465723232",
             "aHVudGVyMjI=",
         ] {
-            let text = redactions.fit(&format!("it is {spelling}!"));
+            let text = redactions.fit(&format!("it is {encoded}!"));
             assert!(text.starts_with("it is [redacted]"), "{text}");
         }
     }
 
     #[test]
-    fn gives_github_no_command() {
+    fn escapes_ci_logging_commands() {
         for (text, shown) in [
             ("::error::no", "\\::error::no"),
             (" ::error::no", "\\ ::error::no"),
@@ -359,15 +363,15 @@ mod tests {
     }
 
     #[test]
-    fn hides_a_text_with_an_escaped_secret() {
+    fn an_escaped_secret_redacts_the_whole_text() {
         let redactions = redactions(&["str\u{e4}ng\"\t22"]);
-        for spelling in [
+        for encoded in [
             r#"str\u00e4ng\"\t22"#,
             r#"str\\u00e4ng\\\"\\t22"#,
             r#"str\xc3\xa4ng"\x0922"#,
             "str%C3%A4ng%22%0922",
         ] {
-            assert_eq!(redactions.fit(&format!("it is {spelling}!")), "[redacted]");
+            assert_eq!(redactions.fit(&format!("it is {encoded}!")), "[redacted]");
         }
         assert_eq!(redactions.fit(r"100 % of C:\new"), r"100 % of C:\new");
     }
@@ -390,7 +394,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_that_overlap_hide_each_other() {
+    fn overlapping_secrets_are_redacted_together() {
         assert_eq!(
             redactions(&["abcdef", "defghi"]).fit("-abcdefghi-"),
             "-[redacted]-"
@@ -405,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn stays_on_one_line_and_off_the_terminal() {
+    fn escapes_line_breaks_and_control_characters() {
         assert_eq!(
             fit("a\r\n\u{1b}[2J\u{202e}\u{ffff}\u{1fffe}\u{e0041}b"),
             "a\\u{d}\\u{a}\\u{1b}[2J\\u{202e}\\u{ffff}\\u{1fffe}\\u{e0041}b"
@@ -415,13 +419,13 @@ mod tests {
     }
 
     #[test]
-    fn does_not_fill_a_line_unseen() {
+    fn limits_runs_of_blank_characters() {
         let text = format!("a{}\u{3000} b\u{2800}", " ".repeat(200));
         assert_eq!(fit(&text), "a   b\\u{2800}");
     }
 
     #[test]
-    fn is_bounded() {
+    fn output_length_is_bounded() {
         assert_eq!(fit(&"ü".repeat(5_000)).chars().count(), 1_001);
         assert_eq!(fit(&"ü".repeat(50_000_000)).chars().count(), 1_001);
     }

@@ -7,29 +7,29 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{Builder, Scope, available_parallelism, scope};
 
-/// Begins work on a thread of its own. The result waits for it, or does it where no thread
-/// could be started.
+/// Starts `work` on a new thread, and returns a closure that waits for its result. If no thread
+/// could be started, the closure runs `work` itself.
 pub fn begin<'scope, T: Send + 'scope>(
     scope: &'scope Scope<'scope, '_>,
     work: impl FnOnce() -> T + Send + 'scope,
 ) -> impl FnOnce() -> T {
-    let waiting = Arc::new(Mutex::new(Some(work)));
-    let taken = Arc::clone(&waiting);
-    let take = move || {
-        let work = taken.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let pending = Arc::new(Mutex::new(Some(work)));
+    let shared = Arc::clone(&pending);
+    let run_once = move || {
+        let work = shared.lock().unwrap_or_else(PoisonError::into_inner).take();
         work.map(|work| work())
     };
-    let started = Builder::new().spawn_scoped(scope, take.clone());
+    let started = Builder::new().spawn_scoped(scope, run_once.clone());
     move || {
         let done = match started {
             Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
-            Err(_) => take(),
+            Err(_) => run_once(),
         };
         done.expect("the work is done once")
     }
 }
 
-/// Runs both, on two threads.
+/// Runs two closures in parallel.
 pub fn side_by_side<A: Send, B>(
     one: impl FnOnce() -> A + Send,
     other: impl FnOnce() -> B,

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::file;
 
-/// When each was changed last, before it was read, and its length.
+/// Each file's modification time and length from before it was first read.
 static READ: Mutex<BTreeMap<PathBuf, Option<Version>>> = Mutex::new(BTreeMap::new());
 
 type Version = (Option<SystemTime>, u64);
@@ -26,7 +26,7 @@ pub fn read(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     file::read(path, maximum)
 }
 
-/// Remembers a file that is going to be read.
+/// Records a file's current version before it is read.
 #[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn remember(path: &Path) {
     let version = version(path);
@@ -34,7 +34,7 @@ pub fn remember(path: &Path) {
     read.entry(path.to_owned()).or_insert(version);
 }
 
-/// Whether one of them was changed since it was read first.
+/// Whether any recorded file has changed since it was first read.
 #[deprecated(note = "use `Config::watch` and `Config::is_stale`")]
 pub fn have_changed() -> bool {
     let read = READ.lock().unwrap_or_else(PoisonError::into_inner);
@@ -52,7 +52,7 @@ mod tests {
     use std::fs;
 
     #[test]
-    fn a_change_is_seen() {
+    fn a_modified_or_removed_file_is_detected() {
         let path = std::env::temp_dir().join(format!("keyhost-watched-{}", std::process::id()));
         fs::write(&path, "old").expect("write");
         assert_eq!(*super::read(&path, 10).expect("read"), b"old");

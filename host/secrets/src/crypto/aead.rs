@@ -10,17 +10,17 @@ use zeroize::{Zeroize, Zeroizing};
 use super::{CryptoError, random};
 use crate::secret::Secret;
 
-/// The length of the nonce in front, in bytes.
+/// The length of the leading nonce, in bytes.
 const NONCE_LENGTH: usize = 12;
 
-/// The length of the tag at the end, in bytes.
+/// The length of the trailing tag, in bytes.
 const TAG_LENGTH: usize = 16;
 
-/// By how much what is sealed is longer, in bytes.
+/// The number of bytes that encryption adds to a plaintext.
 pub const OVERHEAD: usize = NONCE_LENGTH + TAG_LENGTH;
 
-/// Encrypts under a fresh random nonce, in the plaintext's own buffer. One with room for
-/// [`OVERHEAD`] more bytes is not copied. The key has 16, 24 or 32 bytes.
+/// Encrypts in place with a fresh random nonce. The buffer is copied only if it has less than
+/// [`OVERHEAD`] bytes of spare capacity. The key must have 16, 24 or 32 bytes.
 ///
 /// # Errors
 /// [`CryptoError::InvalidParameter`] for a key of another length.
@@ -30,18 +30,18 @@ pub fn seal_in_place(
     associated_data: &[u8],
 ) -> Result<Vec<u8>, CryptoError> {
     let length = plaintext.len();
-    let mut buffer = with_room(plaintext);
+    let mut buffer = with_spare_capacity(plaintext);
     buffer.resize(length + OVERHEAD, 0);
     buffer.copy_within(..length, NONCE_LENGTH);
     buffer[..NONCE_LENGTH].copy_from_slice(&random::bytes(NONCE_LENGTH)?);
     apply(Operation::Seal, key, &mut buffer, associated_data)?;
-    // What is left is no secret.
+    // The buffer now holds only ciphertext, so it need not be wiped.
     Ok(std::mem::take(&mut *buffer))
 }
 
-/// The same bytes, in a buffer that does not move when it grows: one that is
-/// left behind would not be wiped.
-fn with_room(bytes: Zeroizing<Vec<u8>>) -> Zeroizing<Vec<u8>> {
+/// Ensures [`OVERHEAD`] bytes of spare capacity. Letting the vector reallocate would leave an
+/// unwiped copy behind.
+fn with_spare_capacity(bytes: Zeroizing<Vec<u8>>) -> Zeroizing<Vec<u8>> {
     if bytes.capacity() - bytes.len() >= OVERHEAD {
         return bytes;
     }
@@ -50,13 +50,12 @@ fn with_room(bytes: Zeroizing<Vec<u8>>) -> Zeroizing<Vec<u8>> {
     larger
 }
 
-/// Decrypts what [`seal_in_place`] made: it becomes the plaintext. On an error it stays as
-/// it was, for another key.
+/// Decrypts the output of [`seal_in_place`] in place. On an error the buffer is unchanged, so that
+/// the caller can try another key.
 ///
 /// # Errors
-/// [`CryptoError::AuthenticationFailed`] for another key or changed data;
-/// [`CryptoError::InvalidParameter`] for a key of another length and for too
-/// few bytes.
+/// [`CryptoError::AuthenticationFailed`] for a wrong key or modified data, and
+/// [`CryptoError::InvalidParameter`] for an invalid key length or too short an input.
 pub fn open_in_place(
     key: &Secret,
     sealed: &mut Vec<u8>,
@@ -73,13 +72,13 @@ pub fn open_in_place(
 
 #[derive(Clone, Copy)]
 enum Operation {
-    /// Encrypts the text, and sets the tag.
+    /// Encrypts the data and writes the tag.
     Seal,
-    /// Compares the tag before anything is decrypted.
+    /// Verifies the tag before decrypting anything.
     Open,
 }
 
-/// Works on nonce, text and tag, in this order.
+/// `data` holds the nonce, the plaintext or ciphertext, and the tag, in that order.
 fn apply(
     operation: Operation,
     key: &Secret,
@@ -120,11 +119,11 @@ where
     let nonce = (&*nonce).into();
     match operation {
         Operation::Seal => {
-            let made = cipher.encrypt_inout_detached(nonce, associated_data, text.into());
-            let Ok(made) = made else {
+            let computed_tag = cipher.encrypt_inout_detached(nonce, associated_data, text.into());
+            let Ok(computed_tag) = computed_tag else {
                 return invalid("the plaintext is too long".to_owned());
             };
-            *tag = made.into();
+            *tag = computed_tag.into();
             Ok(())
         }
         Operation::Open => cipher
@@ -154,10 +153,9 @@ mod tests {
         Secret::new((0..length).map(|byte| byte as u8).collect())
     }
 
-    /// Test case 16 of the proposal of GCM (McGrew and Viega), which is in NIST's
-    /// vectors.
+    /// Test case 16 of the GCM specification (McGrew and Viega), which is among NIST's vectors.
     #[test]
-    fn opens_a_published_test_case() {
+    fn decrypts_a_published_test_vector() {
         let hex = |text: &str| hex::decode(text).expect("hex");
         let key = "feffe9928665731c6d6a8f9467308308feffe9928665731c6d6a8f9467308308";
         let aad = "feedfacedeadbeeffeedfacedeadbeefabaddad2";
@@ -172,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn opens_what_it_sealed_with_every_key_length() {
+    fn round_trips_with_every_key_length() {
         for length in [16, 24, 32] {
             for text in [&b""[..], b"a", &[7; 100_000]] {
                 let sealed = seal(&key(length), text, b"aad").expect("sealed");
@@ -183,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stays_closed_stays_as_it_was() {
+    fn failed_decryption_leaves_the_buffer_unchanged() {
         let sealed = seal(&key(32), b"a secret", b"").expect("sealed");
         for (key, aad) in [(key(16), &b""[..]), (key(32), b"other")] {
             let mut buffer = sealed.clone();
@@ -205,12 +203,12 @@ mod tests {
     }
 
     #[test]
-    fn a_buffer_with_room_is_not_copied() {
+    fn a_buffer_with_spare_capacity_is_not_copied() {
         let mut buffer = Zeroizing::new(Vec::with_capacity(8 + OVERHEAD));
         buffer.extend_from_slice(b"a secret");
-        let place = buffer.as_ptr();
+        let address = buffer.as_ptr();
         let sealed = seal_in_place(&key(32), buffer, b"").expect("sealed");
-        assert_eq!(sealed.as_ptr(), place);
+        assert_eq!(sealed.as_ptr(), address);
         assert_eq!(open(&key(32), &sealed, b""), Ok(b"a secret".to_vec()));
     }
 }

@@ -1,4 +1,4 @@
-//! Texts that spell secret bytes.
+//! Text encodings and XOR of secret bytes.
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -6,7 +6,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use super::CryptoError;
 use crate::secret::Secret;
 
-/// How bytes are spelled as text.
+/// A binary-to-text encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
     /// Hexadecimal, in lower case.
@@ -17,7 +17,7 @@ pub enum Encoding {
     Base64Url,
 }
 
-/// The text that spells a secret.
+/// Encodes a secret as text.
 pub fn encode(bytes: &Secret, encoding: Encoding) -> Secret {
     let bytes = bytes.expose();
     Secret::from(match encoding {
@@ -27,10 +27,10 @@ pub fn encode(bytes: &Secret, encoding: Encoding) -> Secret {
     })
 }
 
-/// The bytes that a text spells in hexadecimal, in either case.
+/// Decodes hexadecimal in upper or lower case.
 ///
 /// # Errors
-/// [`CryptoError::InvalidParameter`], without any part of the text.
+/// [`CryptoError::InvalidParameter`] for invalid input. The message never quotes it.
 pub fn decode_hex(text: &Secret) -> Result<Secret, CryptoError> {
     hex::decode(text.expose())
         .map(Secret::new)
@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_show_no_part_of_the_text() {
+    fn errors_do_not_quote_the_input() {
         for text in ["zz", "0g", "abc"] {
             let error = decode_hex(&secret(text)).expect_err(text).to_string();
             assert!(!error.contains(text), "{error}");
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn decodes_what_the_standards_spell() {
+    fn decodes_mixed_case_hex() {
         assert_eq!(
             decode_hex(&secret("00fFa0")),
             Ok(Secret::new(vec![0, 255, 160]))
@@ -89,14 +89,14 @@ mod tests {
     }
 
     #[test]
-    fn xor_wants_equal_lengths() {
+    fn xor_requires_equal_lengths() {
         assert_eq!(xor(&secret("ab"), &secret("  ")), Ok(secret("AB")));
         assert!(xor(&secret("a"), &secret("ab")).is_err());
     }
 
-    /// RFC 4648, section 10, and bytes that tell the alphabets apart.
+    /// Vectors from RFC 4648, section 10, and bytes that distinguish the two base64 alphabets.
     #[test]
-    fn spells_bytes() {
+    fn encodings_match_rfc_4648() {
         for (bytes, encoding, text) in [
             (&b"foobar"[..], Encoding::Hex, "666f6f626172"),
             (b"fooba", Encoding::Base64, "Zm9vYmE="),
@@ -105,8 +105,8 @@ mod tests {
             (b"\xfb\xff", Encoding::Base64Url, "-_8"),
             (b"", Encoding::Base64, ""),
         ] {
-            let spelled = encode(&Secret::from(bytes), encoding);
-            assert_eq!(spelled.expose(), text.as_bytes());
+            let encoded = encode(&Secret::from(bytes), encoding);
+            assert_eq!(encoded.expose(), text.as_bytes());
         }
     }
 }

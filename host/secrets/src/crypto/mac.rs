@@ -27,7 +27,7 @@ pub fn hmac(key: &Secret, message: &[u8], hash: HashFunction) -> Result<Vec<u8>,
 /// Derives `length` bytes with HKDF-SHA-256, extract and expand, without a salt.
 ///
 /// # Errors
-/// [`CryptoError::InvalidParameter`] for more than 255 digests.
+/// [`CryptoError::InvalidParameter`] if `length` exceeds 255 times the digest length.
 pub fn hkdf(key: &Secret, info: &[u8], length: usize) -> Result<Secret, CryptoError> {
     let mut output = vec![0; length];
     let expanded = Hkdf::<Sha256>::new(None, key.expose()).expand(info, &mut output);

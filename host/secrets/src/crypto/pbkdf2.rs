@@ -19,7 +19,7 @@ pub struct Job {
     pub password: Secret,
     /// The salt.
     pub salt: Vec<u8>,
-    /// How often the pseudorandom function is applied, at least 1.
+    /// The iteration count, at least 1.
     pub iterations: u32,
     /// The length of the derived key in bytes, at least 1.
     pub key_length: u32,
@@ -27,8 +27,8 @@ pub struct Job {
     pub hash: HashFunction,
 }
 
-/// The work of a derivation: iterations times output blocks, and as much as it
-/// takes to hash a long salt.
+/// The cost of a derivation: its iterations plus the salt's full hash blocks, multiplied by the
+/// number of output blocks.
 pub fn work(salt: &[u8], iterations: u32, key_length: u32, hash: HashFunction) -> u64 {
     let blocks = u64::from(key_length).div_ceil(hash.output_length() as u64);
     let hashed = (salt.len() / hash.block_length()) as u64;

@@ -1,24 +1,24 @@
-//! Random bytes: the operating system's or, to judge a component, always the same.
+//! Random bytes from the operating system, or from a seeded generator for testing components.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::CryptoError;
 
-/// Where random bytes come from: the operating system, or a generator that repeats itself.
+/// A source of random bytes: the operating system, or a deterministic generator.
 #[derive(Debug)]
 pub struct Random(Option<StdRng>);
 
 impl Random {
-    /// The generator of a seed, or the operating system's.
+    /// Uses a deterministic generator if there is a seed, and otherwise the operating system.
     pub fn new(seed: Option<u64>) -> Self {
         Self(seed.map(StdRng::seed_from_u64))
     }
 
-    /// Random bytes.
+    /// Generates `length` bytes.
     ///
     /// # Errors
-    /// [`CryptoError::InvalidParameter`] when the operating system has none.
+    /// [`CryptoError::InvalidParameter`] if the operating system's generator fails.
     pub fn bytes(&mut self, length: usize) -> Result<Vec<u8>, CryptoError> {
         let Some(generator) = &mut self.0 else {
             return bytes(length);
@@ -29,10 +29,10 @@ impl Random {
     }
 }
 
-/// Random bytes of the operating system.
+/// Returns random bytes from the operating system.
 ///
 /// # Errors
-/// [`CryptoError::InvalidParameter`] when it has none.
+/// [`CryptoError::InvalidParameter`] if its generator fails.
 pub fn bytes(length: usize) -> Result<Vec<u8>, CryptoError> {
     let mut bytes = vec![0; length];
     getrandom::fill(&mut bytes).map_err(|error| {

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_files_are_not() {
+    fn ordinary_missing_paths_are_not_key_material() {
         for path in [
             "",
             "/Users/Alice/Library/Application Support/age/keys.txt",

@@ -1,5 +1,5 @@
-//! HMAC (RFC 2104) as PBKDF2 uses it: keyed once, then applied to one digest after
-//! the other. With the key's two states at hand, that is two compressions.
+//! HMAC (RFC 2104) specialized for PBKDF2, which keys it once and then applies it to a series of
+//! digests. With the two key states precomputed, each iteration takes two compressions.
 
 use std::rc::Rc;
 
@@ -18,16 +18,16 @@ struct KeyStates<W: Zeroize> {
 
 macro_rules! prf {
     ($name:ident, $word:ty, $block_length:literal, $block_size:ty, $output_size:ty, $compress:path, $initial:expr) => {
-        /// The HMAC of a message in the making. Of what it copies onto the stack,
-        /// digests alone are left there.
+        /// An HMAC computation in progress. The key states are shared on the heap, so a finished
+        /// computation leaves only digests on the stack.
         #[derive(Clone)]
         pub(super) struct $name {
             key: Rc<KeyStates<$word>>,
             state: [$word; 8],
             block: [u8; $block_length],
-            /// How much of the block is taken.
-            taken: usize,
-            /// The blocks before, the key's among them.
+            /// The number of bytes buffered in `block`.
+            buffered: usize,
+            /// The number of blocks compressed so far, including the key block.
             blocks: u64,
         }
 
@@ -58,12 +58,12 @@ macro_rules! prf {
                     }),
                     state: [0; 8],
                     block: [0; $block_length],
-                    taken: 0,
+                    buffered: 0,
                     blocks: 1,
                 }
             }
 
-            /// Takes keys of every length.
+            /// Accepts keys of any length.
             fn new_from_slice(key: &[u8]) -> Result<Self, InvalidLength> {
                 let mut block = Zeroizing::new([0; $block_length]);
                 if key.len() > $block_length {
@@ -78,21 +78,21 @@ macro_rules! prf {
         }
 
         impl $name {
-            /// Takes in the block.
+            /// Compresses the buffered block into the state.
             fn compress(&mut self) {
                 if self.blocks == 1 {
                     self.state = *self.key.inner;
                 }
                 $compress(&mut self.state, &[self.block]);
                 self.blocks += 1;
-                self.taken = 0;
+                self.buffered = 0;
             }
 
-            /// Takes in the rest of the block with the padding of FIPS 180-4.
+            /// Applies the padding of FIPS 180-4 and compresses the final blocks.
             fn pad(&mut self, message_length: u64) {
-                self.block[self.taken] = 0x80;
-                self.block[self.taken + 1..].fill(0);
-                if self.taken >= $block_length - 2 * size_of::<$word>() {
+                self.block[self.buffered] = 0x80;
+                self.block[self.buffered + 1..].fill(0);
+                if self.buffered >= $block_length - 2 * size_of::<$word>() {
                     self.compress();
                     self.block.fill(0);
                 }
@@ -111,12 +111,12 @@ macro_rules! prf {
         impl Update for $name {
             fn update(&mut self, mut data: &[u8]) {
                 while !data.is_empty() {
-                    let room = &mut self.block[self.taken..];
-                    let (now, later) = data.split_at(data.len().min(room.len()));
-                    room[..now.len()].copy_from_slice(now);
-                    self.taken += now.len();
-                    data = later;
-                    if self.taken == $block_length {
+                    let free = &mut self.block[self.buffered..];
+                    let (chunk, rest) = data.split_at(data.len().min(free.len()));
+                    free[..chunk.len()].copy_from_slice(chunk);
+                    self.buffered += chunk.len();
+                    data = rest;
+                    if self.buffered == $block_length {
                         self.compress();
                     }
                 }
@@ -125,8 +125,8 @@ macro_rules! prf {
 
         impl FixedOutput for $name {
             fn finalize_into(mut self, output: &mut Output<Self>) {
-                self.pad(self.blocks * $block_length + self.taken as u64);
-                self.taken = output.len();
+                self.pad(self.blocks * $block_length + self.buffered as u64);
+                self.buffered = output.len();
                 Self::write(&self.state, &mut self.block[..output.len()]);
                 self.state = *self.key.outer;
                 self.pad($block_length + output.len() as u64);

@@ -37,7 +37,7 @@ struct Case {
     key: String,
 }
 
-/// A shorter key is the beginning of a longer one.
+/// A shorter key is a prefix of a longer one.
 #[test]
 fn every_length_matches_openssl() {
     let vectors: Vectors = serde_json::from_str(include_str!("openssl.json")).expect("vectors");
@@ -53,7 +53,7 @@ fn every_length_matches_openssl() {
                 hash: match case.hash.as_str() {
                     "sha256" => HashFunction::Sha256,
                     "sha512" => HashFunction::Sha512,
-                    other => panic!("no hash function: {other}"),
+                    other => panic!("unknown hash function: {other}"),
                 },
             })
             .collect();
@@ -64,9 +64,9 @@ fn every_length_matches_openssl() {
     }
 }
 
-/// Jobs of every kind at once, so that threads mix them.
+/// Runs all kinds of jobs at once, so that the threads interleave them.
 #[test]
-fn random_jobs_match_the_plain_crate() {
+fn random_jobs_match_the_pbkdf2_crate() {
     let mut seed = [0; 8];
     getrandom::fill(&mut seed).expect("random bytes");
     let mut state = u64::from_le_bytes(seed) | 1;
@@ -110,11 +110,11 @@ fn random_jobs_match_the_plain_crate() {
 #[test]
 fn keeps_the_order_of_many_jobs() {
     let jobs: Vec<_> = (1..=9).map(|n| job(HashFunction::Sha512, n, 20)).collect();
-    let alone: Vec<_> = jobs
+    let sequential: Vec<_> = jobs
         .iter()
         .flat_map(|job| derive(std::slice::from_ref(job)))
         .collect();
-    assert_eq!(derive(&jobs), alone);
+    assert_eq!(derive(&jobs), sequential);
 }
 
 #[test]
@@ -123,6 +123,6 @@ fn work_counts_every_output_block() {
     assert_eq!(work(b"", 1000, 64, sha512), 1000);
     assert_eq!(work(b"", 1000, 65, sha512), 2000);
     assert_eq!(work(&[0; 640], 1000, 32, sha256), 1010);
-    let most = u64::from(u32::MAX);
-    assert_eq!(work(b"", u32::MAX, 1024, sha256), most * 32);
+    let maximum = u64::from(u32::MAX);
+    assert_eq!(work(b"", u32::MAX, 1024, sha256), maximum * 32);
 }

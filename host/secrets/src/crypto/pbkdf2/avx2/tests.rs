@@ -10,7 +10,7 @@ use super::scheduler::{SLICE, Scheduler, batch_size};
 use super::start;
 use crate::threads;
 
-/// A block after its first iteration, and the plain crate's key after `more`.
+/// A block after its first iteration, and the `pbkdf2` crate's key after `more` further ones.
 fn case(seed: u64, more: u32) -> (Box<Block>, [u8; 64]) {
     let mut random = StdRng::seed_from_u64(seed);
     let [password, salt]: [Vec<u8>; 2] = [(); 2].map(|()| {
@@ -29,7 +29,7 @@ fn key(block: &Block) -> [u8; 64] {
 }
 
 #[test]
-fn every_number_of_lanes_matches_the_plain_crate() {
+fn every_number_of_lanes_matches_the_pbkdf2_crate() {
     let Some(kernel) = Kernel::detect() else {
         return;
     };
