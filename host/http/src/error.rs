@@ -1,4 +1,4 @@
-//! Why a request has no response.
+//! The error type of this crate.
 
 use keyhost_secrets::shown_text;
 

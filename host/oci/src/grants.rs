@@ -103,8 +103,8 @@ impl GrantPlan {
         }
     }
 
-    /// Takes over the grants of the block that is being replaced. They need confirming again
-    /// unless the component is identical or has the same verified signer.
+    /// Inherits the grants of the block that is being replaced. They need confirming again unless
+    /// the component is identical or has the same verified signer.
     pub fn inherit(
         &mut self,
         previous: &ComponentConfig,

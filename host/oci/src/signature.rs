@@ -76,7 +76,7 @@ fn search(
     Ok(false)
 }
 
-/// Returns `None` for a referrer that is no signature. The layer's media type decides, because
+/// Returns `None` for a referrer that is not a signature. The layer's media type decides, because
 /// some registries and cosign versions list bundles under the wrong artifact type.
 fn check_referrer(
     repository: &mut Repository,

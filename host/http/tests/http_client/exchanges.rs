@@ -77,7 +77,7 @@ fn an_endless_body_hits_the_size_limit_or_the_deadline() {
 }
 
 #[test]
-fn user_text_stays_text() -> Result<()> {
+fn user_input_is_escaped_in_paths_and_bodies() -> Result<()> {
     let server = Server::echo(&["200 OK"]);
     let fields = [("a", Field::Text("\"&b=\n"))];
     let request = Request::post(&(server.url() + &path_segment("../a?b#c")?))?;

@@ -16,7 +16,7 @@ fn occurs(secret: impl AsRef<[u8]>, body: impl AsRef<[u8]>) -> bool {
 }
 
 #[test]
-fn a_repeated_credential_is_noticed() {
+fn an_echoed_credential_is_detected() {
     let token = "IQoJb3JpZ2luX2VjEHc+abc/def+QWERTYUIOPasdfghjkl==";
     for (secret, body) in [
         (token, &*token.replace('+', "&#43;")),

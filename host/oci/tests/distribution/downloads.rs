@@ -131,7 +131,7 @@ fn rejects_bad_manifests_without_requesting_a_blob() {
 }
 
 #[test]
-fn retries_a_short_rate_limit_and_reports_a_lasting_one() {
+fn retries_a_short_rate_limit_and_reports_a_persistent_one() {
     let (registry, anonymous) = (Registry::with_component(), Credentials::default());
     let mut failures = vec![response(429, "Retry-After: 0", ""); 2];
     registry.intercept(move |request| failures.pop_if(|_| request.path.contains("/blobs/")));
