@@ -8,6 +8,7 @@ from measure import Command, Results, interleave
 from report import Report
 
 REPOSITORY = Path(__file__).resolve().parents[4]
+MB = 10**6
 PASSPHRASE = "correct-horse-battery-staple"
 STATIC_KEY = f'key = "{bytes(range(32)).hex()}"'
 

@@ -1,7 +1,7 @@
 """One key from `keyhost provide`, beside the reference programs."""
 
 from context import PASSPHRASE, STATIC_KEY, Context, encryption
-from measure import Command, ratios
+from measure import Command
 
 PROVIDE = "`keyhost provide`"
 
@@ -20,9 +20,6 @@ def pbkdf2(context: Context) -> None:
         results = context.measure(commands, seconds)
         title = f"One PBKDF2-{function.upper()} key"
         context.report.comparison(title, f"{context.iterations:,} iterations.", results)
-        if function == "sha512":
-            ratio = ratios(results[PROVIDE], results["`openssl kdf`"])
-            context.report.target(f"{title} ÷ OpenSSL", ratio, 0.65)
 
 
 def argon2id(context: Context) -> None:

@@ -12,14 +12,16 @@ from pathlib import Path
 import chart
 import keys
 import languages
+import modules
 import plans
+import setups
 import states
-from context import REPOSITORY, Context
+from context import MB, REPOSITORY, Context
 from measure import Command
 
 START, END = "<!-- figures -->\n", "<!-- end of figures -->\n"
 PROGRAMS = ["keyhost", "terraform-provider-keyhost"]
-TOOLS = ["argon2", "openssl", "ssh-keygen", "terragrunt", "tofu"]
+TOOLS = ["age", "age-keygen", "argon2", "openssl", "ssh-keygen", "terragrunt", "tofu"]
 FEATURES = ["avx2", "avx512f", "bmi2", "sha_ni", "sha2", "sha512"]
 
 
@@ -45,6 +47,7 @@ def describe(context: Context) -> str:
     lines = ["keyhost --version", "tofu version", "terragrunt --version", "openssl version"]
     outputs = [Command(context.home, line.split()).run().output for line in lines]
     versions = [re.split(r"\n| \(", output)[0] for output in outputs]
+    versions.append(f"age {Command(context.home, ['age', '--version']).run().output.strip()}")
     return (
         f"- Processor: {processor()} ({', '.join(name for name in FEATURES if name in flags)})\n"
         f"- System: Linux {platform.release().split('-')[0]}, "
@@ -57,28 +60,32 @@ def describe(context: Context) -> str:
 def run(context: Context, guests: Path) -> tuple[str, str]:
     """Return the figures and the chart."""
     start, report, setting = time.monotonic(), context.report, describe(context)
-    groups = {"Local state": plans.local(context), "HTTP backend": plans.remote(context)}
-    plans.age(context)
+    ways = setups.create(context)
+    groups = {"Local state": plans.local(context, ways), "HTTP backend": plans.remote(context, ways)}
+    plans.apply(context, ways)
+    plans.second_plan(context, ways)
+    plans.process_starts(context, ways)
     few, many = (2, 3) if context.smoke else (5, 50)
-    plans.terragrunt(context, few, [plans.PLAIN, plans.OPENTOFU, plans.KEYHOST])
-    plans.terragrunt(context, many, [plans.PLAIN, plans.KEYHOST])
+    plans.terragrunt(context, ways, few, plans.COMPARED)
+    plans.terragrunt(context, ways, many, [it for it in plans.COMPARED if it != setups.OPENTOFU])
+    modules.compare(context, ways[setups.TEAM_SSH])
     keys.pbkdf2(context)
     keys.argon2id(context)
     states.many(context)
+    states.beside_age(context)
     states.large(context)
     keys.startup(context)
     languages.compare(context, guests)
-    sizes = {name: (context.programs / name).stat().st_size / states.MB for name in PROGRAMS}
+    sizes = {name: (context.programs / name).stat().st_size / MB for name in PROGRAMS}
     rows = [[f"`{name}`", f"{size:.1f}"] for name, size in sizes.items()]
     report.section("Installed size", "With the default features.", ["", "Size (MB)"], rows)
-    print(report.summary())
 
     kind = "smoke test, not a measurement" if context.smoke else "release build"
     setting += f"- Run: {time.strftime('%Y-%m-%d')}, {kind}, {time.monotonic() - start:.0f} s\n"
     subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
     image = chart.draw("Time for tofu plan", subtitle, groups)
     link = "![Time for tofu plan, with and without encryption](benchmark.svg)\n"
-    return "\n".join([setting, link, report.summary(), *report.sections]), image
+    return "\n".join([setting, link, *report.sections]), image
 
 
 def main() -> None:

@@ -1,6 +1,7 @@
 """Times whole processes in interleaved rounds."""
 
 import os
+import re
 import subprocess
 import tempfile
 import time
@@ -27,13 +28,18 @@ Results = dict[str, list[Sample]]
 
 @dataclass(frozen=True)
 class Command:
-    """A command line. `prepare` runs before each sample and is not timed."""
+    """A command line. `prepare` runs before each sample and is not timed.
+
+    The peak memory is that of the largest process. With `watch_memory`, it is that of the first.
+    """
 
     directory: Path
     words: Sequence[str | Path]
     environment: dict[str, str] = field(default_factory=dict)
     stdin: str | Path = os.devnull
     prepare: Callable[[], object] = lambda: None
+    stdout: str | None = None
+    watch_memory: bool = False
 
     def run(self) -> Sample:
         """Run once. A failure ends the benchmark, because its time would mean nothing."""
@@ -41,7 +47,7 @@ class Command:
         environment = os.environ | self.environment
         with (
             open(self.stdin) as stdin,
-            tempfile.TemporaryFile("w+") as stdout,
+            open(self.stdout, "w+") if self.stdout else tempfile.TemporaryFile("w+") as stdout,
             tempfile.TemporaryFile("w+") as stderr,
         ):
             start = time.perf_counter()
@@ -53,6 +59,7 @@ class Command:
                 stdout=stdout,
                 stderr=stderr,
             )
+            own_peak = watch_peak(process.pid) if self.watch_memory else None
             _, status, usage = os.wait4(process.pid, 0)
             elapsed = time.perf_counter() - start
             process.returncode = os.waitstatus_to_exitcode(status)
@@ -65,7 +72,17 @@ class Command:
                     f"error: `{line}` exited with {process.returncode} in {self.directory.name}"
                 )
             cpu = usage.ru_utime + usage.ru_stime
-            return Sample(1000 * elapsed, 1000 * cpu, 1024 * usage.ru_maxrss, stdout.read())
+            peak = 1024 * (own_peak or usage.ru_maxrss)
+            return Sample(1000 * elapsed, 1000 * cpu, peak, stdout.read())
+
+
+def watch_peak(pid: int) -> int:
+    """Wait until a child exits, and return its peak memory in KiB at the last reading."""
+    peak = 0
+    while found := re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text()):
+        peak = int(found[1])
+        time.sleep(0.02)
+    return peak
 
 
 def interleave(commands: dict[str, Command], seconds: float) -> Results:

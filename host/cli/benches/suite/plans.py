@@ -1,137 +1,143 @@
-"""`tofu plan` and Terragrunt: unencrypted, with OpenTofu's provider, and under keyhost."""
+"""`tofu` and Terragrunt: unencrypted, with OpenTofu's provider, and under keyhost."""
 
-import base64
-import json
 import shutil
-import socket
 import subprocess
-import sys
-import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from functools import partial
+from os import environ
 
-from context import REPOSITORY, Context, encryption
-from measure import Command, Results, ratios
+import backend
+from context import Context
+from measure import Command, Results
+from setups import (
+    AGE,
+    MODULE,
+    OPENTOFU,
+    PBKDF2,
+    PLAIN,
+    SHELL,
+    TEAM_PASSPHRASE,
+    TEAM_SSH,
+    Setup,
+    encrypt,
+    plain_state,
+)
 
-PLAIN, OPENTOFU, KEYHOST = "No encryption", "OpenTofu `pbkdf2`", "keyhost `pbkdf2`"
-MODULE = 'resource "terraform_data" "example" { input = "swordfish" }\n'
-EXEC = ["keyhost", "exec", "--"]
+Setups = dict[str, Setup]
+
+COMPARED = [PLAIN, OPENTOFU, TEAM_SSH, TEAM_PASSPHRASE, PBKDF2]
 # This fails unless tofu has read the state and found no changes.
 PLAN = ["plan", "-detailed-exitcode"]
+# This writes the state every time.
+APPLY = ["apply", "-auto-approve", "-replace=terraform_data.example"]
 
 
-def applied(context: Context, files: dict[str, str]) -> Command:
-    """Create and apply a module, and return the command that plans it."""
-    directory = context.directory({"main.tf": MODULE} | files)
-    tofu = [*EXEC, "tofu"] if "keyhost.hcl" in files else ["tofu"]
-    if "backend.tf" in files:
-        Command(directory, [*tofu, "init"]).run()
-    Command(directory, [*tofu, "apply", "-auto-approve"]).run()
-    return Command(directory, tofu + PLAN)
+def applied(context: Context, setup: Setup, arguments: list[str], block: str = "") -> Command:
+    """Create and apply a module with a backend `block`, and return a command for it."""
+    directory = context.directory(setup.files | {"main.tf": MODULE + block})
+    tofu = [*setup.prefix, "tofu"]
+    for step in (["init"], APPLY):
+        Command(directory, tofu + step, setup.environment).run()
+    return Command(directory, tofu + arguments, setup.environment)
 
 
-def variants(context: Context) -> dict[str, dict[str, str]]:
-    config = context.pbkdf2()
-    return {PLAIN: {}, OPENTOFU: {"encryption.tf": config}, KEYHOST: {"keyhost.hcl": config}}
+def with_empty_cache(context: Context, command: Command) -> Command:
+    cache = context.directory({})
+    return replace(
+        command,
+        environment=command.environment | {"KEYHOST_CACHE_DIR": str(cache)},
+        prepare=partial(shutil.rmtree, cache, ignore_errors=True),
+    )
 
 
-def overhead(results: Results) -> list[float]:
-    rounds = zip(results[PLAIN], results[OPENTOFU], results[KEYHOST], strict=True)
-    return [(ours.ms - plain.ms) / (theirs.ms - plain.ms) for plain, theirs, ours in rounds]
-
-
-def local(context: Context) -> Results:
-    commands = {name: applied(context, files) for name, files in variants(context).items()}
+def local(context: Context, setups: Setups) -> Results:
+    commands = {name: applied(context, setups[name], PLAN) for name in COMPARED}
     results = context.measure(commands, seconds=26)
-    context.report.comparison("`tofu plan`, local state", "One resource.", results)
-    context.report.target("Overhead ÷ OpenTofu's, local state", overhead(results), 0.14)
+    context.report.comparison("`tofu plan`, local state", "One resource.", results, OPENTOFU)
     return results
+
+
+def remote(context: Context, setups: Setups) -> Results:
+    with backend.serve(context) as server:
+        plans = {
+            name: applied(context, setups[name], PLAN, server.block(str(number)))
+            for number, name in enumerate(COMPARED)
+        }
+        commands = {name: with_empty_cache(context, plan) for name, plan in plans.items()}
+        commands[f"{PBKDF2}, state seen before"] = plans[PBKDF2]
+        results = context.measure(commands, seconds=32)
+    caption = "The server is on loopback. keyhost's cache is empty, except in the last row."
+    context.report.comparison("`tofu plan`, http backend", caption, results, OPENTOFU)
+    return results
+
+
+def apply(context: Context, setups: Setups) -> None:
+    commands = {name: applied(context, setups[name], APPLY) for name in COMPARED}
+    results = context.measure(commands, seconds=22)
+    caption = "One resource is replaced."
+    context.report.comparison("`tofu apply`, local state", caption, results, OPENTOFU)
 
 
 @contextmanager
-def http_backend(context: Context) -> Iterator[str]:
-    with socket.create_server(("127.0.0.1", 0)) as unused:
-        port = unused.getsockname()[1]
-    script = REPOSITORY / "host/test-support/http_backend.py"
-    words = [sys.executable, str(script), str(port), str(context.directory({}))]
-    with subprocess.Popen(words, stderr=subprocess.DEVNULL) as server:
-        try:
-            while server.poll() is None:
-                with socket.socket() as probe:
-                    if probe.connect_ex(("127.0.0.1", port)) == 0:
-                        break
-                time.sleep(0.05)
-            else:
-                raise SystemExit("error: the http backend failed to start")
-            yield f"http://127.0.0.1:{port}"
-        finally:
-            server.kill()
+def in_shell(plan: Command, setup: Setup) -> Iterator[Command]:
+    """Keep a `keyhost exec` running, and return the plan as a shell below it would run it."""
+    words = [*setup.prefix, "sh", "-c", "env -0; printf '\\0'; read -r end"]
+    with subprocess.Popen(
+        words,
+        cwd=plan.directory,
+        env=environ | setup.environment,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+    ) as shell:
+        output = b""
+        while not output.endswith(b"\0\0"):
+            byte = shell.stdout.read(1) if shell.stdout else b""
+            if not byte:
+                raise SystemExit("error: the shell under `keyhost exec` exited")
+            output += byte
+        variables = (entry.split("=", 1) for entry in output[:-2].decode().split("\0"))
+        command = Command(plan.directory, ["tofu", *PLAN], dict(variables))
+        command.run()
+        yield command
+        shell.communicate(b"\n")
 
 
-def remote(context: Context) -> Results:
-    with http_backend(context) as url:
-        commands = {}
-        for number, (name, files) in enumerate(variants(context).items()):
-            backend = f'terraform {{\nbackend "http" {{ address = "{url}/{number}" }}\n}}\n'
-            commands[name] = applied(context, files | {"backend.tf": backend})
-        cache = context.directory({})
-        commands[f"{KEYHOST}, state not seen before"] = replace(
-            commands[KEYHOST],
-            environment={"KEYHOST_CACHE_DIR": str(cache)},
-            prepare=lambda: shutil.rmtree(cache),
-        )
-        results = context.measure(commands, seconds=28)
-    context.report.comparison("`tofu plan`, http backend", "The server is on loopback.", results)
-    context.report.target("Overhead ÷ OpenTofu's, unchanged http state", overhead(results), 0.18)
-    return results
+def second_plan(context: Context, setups: Setups) -> None:
+    with ExitStack() as shells:
+        commands = {
+            name: shells.enter_context(in_shell(applied(context, setups[name], PLAN), setups[name]))
+            for name in COMPARED
+        }
+        results = context.measure(commands, seconds=16)
+    caption = "Local state, in a shell that `keyhost exec` started and that has run one plan."
+    context.report.comparison("A second `tofu plan` in one `exec`", caption, results, OPENTOFU)
 
 
-def shell_provider() -> str:
-    """Return the cheapest external provider: shell built-ins that print a fixed key."""
-    key = base64.b64encode(bytes(range(32))).decode()
-    header = json.dumps({"magic": "OpenTofu-External-Key-Provider", "version": 1})
-    keys = {"encryption_key": key, "decryption_key": key}
-    response = json.dumps({"keys": keys, "meta": {"external_data": {}}})
-    command = ["sh", "-c", f"echo '{header}'; read -r request; echo '{response}'"]
-    return encryption("external", f"command = {json.dumps(command)}")
-
-
-def age(context: Context) -> None:
-    identity = context.home / ".ssh/id_ed25519"
-    identity.parent.mkdir()
-    Command(context.home, ["ssh-keygen", "-t", "ed25519", "-N", "", "-f", identity]).run()
-    files = {
-        "keyhost.hcl": encryption("age", 'recipients_file = "team.txt"'),
-        "team.txt": identity.with_suffix(".pub").read_text(),
-    }
-    commands = {
-        PLAIN: applied(context, {}),
-        "Fixed key from `sh`": applied(context, {"encryption.tf": shell_provider()}),
-        "keyhost `age`": applied(context, files),
-    }
+def process_starts(context: Context, setups: Setups) -> None:
+    names = [PLAIN, SHELL, AGE, TEAM_SSH]
+    commands = {name: applied(context, setups[name], PLAN) for name in names}
+    caption = "Local state, one SSH Ed25519 key."
     results = context.measure(commands, seconds=10)
-    caption = "Local state, one SSH Ed25519 recipient."
-    context.report.comparison("`tofu plan` with `age`", caption, results)
-    ratio = ratios(results["keyhost `age`"], results[PLAIN])
-    context.report.target("`tofu plan` with `age` ÷ unencrypted", ratio, 1.2)
+    context.report.comparison("`tofu plan` without a passphrase", caption, results)
 
 
-def terragrunt(context: Context, units: int, names: list[str]) -> None:
-    state = (applied(context, {}).directory / "terraform.tfstate").read_text()
+def terragrunt(context: Context, setups: Setups, units: int, names: list[str]) -> None:
+    unit = {"main.tf": MODULE, "terragrunt.hcl": "", "terraform.tfstate": plain_state(context)}
     commands = {}
     for name in names:
-        unit = {"main.tf": MODULE, "terragrunt.hcl": "", "terraform.tfstate": state}
-        if name == OPENTOFU:
-            unit["encryption.tf"] = context.pbkdf2()
-        files = {f"unit{n}/{file}": text for n in range(units) for file, text in unit.items()}
-        root = context.directory(files | {"keyhost.hcl": context.pbkdf2()})
+        setup = setups[name]
+        in_units = unit | ({} if setup.prefix else setup.files)
+        files = {f"unit{n}/{file}": text for n in range(units) for file, text in in_units.items()}
+        # OpenTofu's provider decrypts what keyhost's `pbkdf2` encrypts.
+        writer = setups[PBKDF2] if name == OPENTOFU else setup
+        root = context.directory(files | writer.files)
         if name != PLAIN:
-            states = root.glob("*/terraform.tfstate")
-            Command(root, ["keyhost", "state", "encrypt", "--in-place", *states]).run()
+            encrypt(root, writer, list(root.glob("*/terraform.tfstate")))
         # These modules need no `init`, and Terragrunt would repeat it in every round.
         words = ["terragrunt", "run", "--all", "--no-auto-init", "--", *PLAN]
-        commands[name] = Command(root, EXEC + words if name == KEYHOST else words)
+        commands[name] = Command(root, setup.prefix + words, setup.environment)
     caption = "`terragrunt run --all plan`. Each unit has a local state with its own salt."
-    results = context.measure(commands, seconds=25)
+    results = context.measure(commands, seconds=1.5 * units + 15)
     context.report.comparison(f"Terragrunt, {units} units", caption, results)

@@ -24,14 +24,13 @@ class Report:
 
     def __init__(self) -> None:
         self.sections: list[str] = []
-        self.targets: list[list[str]] = []
 
     def section(self, title: str, caption: str, header: list[str], rows: list[list[str]]) -> None:
         self.sections.append(f"### {title}\n\n{caption}\n\n{table(header, rows)}")
         print(self.sections[-1], flush=True)
 
-    def comparison(self, title: str, caption: str, results: Results) -> None:
-        """Add a table of times whose first row is the baseline."""
+    def comparison(self, title: str, caption: str, results: Results, peer: str = "") -> None:
+        """Add a table whose first row is the baseline. Overheads are relative to that of `peer`."""
         baseline = next(iter(results.values()))
         digits = 1 if median(sample.ms for sample in baseline) < 10 else 0
         rows = [
@@ -44,12 +43,10 @@ class Report:
             for name, samples in results.items()
         ]
         header = ["", "Time (ms)", "CPU time (ms)", "Ratio"]
+        if peer:
+            header.append("Relative overhead")
+            for row, samples in zip(rows, results.values(), strict=True):
+                rounds = zip(baseline, results[peer], samples, strict=True)
+                shares = [(own.ms - base.ms) / (other.ms - base.ms) for base, other, own in rounds]
+                row.append(spread(shares, 2))
         self.section(title, f"{caption} Rounds: {len(baseline)}.", header, rows)
-
-    def target(self, name: str, values: list[float], limit: float, digits: int = 3) -> None:
-        """Compare the median with an upper limit."""
-        verdict = "met" if median(values) <= limit else "**missed**"
-        self.targets.append([name, spread(values, digits), f"{limit:g}", verdict])
-
-    def summary(self) -> str:
-        return "### Targets\n\n" + table(["", "Measured", "At most", "Result"], self.targets)

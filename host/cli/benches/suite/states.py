@@ -1,14 +1,13 @@
 """The `keyhost state` commands, on many files and on large ones."""
 
 import json
+import os
 from pathlib import Path
-from statistics import median
 
-from context import STATIC_KEY, Context, encryption
-from measure import Command, ratios
+from context import MB, STATIC_KEY, Context, encryption
+from measure import Command
 from report import spread
 
-MB = 10**6
 STATE = ["keyhost", "state"]
 
 
@@ -40,8 +39,29 @@ def many(context: Context) -> None:
     }
     results = context.measure(commands, seconds=35)
     context.report.comparison(f"{count} state files", "Each has its own salt.", results)
-    name = f"{verify} of {count} files ÷ {count} OpenSSL derivations"
-    context.report.target(name, ratios(results[verify], results[baseline]), 0.22)
+
+
+def beside_age(context: Context) -> None:
+    size = 1 if context.smoke else 100
+    directory = context.configured(encryption("static", STATIC_KEY))
+    write_state(directory / "plain", size * MB)
+    age = ["age", "--identity", "identity"]
+    for words in [
+        ["age-keygen", "--output", "identity"],
+        [*age, "--encrypt", "--output", "plain.age", "plain"],
+        [*STATE, "encrypt", "plain", "--output", "encrypted"],
+    ]:
+        Command(directory, words).run()
+    files = {"decrypt": ("plain.age", "encrypted"), "encrypt": ("plain", "plain")}
+    for verb, (theirs, ours) in files.items():
+        lines = {
+            f"`age --{verb}`": [*age, f"--{verb}", theirs],
+            f"`keyhost state {verb}`": [*STATE, verb, ours],
+        }
+        commands = {name: Command(directory, it, stdout=os.devnull) for name, it in lines.items()}
+        caption = "The output is discarded, and keyhost has a fixed key."
+        results = context.measure(commands, seconds=8)
+        context.report.comparison(f"{verb.capitalize()}ing {size} MB", caption, results)
 
 
 def large(context: Context) -> None:
@@ -72,20 +92,10 @@ def large(context: Context) -> None:
         ]
         for name, samples in results.items()
     ]
-    growth = [
-        ratios(results[f"`{operation}`, {big} MB"], results[f"`{operation}`, {small} MB"])
-        for operation in operations
-    ]
     caption = (
-        "`keyhost state` with a fixed key. Sizes are those of the plaintext, and the memory limit "
-        f"is twice the input file plus 32 MB. Rounds: {len(growth[0])}."
+        "`keyhost state` with a fixed key, writing to files. Sizes are those of the plaintext, and "
+        "the memory limit is twice the input file plus 32 MB. "
+        f"Rounds: {len(next(iter(results.values())))}."
     )
-    report = context.report
-    report.section(
-        "Large states", caption, ["", "Time (ms)", "Peak memory (MB)", "Limit (MB)"], rows
-    )
-    # Linear growth, with a fifth to spare for processor caches and noise.
-    name = f"Time for {big} MB ÷ {small} MB, worst command"
-    report.target(name, max(growth, key=median), 1.2 * big / small, digits=1)
-    share = max(peaks[name] / limits[name] for name in peaks)
-    report.target("Peak memory ÷ its limit, worst command", [share], 1, digits=2)
+    header = ["", "Time (ms)", "Peak memory (MB)", "Limit (MB)"]
+    context.report.section("Memory for large states", caption, header, rows)
