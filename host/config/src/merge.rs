@@ -1,6 +1,8 @@
 //! Merges files as OpenTofu does: primary files are concatenated, and overrides are merged into
 //! them attribute by attribute.
 
+use hcl_edit::expr::Expression;
+
 use super::document::{Attribute, Block, Body};
 
 /// The attributes that supply a variable's value.
@@ -47,15 +49,22 @@ pub(super) fn override_with(base: &mut Body, over: Body) {
 
 fn override_attribute(base: &mut Vec<Attribute>, over: Attribute) {
     match base.iter_mut().find(|base| base.name == over.name) {
-        // As in OpenTofu, an override cannot turn off `enforced = true`.
-        Some(base) if base.name == "enforced" && is_true(base) => {}
+        // As in OpenTofu, an override can turn `enforced` on but not off. An expression may be true.
+        Some(base) if base.name == "enforced" && !is(base, false) && !is(&over, true) => {}
         Some(base) => *base = over,
         None => base.push(over),
     }
 }
 
-fn is_true(attribute: &Attribute) -> bool {
-    attribute.value.expression.as_bool() == Some(true)
+/// Whether the value is a literal that converts to this boolean.
+fn is(attribute: &Attribute, expected: bool) -> bool {
+    match &attribute.value.expression {
+        Expression::Bool(value) => **value == expected,
+        Expression::String(text) => {
+            [expected.to_string(), u8::from(expected).to_string()].contains(text.value())
+        }
+        _ => false,
+    }
 }
 
 fn override_block(base: &mut Vec<Block>, over: Block) {

@@ -39,7 +39,11 @@ const FILE: &str = r#"encryption {
 "#;
 
 fn merged(environment: &str) -> Result<Config, ConfigError> {
-    let source = Source::new("f.hcl".to_owned(), FILE.to_owned());
+    merged_over(FILE, environment)
+}
+
+fn merged_over(file: &str, environment: &str) -> Result<Config, ConfigError> {
+    let source = Source::new("f.hcl".to_owned(), file.to_owned());
     let inputs = Inputs {
         encryption: Some(Secret::from(environment.to_owned())),
         ..Inputs::default()
@@ -144,6 +148,28 @@ fn tf_encryption_is_merged_as_in_opentofu() {
         "method.external.a method.external.b"
     );
     assert_eq!(addresses_of(&remote("y")), "method.external.b");
+}
+
+#[test]
+fn an_override_cannot_turn_off_any_spelling_of_enforced() {
+    let (on, off) = (
+        ["true", "\"true\"", "\"1\""],
+        ["false", "\"false\"", "\"0\""],
+    );
+    let is_enforced = |base: &str, over: &str| {
+        let file = FILE.replace("enforced = true", &format!("enforced = {base}"));
+        let config = merged_over(&file, &format!("state {{ enforced = {over} }}"));
+        target(&config.expect("configuration"), TargetName::State).enforced
+    };
+    for (on, off) in on
+        .into_iter()
+        .zip(off)
+        .chain([("!false", "false"), ("true", "!true")])
+    {
+        assert!(is_enforced(on, off), "{off} over {on}");
+        assert!(is_enforced(off, on), "{on} over {off}");
+        assert!(!is_enforced(off, off), "{off}");
+    }
 }
 
 #[test]
