@@ -80,5 +80,5 @@ fn an_object_with_many_properties_does_not_time_out() {
     let object = format!("{{\"token\":\"abc\"{properties}}}");
     let mut command = fixture.command(&["--time-limit", "5s", "store", "example.com"]);
     let output = crate::support::run(&mut command, object.as_bytes());
-    assert!(!output.stderr.contains("took longer"), "{}", output.stderr);
+    assert!(!output.stderr.contains("timed out"), "{}", output.stderr);
 }
