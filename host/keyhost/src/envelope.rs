@@ -1,7 +1,6 @@
-//! The JSON that OpenTofu writes in a state's or plan's place when it is
-//! encrypted:
-//! `{"serial":…,"lineage":…,"meta":{…},"encrypted_data":…,"encryption_version":"v0"}`,
-//! for a plan without the first two.
+//! The JSON format of OpenTofu's encrypted states and plans:
+//! `{"serial":…,"lineage":…,"meta":{…},"encrypted_data":…,"encryption_version":"v0"}`. The envelope
+//! of a plan has no `serial` or `lineage`.
 
 mod contents;
 mod encoding;

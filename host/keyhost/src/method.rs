@@ -10,7 +10,7 @@ use keyhost_secrets::secret::Secret;
 
 use crate::error::{Error, Result};
 pub use external::read_external_answer;
-pub(crate) use keys::{FreshKey, KeyLookup, fresh};
+pub(crate) use keys::{KeyLookup, NewKey, new_key};
 
 /// Decrypts data, and consumes it only on success.
 pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> Result<Secret> {
@@ -33,15 +33,15 @@ pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> 
 pub(crate) fn seal(
     NamedMethod { address, method }: &NamedMethod,
     plaintext: Secret,
-    fresh: &FreshKey,
+    new_key: &NewKey,
 ) -> Result<Vec<u8>> {
     let sealed = match method {
         Method::Unencrypted => {
             return Err(Error::Method("this method does not encrypt".to_owned()));
         }
         Method::Unknown(kind) => return Err(unknown(kind)),
-        Method::AesGcm { aad, .. } => aes_gcm::seal(plaintext, fresh, aad),
-        Method::External(external) => external::seal(&plaintext, fresh, external),
+        Method::AesGcm { aad, .. } => aes_gcm::seal(plaintext, new_key, aad),
+        Method::External(external) => external::seal(&plaintext, new_key, external),
     };
     let method = address.clone();
     match sealed {

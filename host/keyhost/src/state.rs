@@ -1,5 +1,5 @@
-//! Opening and sealing states and plans as OpenTofu does: by a target's first
-//! method, and for opening also by its fallbacks.
+//! Encrypts and decrypts states and plans as OpenTofu does. A target's primary method encrypts, and
+//! decryption also tries its fallbacks.
 
 pub(crate) mod drift;
 pub(crate) mod fallbacks;
@@ -19,33 +19,33 @@ use crate::error::{Error, Result};
 use crate::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::external_key_provider::names;
 use crate::key_provider::KeyProviders;
-use crate::method::{self, FreshKey};
+use crate::method::{self, NewKey};
 use crate::readers::{RECOVERY_KEY, Readers};
 
-/// How the key of a storage begins. A storage's method may be that of states, and who
-/// writes a state could put this in its place.
+/// The prefix of a store's key in plaintext form. A store may use the same method as states, so an
+/// attacker who can write a state could replace it with the store's encrypted key.
 pub(crate) const STORAGE_KEY: &str = "{\"keyhost_storage_key\":\"";
 
-/// A state or plan in the clear.
+/// The plaintext of a state or plan, and how it was decrypted.
 #[derive(Debug)]
 pub struct Opened {
-    /// Its very bytes.
+    /// The exact plaintext.
     pub plaintext: Secret,
-    /// The method that opened it: `method.TYPE.NAME`.
+    /// The method that decrypted it, as `method.TYPE.NAME`.
     pub method: String,
-    /// Whether that was a fallback.
+    /// Whether that method is a fallback.
     pub by_fallback: bool,
-    /// Whether somebody changed one of the copies of its metadata: it does not open for every
-    /// client.
+    /// Whether some clients may fail to decrypt the file, because a copy of its metadata was
+    /// modified or the method was renamed.
     pub is_altered: bool,
 }
 
-/// What stands in a state's or plan's place.
+/// The output of encrypting a state or plan.
 #[derive(Debug)]
 pub enum Sealed {
-    /// Its envelope.
+    /// The encrypted file.
     Envelope(Envelope),
-    /// Itself, by a method that does not encrypt.
+    /// The plaintext, because the primary method is `unencrypted`.
     Unencrypted(Secret),
 }
 
@@ -59,18 +59,18 @@ impl Sealed {
     }
 }
 
-/// A state or plan under a new key.
+/// A state or plan that was re-encrypted with a new key.
 #[derive(Debug)]
 pub struct Rotated {
-    /// What stands in its place now.
+    /// The new contents of the file.
     pub sealed: Sealed,
-    /// The method that opened it: `method.TYPE.NAME`.
+    /// The method that decrypted the old file, as `method.TYPE.NAME`.
     pub opened_by: String,
-    /// Whether that was a fallback.
+    /// Whether that method is a fallback.
     pub by_fallback: bool,
 }
 
-/// What is known about a plaintext from the file that it was read from.
+/// The details of a decrypted file that re-encryption reuses.
 #[derive(Default)]
 struct Source {
     /// Set if the plaintext has been parsed as a state.
@@ -78,15 +78,14 @@ struct Source {
     wrapping: Wrapping,
 }
 
-/// What one target of the configuration does with states or plans; for any
-/// number of threads.
+/// Encrypts and decrypts states or plans with the methods of one target. Threads can share it.
 pub struct StateEncryption<'a> {
     target: Target,
     providers: &'a KeyProviders<'a>,
 }
 
 impl<'a> StateEncryption<'a> {
-    /// Works by a target's methods: the first one seals, all of them open.
+    /// Uses the first method of `target` to encrypt, and all of its methods to decrypt.
     pub fn new(target: Target, providers: &'a KeyProviders<'a>) -> Self {
         Self { target, providers }
     }
@@ -96,15 +95,16 @@ impl<'a> StateEncryption<'a> {
         &self.target
     }
 
-    /// Opens a state or plan.
+    /// Decrypts a state or plan.
     ///
     /// # Errors
-    /// [`Error`]; nothing is returned that was not authenticated.
+    /// If no method decrypts the file, or the plaintext does not match its envelope or `kind`. Data
+    /// that fails authentication is never returned.
     pub fn open(&self, contents: Contents, kind: Kind) -> Result<Opened> {
-        Ok(self.open_wrapped(contents, kind)?.0)
+        Ok(self.open_with_source(contents, kind)?.0)
     }
 
-    /// Seals a state or plan in the clear, under a key of its own.
+    /// Encrypts a state or plan with a new key.
     pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
         self.seal_with_identity(plaintext, kind, None)
     }
@@ -121,22 +121,22 @@ impl<'a> StateEncryption<'a> {
             identity,
             ..Source::default()
         };
-        self.seal_under(plaintext, kind, self.fresh_key()?, source)
+        self.seal_with_key(plaintext, kind, self.new_key()?, source)
     }
 
-    /// Opens a state or plan and seals it again, under a new key of its own.
+    /// Decrypts a state or plan and re-encrypts it with a new key.
     pub fn rotate(&self, contents: Contents, kind: Kind) -> Result<Rotated> {
-        let (fresh, opened) =
-            side_by_side(|| self.fresh_key(), || self.open_wrapped(contents, kind));
+        let (new_key, opened) =
+            side_by_side(|| self.new_key(), || self.open_with_source(contents, kind));
         let (opened, source) = opened?;
         Ok(Rotated {
-            sealed: self.seal_under(opened.plaintext, kind, fresh?, source)?,
+            sealed: self.seal_with_key(opened.plaintext, kind, new_key?, source)?,
             opened_by: opened.method,
             by_fallback: opened.by_fallback,
         })
     }
 
-    /// Whether a new key would have other readers than a file that the primary method decrypts.
+    /// Whether a new key would change the readers of a file that the primary method decrypts.
     ///
     /// # Errors
     /// If the key provider or the `recovery` block cannot be used.
@@ -148,38 +148,41 @@ impl<'a> StateEncryption<'a> {
         Ok(drift.stored.differs_from(&drift.configured))
     }
 
-    fn open_wrapped(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
+    fn open_with_source(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
         let mut envelope = match contents {
             Contents::Encrypted(envelope) => envelope,
             Contents::Plain(actual, plaintext) => {
-                return Ok((self.pass(plaintext, actual, kind)?, Source::default()));
+                return Ok((
+                    self.accept_unencrypted(plaintext, actual, kind)?,
+                    Source::default(),
+                ));
             }
         };
         let mut data = std::mem::take(&mut envelope.encrypted_data);
         let (mut metadata, wrapping) = unwrap(std::mem::take(&mut envelope.metadata));
         wrapping.restore(&mut metadata, &self.providers.external_metadata_keys());
         let find = |address: &Address| match self.target.name {
-            // It goes on to encrypt.
+            // A store's key also protects new data.
             TargetName::Storage => self.providers.lasting_key(address, &metadata),
             TargetName::Plan => (self.providers.check_plan(address, &metadata))
                 .and_then(|()| self.providers.decryption_key(address, &metadata)),
             _ => self.providers.decryption_key(address, &metadata),
         };
-        let mut failed = Vec::new();
+        let mut attempts = Vec::new();
         for (position, NamedMethod { address, method }) in self.target.methods.iter().enumerate() {
             let plaintext = match method::open(method, &mut data, &find) {
                 Ok(plaintext) => plaintext,
                 Err(error) => {
-                    failed.push((address.clone(), error));
+                    attempts.push((address.clone(), error));
                     continue;
                 }
             };
             self.refuse_storage_key(&plaintext, kind)?;
             match envelope.verified_identity(plaintext.expose(), kind) {
-                // A program may have decrypted what is not its own: it need not
-                // authenticate.
+                // An external method need not authenticate, so it may return garbage for the
+                // ciphertext of another method.
                 Err(error) if matches!(method, Method::External(_)) => {
-                    failed.push((address.clone(), error.into()));
+                    attempts.push((address.clone(), error.into()));
                 }
                 Err(error) => return Err(error.into()),
                 Ok(identity) => {
@@ -188,27 +191,27 @@ impl<'a> StateEncryption<'a> {
                         method: address.clone(),
                         by_fallback: position > 0,
                         is_altered: wrapping.is_altered
-                            || !self.is_for_all(address, method, &wrapping),
+                            || !self.agent_can_decrypt(address, method, &wrapping),
                     };
                     return Ok((opened, Source { identity, wrapping }));
                 }
             }
         }
         Err(Error::Closed {
-            attempts: failed,
+            attempts,
             metadata_keys: metadata.into_keys().collect(),
         })
     }
 
-    /// Whether a run opens it, too.
-    fn is_for_all(&self, address: &str, method: &Method, wrapping: &Wrapping) -> bool {
+    /// Whether the agent also finds the metadata that this method needs.
+    fn agent_can_decrypt(&self, address: &str, method: &Method, wrapping: &Wrapping) -> bool {
         let provider = method.key_provider();
         let key = provider.and_then(|provider| self.providers.config.metadata_key(provider).ok());
-        key.is_none_or(|key| wrapping.is_whole(&names::metadata_key(address), key))
+        key.is_none_or(|key| wrapping.agent_finds_metadata(&names::metadata_key(address), key))
     }
 
-    /// A storage may have the same method. Its key is no state, and a state must not become
-    /// its key: whoever wrote it would know that.
+    /// A store may use the same method as states. Its key must not be revealed as a state, and a
+    /// state must not become its key, which the state's author would then know.
     fn refuse_storage_key(&self, plaintext: &Secret, kind: Kind) -> Result<()> {
         let is_storage_key = plaintext.expose().starts_with(STORAGE_KEY.as_bytes());
         match is_storage_key && self.target.name != TargetName::Storage {
@@ -217,8 +220,8 @@ impl<'a> StateEncryption<'a> {
         }
     }
 
-    /// Lets a state or plan in the clear through, where a method allows that.
-    fn pass(&self, plaintext: Secret, actual: Kind, kind: Kind) -> Result<Opened> {
+    /// Accepts an unencrypted state or plan if the target has an `unencrypted` method.
+    fn accept_unencrypted(&self, plaintext: Secret, actual: Kind, kind: Kind) -> Result<Opened> {
         if actual != kind {
             return Err(EnvelopeError::Content(kind).into());
         }
@@ -235,20 +238,20 @@ impl<'a> StateEncryption<'a> {
         })
     }
 
-    /// What the first method encrypts one file with.
-    fn fresh_key(&self) -> Result<FreshKey> {
+    /// Obtains the key with which the primary method encrypts one file.
+    fn new_key(&self) -> Result<NewKey> {
         let NamedMethod { address, method } = &self.target.methods[0];
-        method::fresh(method.keys(), self.providers).map_err(|cause| Error::NoKey {
+        method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {
             method: address.clone(),
             cause: Box::new(cause),
         })
     }
 
-    fn seal_under(
+    fn seal_with_key(
         &self,
         plaintext: Secret,
         kind: Kind,
-        mut fresh: FreshKey,
+        mut new_key: NewKey,
         Source { identity, wrapping }: Source,
     ) -> Result<Sealed> {
         let identity = match kind {
@@ -264,20 +267,22 @@ impl<'a> StateEncryption<'a> {
             return Ok(Sealed::Unencrypted(plaintext));
         }
         if self.target.name == TargetName::Storage {
-            // Recovery never opens the token store, so the copy would only expose it.
-            fresh.metadata.remove(RECOVERY_KEY);
+            // Recovery never decrypts the token store, so the copy would only expose it.
+            new_key.metadata.remove(RECOVERY_KEY);
         }
-        let encrypted_data = method::seal(named, plaintext, &fresh)?;
-        // A run has `tofu` ask for the keys of such methods.
-        let is_for_runs = matches!(method, Method::AesGcm { .. })
+        let encrypted_data = method::seal(named, plaintext, &new_key)?;
+        // Under `keyhost exec`, `tofu` requests the keys of these methods from the agent.
+        let is_for_agent = matches!(method, Method::AesGcm { .. })
             && method.key_provider().is_some()
             && self.target.name != TargetName::Storage;
-        let run = is_for_runs.then(|| names::metadata_key(address));
+        let agent_key = is_for_agent.then(|| names::metadata_key(address));
         let mut external = self.providers.external_metadata_keys();
-        external.retain(|key| fresh.metadata.contains_key(key));
+        external.retain(|key| new_key.metadata.contains_key(key));
         Ok(Sealed::Envelope(Envelope {
             identity,
-            metadata: wrapping.with_external(external).wrap(fresh.metadata, run),
+            metadata: wrapping
+                .with_external(external)
+                .wrap(new_key.metadata, agent_key),
             encrypted_data,
         }))
     }

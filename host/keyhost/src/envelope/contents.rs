@@ -1,4 +1,4 @@
-//! What a file can hold, and whether that fits together.
+//! The contents of a state or plan file, and the check that an envelope matches its plaintext.
 
 use std::fmt;
 
@@ -10,13 +10,13 @@ use crate::key_provider::metadata::StoredMetadata;
 /// The only version of the format.
 pub const VERSION: &str = "v0";
 
-/// The most providers' metadata in one envelope.
+/// The maximum number of entries in an envelope's `meta`.
 pub(crate) const MAXIMUM_METADATA_ENTRIES: usize = 1_000;
 
-/// How a zip archive, and so a plan, begins.
+/// The first bytes of a zip archive, and so of an unencrypted plan.
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 
-/// What OpenTofu encrypts.
+/// The kind of data that OpenTofu encrypts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// A state: JSON.
@@ -34,8 +34,7 @@ impl fmt::Display for Kind {
     }
 }
 
-/// What a state says of itself, in the clear and unauthenticated where it
-/// stands in an envelope.
+/// A state's serial and lineage. An envelope has an unencrypted, unauthenticated copy of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
     /// The state's serial.
@@ -47,7 +46,7 @@ pub struct Identity {
 /// An encrypted state or plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
-    /// Which state is inside; plans' envelopes do not say.
+    /// The serial and lineage of the encrypted state. `None` for a plan.
     pub identity: Option<Identity>,
     /// The key providers' metadata.
     pub metadata: StoredMetadata,
@@ -55,17 +54,18 @@ pub struct Envelope {
     pub encrypted_data: Vec<u8>,
 }
 
-/// What a file holds. It stands in the buffer that was read, and is not copied.
+/// The parsed contents of a file. The data reuses the buffer that was read, instead of being
+/// copied.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Contents {
     /// An encrypted state or plan.
     Encrypted(Envelope),
-    /// A state or plan in the clear.
+    /// An unencrypted state or plan.
     Plain(Kind, Secret),
 }
 
 impl Contents {
-    /// What it is or, as far as its envelope tells, what is inside.
+    /// Whether this is a state or a plan. For an encrypted file, see [`Envelope::kind`].
     pub fn kind(&self) -> Kind {
         match self {
             Self::Encrypted(envelope) => envelope.kind(),
@@ -74,47 +74,47 @@ impl Contents {
     }
 }
 
-/// A file is not what OpenTofu writes.
+/// A file is not a valid state, plan or envelope.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EnvelopeError {
-    /// Not JSON, or fields of the wrong type.
+    /// The file is not JSON, or has an invalid field.
     #[error("the file is not a valid state\n  {0}")]
     Malformed(String),
-    /// Nothing.
+    /// The file is empty, or has only whitespace.
     #[error("the file is empty")]
     Empty,
-    /// Text of another form than OpenTofu reads.
+    /// The file starts with a UTF-8 byte order mark, which OpenTofu rejects.
     #[error("the file starts with a byte order mark\nhelp: save it as UTF-8 without one")]
     ByteOrderMark,
-    /// JSON of something else.
+    /// The file is JSON, but neither a state nor an envelope.
     #[error("the file is neither an encrypted nor an unencrypted state")]
     NotAState,
-    /// An envelope with fields of a plain state: which of them counts differs between readers.
+    /// An envelope also has fields of an unencrypted state. Clients disagree on which part to use.
     #[error(
         "the file has both encrypted data and plaintext state fields\n\
          help: this can result from a merge; review both parts and remove one"
     )]
     Mixed,
-    /// Another version of the format.
+    /// The format version is not supported.
     #[error("unsupported encryption_version; expected \"{VERSION}\"")]
     Version,
-    /// The state inside is another one than the envelope says.
+    /// This field of the envelope does not match the decrypted state.
     #[error(
         "the file's {0} does not match the encrypted state\n\
          help: the file was modified after encryption; restore it from a backup"
     )]
     Mismatch(&'static str),
-    /// What is to be inside is something else.
+    /// The plaintext is not of the expected kind.
     #[error("the file is not a {0}\nhelp: check the path and --target")]
     Content(Kind),
-    /// Text as Windows PowerShell redirects it.
+    /// The file is UTF-16, as Windows PowerShell writes redirected output.
     #[error("the file is encoded as UTF-16\nhelp: convert it to UTF-8")]
     Utf16,
 }
 
 impl Envelope {
-    /// Whether it says which state is inside: of plans' envelopes none does.
+    /// A state if the envelope has a serial or lineage, and otherwise a plan.
     pub fn kind(&self) -> Kind {
         match self.identity {
             Some(_) => Kind::State,
@@ -122,21 +122,21 @@ impl Envelope {
         }
     }
 
-    /// Whether it has less data than any encryption makes.
+    /// Whether the data is too short to hold a nonce and a tag.
     pub fn is_hollow(&self) -> bool {
         self.encrypted_data.len() < aead::OVERHEAD
     }
 
-    /// Compares the envelope with the state or plan that was inside.
+    /// Checks that the envelope matches its decrypted `plaintext`.
     ///
     /// # Errors
-    /// [`EnvelopeError::Mismatch`]: somebody changed the envelope;
-    /// [`EnvelopeError::Content`]: something else is inside.
+    /// [`EnvelopeError::Mismatch`] if the envelope was modified, and [`EnvelopeError::Content`] if
+    /// the plaintext is not of this `kind`.
     pub fn verify(&self, plaintext: &[u8], kind: Kind) -> Result<(), EnvelopeError> {
         self.verified_identity(plaintext, kind).map(drop)
     }
 
-    /// Like [`Envelope::verify`], and returns the identity of the state inside.
+    /// Like [`Envelope::verify`], and returns the identity of the decrypted state.
     pub(crate) fn verified_identity(
         &self,
         plaintext: &[u8],
@@ -148,7 +148,7 @@ impl Envelope {
                 .ok_or(EnvelopeError::Content(kind));
         }
         let inside = Identity::of_state(plaintext)?;
-        // Every release of OpenTofu writes both. One that is missing was taken away.
+        // Every release of OpenTofu writes both fields, so a missing one has been removed.
         let outside = self.identity.clone().unwrap_or_default();
         if inside.serial.unwrap_or(0) != outside.serial.unwrap_or(0) {
             return Err(EnvelopeError::Mismatch("serial"));
@@ -160,7 +160,7 @@ impl Envelope {
     }
 }
 
-/// Whether bytes begin as a plan in the clear does.
+/// Whether `bytes` start like an unencrypted plan.
 pub(crate) fn is_plan(bytes: &[u8]) -> bool {
     bytes.starts_with(ZIP_MAGIC)
 }

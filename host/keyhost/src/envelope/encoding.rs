@@ -29,8 +29,8 @@ pub(super) fn encode(bytes: &[u8], writer: &mut (impl Write + ?Sized)) -> io::Re
     Ok(())
 }
 
-/// Replaces `bytes` with the decoded `range`. Returns `None` for invalid base64, and leaves
-/// `bytes` partly overwritten then.
+/// Replaces `bytes` with the decoded `range`. For invalid base64, it returns `None` and leaves
+/// `bytes` partly overwritten.
 pub(super) fn decode_in_place(bytes: &mut Vec<u8>, range: Range<usize>) -> Option<()> {
     let (engine, mut decoded) = (engine(), vec![0; CHUNK / 4 * 3]);
     let mut length = 0;

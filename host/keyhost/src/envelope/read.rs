@@ -1,4 +1,4 @@
-//! Bytes of a file → what they hold.
+//! Parses a state, a plan or an envelope.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -18,25 +18,25 @@ use super::contents::{
 use super::encoding;
 use crate::key_provider::metadata::StoredMetadata;
 
-/// The fields of both, an envelope and a state in the clear. Whether serial and
-/// lineage are there tells a state's envelope from a plan's.
+/// The top-level fields of an envelope or an unencrypted state. The presence of `serial` or
+/// `lineage` distinguishes a state's envelope from a plan's.
 #[derive(Default)]
-struct Written<'a> {
+struct Document<'a> {
     serial: Option<Option<i64>>,
-    lineage: Option<Option<Text<'a>>>,
+    lineage: Option<Option<JsonString<'a>>>,
     meta: Option<Entries<'a>>,
     encrypted_data: Option<Data<'a>>,
-    encryption_version: Option<Text<'a>>,
-    /// Whether there is a plain state's own version.
+    encryption_version: Option<JsonString<'a>>,
+    /// Whether it has the `version` field of an unencrypted state.
     has_version: bool,
-    /// Whether there is a field that only a state in the clear has. OpenTofu reads names in
-    /// any case.
+    /// Whether it has a field that only an unencrypted state has. OpenTofu matches field names
+    /// case-insensitively.
     has_plain_fields: bool,
 }
 
-impl<'a> Written<'a> {
+impl<'a> Document<'a> {
     fn read(bytes: &'a [u8]) -> serde_json::Result<Self> {
-        // The parser would copy a text to complain of it.
+        // The parser would copy a top-level string into its error message.
         if bytes.trim_ascii_start().starts_with(b"\"") {
             return Err(Error::custom("no object"));
         }
@@ -52,7 +52,7 @@ impl<'a> Written<'a> {
         Ok(self.identity().unwrap_or_default())
     }
 
-    /// Which state it is, where it says so.
+    /// Takes the serial and lineage, if either is present.
     fn identity(&mut self) -> Option<Identity> {
         let (serial, lineage) = (self.serial.take(), self.lineage.take());
         (serial.is_some() || lineage.is_some()).then(|| Identity {
@@ -64,30 +64,30 @@ impl<'a> Written<'a> {
     }
 }
 
-impl<'de: 'a, 'a> Deserialize<'de> for Written<'a> {
+impl<'de: 'a, 'a> Deserialize<'de> for Document<'a> {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(WrittenVisitor)
+        deserializer.deserialize_map(DocumentVisitor)
     }
 }
 
-struct WrittenVisitor;
+struct DocumentVisitor;
 
-impl<'de> Visitor<'de> for WrittenVisitor {
-    type Value = Written<'de>;
+impl<'de> Visitor<'de> for DocumentVisitor {
+    type Value = Document<'de>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("an object")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self::Value, A::Error> {
-        let mut written = Written::default();
-        while let Some(Text(name)) = fields.next_key()? {
+        let mut document = Document::default();
+        while let Some(JsonString(name)) = fields.next_key()? {
             match &*name {
-                "serial" => once(&mut written.serial, &mut fields)?,
-                "lineage" => once(&mut written.lineage, &mut fields)?,
-                "meta" => once(&mut written.meta, &mut fields)?,
+                "serial" => read_unique(&mut document.serial, &mut fields)?,
+                "lineage" => read_unique(&mut document.lineage, &mut fields)?,
+                "meta" => read_unique(&mut document.meta, &mut fields)?,
                 "encrypted_data" => {
-                    if written
+                    if document
                         .encrypted_data
                         .replace(fields.next_value()?)
                         .is_some()
@@ -96,50 +96,50 @@ impl<'de> Visitor<'de> for WrittenVisitor {
                     }
                 }
                 "encryption_version" => {
-                    once(&mut written.encryption_version, &mut fields)?;
+                    read_unique(&mut document.encryption_version, &mut fields)?;
                 }
                 _ => {
                     fields.next_value::<IgnoredAny>()?;
                 }
             }
-            written.has_version |= name == "version";
-            // As clients read names: `ſ` is an `s` to them.
+            document.has_version |= name == "version";
+            // Folds case as clients do, for which `ſ` matches `s`.
             let upper = || name.chars().flat_map(char::to_uppercase);
             let mut plain = ["VERSION", "RESOURCES", "OUTPUTS", "MODULES"].into_iter();
-            written.has_plain_fields |= plain.any(|plain| upper().eq(plain.chars()));
+            document.has_plain_fields |= plain.any(|plain| upper().eq(plain.chars()));
         }
-        Ok(written)
+        Ok(document)
     }
 }
 
-/// Reads a field that must be unique and at most [`MOST_COPIED`] bytes long.
-fn once<'de, T: Deserialize<'de>, A: MapAccess<'de>>(
-    place: &mut Option<T>,
+/// Reads a field that must be unique and at most [`MAXIMUM_COPY_SIZE`] bytes long.
+fn read_unique<'de, T: Deserialize<'de>, A: MapAccess<'de>>(
+    slot: &mut Option<T>,
     fields: &mut A,
 ) -> Result<(), A::Error> {
     let raw = fields.next_value::<&RawValue>()?.get();
-    if place.is_some() || raw.len() > MOST_COPIED {
+    if slot.is_some() || raw.len() > MAXIMUM_COPY_SIZE {
         return Err(A::Error::custom("twice, or too large"));
     }
-    *place = Some(serde_json::from_str(raw).map_err(|_| A::Error::custom("another type"))?);
+    *slot = Some(serde_json::from_str(raw).map_err(|_| A::Error::custom("another type"))?);
     Ok(())
 }
 
-/// The most that is copied of a file, in bytes: metadata, and texts that are escaped. What
-/// OpenTofu writes is far smaller.
-const MOST_COPIED: usize = 16 << 20;
+/// The maximum size of a value that is copied out of the file, in bytes: the metadata, or a string
+/// with escapes. OpenTofu writes far smaller ones.
+const MAXIMUM_COPY_SIZE: usize = 16 << 20;
 
-/// A text that is copied only where it is escaped.
+/// A JSON string, which is copied only if it has escapes.
 #[derive(Default)]
-struct Text<'a>(Cow<'a, str>);
+struct JsonString<'a>(Cow<'a, str>);
 
-impl<'de: 'a, 'a> Deserialize<'de> for Text<'a> {
+impl<'de: 'a, 'a> Deserialize<'de> for JsonString<'a> {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = <&RawValue>::deserialize(deserializer)?.get();
         let inner = raw.strip_prefix('"').and_then(|raw| raw.strip_suffix('"'));
         match inner.ok_or_else(|| D::Error::custom("no text"))? {
             plain if !plain.contains('\\') => Ok(Self(plain.into())),
-            escaped if escaped.len() > MOST_COPIED => Err(D::Error::custom("too large")),
+            escaped if escaped.len() > MAXIMUM_COPY_SIZE => Err(D::Error::custom("too large")),
             _ => serde_json::from_str(raw)
                 .map(|text: String| Self(text.into()))
                 .map_err(D::Error::custom),
@@ -172,16 +172,16 @@ impl<'de> Visitor<'de> for DataVisitor {
     }
 
     fn visit_bytes<E: Error>(self, unescaped: &[u8]) -> Result<Data<'de>, E> {
-        match unescaped.len() > MOST_COPIED {
+        match unescaped.len() > MAXIMUM_COPY_SIZE {
             true => Err(E::custom("too large")),
             false => Ok(Data(unescaped.to_vec().into())),
         }
     }
 }
 
-/// The entries of `meta`, as many as are allowed.
+/// The entries of `meta`, at most [`MAXIMUM_METADATA_ENTRIES`].
 #[derive(Default)]
-struct Entries<'a>(Vec<(Text<'a>, Text<'a>)>);
+struct Entries<'a>(Vec<(JsonString<'a>, JsonString<'a>)>);
 
 impl<'de: 'a, 'a> Deserialize<'de> for Entries<'a> {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -200,7 +200,7 @@ impl<'de> Visitor<'de> for EntriesVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Entries<'de>, A::Error> {
         let mut entries = Vec::new();
-        while let Some(entry) = map.next_entry::<Text<'_>, Text<'_>>()? {
+        while let Some(entry) = map.next_entry::<JsonString<'_>, JsonString<'_>>()? {
             if entries.len() == MAXIMUM_METADATA_ENTRIES {
                 return Err(A::Error::custom("too much metadata"));
             }
@@ -221,14 +221,14 @@ enum Parsed {
 }
 
 enum EncodedData {
-    /// Where it stands in the file.
-    Within(Range<usize>),
-    /// It was escaped, which OpenTofu never does.
+    /// The data's byte range in the file.
+    InFile(Range<usize>),
+    /// An unescaped copy of data that had JSON escapes. OpenTofu never writes those.
     Unescaped(Vec<u8>),
 }
 
 impl Contents {
-    /// Reads a file's bytes.
+    /// Parses the bytes of a file.
     pub fn of(bytes: Zeroizing<Vec<u8>>) -> Result<Self, EnvelopeError> {
         Ok(Self::with_identity(bytes)?.0)
     }
@@ -266,7 +266,7 @@ impl Contents {
             }) => (identity, metadata, data),
         };
         let decoded = match data {
-            EncodedData::Within(range) => {
+            EncodedData::InFile(range) => {
                 encoding::decode_in_place(&mut bytes, range).map(|()| bytes)
             }
             EncodedData::Unescaped(text) => STANDARD.decode(text).ok(),
@@ -281,20 +281,20 @@ impl Contents {
 }
 
 impl Identity {
-    /// What a state in the clear says of itself.
+    /// Reads the serial and lineage of an unencrypted state.
     ///
     /// # Errors
-    /// [`EnvelopeError::Content`] for what is no JSON object, and for fields of
-    /// another type.
+    /// [`EnvelopeError::Content`] if it is not a JSON object, or a field has the wrong type.
     pub(crate) fn of_state(plaintext: &[u8]) -> Result<Self, EnvelopeError> {
-        let identity = Written::read(plaintext).and_then(|written| written.into_state(plaintext));
+        let identity =
+            Document::read(plaintext).and_then(|document| document.into_state(plaintext));
         identity.map_err(|_| EnvelopeError::Content(Kind::State))
     }
 }
 
-/// Whether a file's bytes are nothing but an encrypted state or plan. Who only
-/// says so, and has a state's fields beside it or less data than any encryption
-/// makes, is in the clear. No key is needed, and nothing is authenticated.
+/// Whether a file contains only an encrypted state or plan. An envelope counts as unencrypted if it
+/// also has plaintext state fields, or its data is too short to hold a nonce and a tag. This needs
+/// no key, and authenticates nothing.
 pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
     match Contents::of(bytes) {
         Ok(Contents::Plain(..)) | Err(EnvelopeError::Mixed) => Ok(false),
@@ -304,25 +304,27 @@ pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
 }
 
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
-    let mut written = Written::read(bytes).map_err(malformed)?;
-    let version = written.encryption_version.take().unwrap_or_default();
+    let mut document = Document::read(bytes).map_err(malformed)?;
+    let version = document.encryption_version.take().unwrap_or_default();
     if version.0.is_empty() {
-        return match written.has_version {
-            true => Ok(Parsed::State(written.into_state(bytes).map_err(malformed)?)),
+        return match document.has_version {
+            true => Ok(Parsed::State(
+                document.into_state(bytes).map_err(malformed)?,
+            )),
             false => Err(EnvelopeError::NotAState),
         };
     }
     if version.0 != VERSION {
         return Err(EnvelopeError::Version);
     }
-    if written.has_plain_fields {
+    if document.has_plain_fields {
         return Err(EnvelopeError::Mixed);
     }
     Ok(Parsed::Envelope {
-        identity: written.identity(),
-        metadata: metadata(written.meta.unwrap_or_default())?,
-        data: match written.encrypted_data.unwrap_or_default().0 {
-            Cow::Borrowed(text) => EncodedData::Within(place(bytes, text)),
+        identity: document.identity(),
+        metadata: metadata(document.meta.unwrap_or_default())?,
+        data: match document.encrypted_data.unwrap_or_default().0 {
+            Cow::Borrowed(text) => EncodedData::InFile(range_in(bytes, text)),
             Cow::Owned(text) => EncodedData::Unescaped(text),
         },
     })
@@ -343,12 +345,12 @@ fn malformed(error: serde_json::Error) -> EnvelopeError {
     ))
 }
 
-/// Where a text that was borrowed from bytes stands in them.
-fn place(bytes: &[u8], text: &[u8]) -> Range<usize> {
+/// The range of `bytes` that `text` was borrowed from.
+fn range_in(bytes: &[u8], text: &[u8]) -> Range<usize> {
     let start = (text.as_ptr() as usize).wrapping_sub(bytes.as_ptr() as usize);
     match start.checked_add(text.len()) {
         Some(end) if end <= bytes.len() => start..end,
-        // The empty text of a field that is not there.
+        // The empty default of a missing field is not part of `bytes`.
         _ => 0..0,
     }
 }
@@ -359,21 +361,21 @@ fn metadata(entries: Entries<'_>) -> Result<StoredMetadata, EnvelopeError> {
         let bytes = decode("a meta entry", &text.0)?;
         let text = String::from_utf8(bytes)
             .map_err(|_| EnvelopeError::Malformed("a meta entry is not UTF-8".to_owned()))?;
-        // Which of two would count differs between readers.
+        // Clients disagree on which of two duplicates to use.
         if metadata.insert(key.0.into_owned(), text).is_some() {
-            let twice = "a meta entry appears twice".to_owned();
-            return Err(EnvelopeError::Malformed(twice));
+            let message = "a meta entry appears twice".to_owned();
+            return Err(EnvelopeError::Malformed(message));
         }
     }
     Ok(metadata)
 }
 
-fn decode(what: &str, text: &str) -> Result<Vec<u8>, EnvelopeError> {
-    STANDARD.decode(text).map_err(|_| not_base64(what))
+fn decode(field: &str, text: &str) -> Result<Vec<u8>, EnvelopeError> {
+    STANDARD.decode(text).map_err(|_| not_base64(field))
 }
 
-fn not_base64(what: &str) -> EnvelopeError {
-    EnvelopeError::Malformed(format!("{what} is not standard base64"))
+fn not_base64(field: &str) -> EnvelopeError {
+    EnvelopeError::Malformed(format!("{field} is not standard base64"))
 }
 
 #[cfg(test)]

@@ -9,22 +9,22 @@ use serde_json::ser::{CompactFormatter, Formatter};
 use super::contents::{Envelope, VERSION};
 use super::encoding;
 
-/// How much is written at once, in bytes. None of it is secret.
+/// The size of the write buffer, in bytes. It never holds secrets.
 const BUFFER_SIZE: usize = 64 << 10;
 
 /// The fields in OpenTofu's order.
 #[derive(Serialize)]
-struct Written<'a> {
+struct SerializedEnvelope<'a> {
     #[serde(flatten)]
-    identity: Option<WrittenIdentity<'a>>,
+    identity: Option<SerializedIdentity<'a>>,
     meta: BTreeMap<&'a str, Base64<'a>>,
     encrypted_data: Base64<'a>,
     encryption_version: &'a str,
 }
 
-/// An absent serial is `null`, an absent lineage empty.
+/// A missing serial is written as `null`, and a missing lineage as an empty string.
 #[derive(Serialize)]
-struct WrittenIdentity<'a> {
+struct SerializedIdentity<'a> {
     serial: Option<i64>,
     lineage: &'a str,
 }
@@ -41,12 +41,12 @@ impl Serialize for Base64<'_> {
 impl Envelope {
     /// Writes the envelope.
     pub fn write(&self, writer: &mut dyn Write) -> io::Result<()> {
-        let identity = self.identity.as_ref().map(|identity| WrittenIdentity {
+        let identity = self.identity.as_ref().map(|identity| SerializedIdentity {
             serial: identity.serial,
             lineage: &identity.lineage,
         });
         let entries = self.metadata.iter();
-        let written = Written {
+        let envelope = SerializedEnvelope {
             identity,
             meta: entries
                 .map(|(key, text)| (key.as_str(), Base64(text.as_bytes())))
@@ -56,7 +56,7 @@ impl Envelope {
         };
         let mut writer = io::BufWriter::with_capacity(BUFFER_SIZE, writer);
         let mut serializer = serde_json::Serializer::with_formatter(&mut writer, GoFormatter);
-        written.serialize(&mut serializer)?;
+        envelope.serialize(&mut serializer)?;
         writer.flush()
     }
 }
@@ -80,8 +80,8 @@ impl Formatter for GoFormatter {
         W: ?Sized + Write,
     {
         let mut rest = fragment;
-        let may_be = |byte: u8| matches!(byte, b'<' | b'>' | b'&' | 0xe2);
-        while let Some(position) = rest.bytes().position(may_be) {
+        let may_need_escape = |byte: u8| matches!(byte, b'<' | b'>' | b'&' | 0xe2);
+        while let Some(position) = rest.bytes().position(may_need_escape) {
             let (before, from) = rest.split_at(position);
             CompactFormatter.write_string_fragment(writer, before)?;
             let mut after = from.chars();
@@ -102,7 +102,7 @@ impl Formatter for GoFormatter {
 mod tests {
     use crate::envelope::{Envelope, Identity};
 
-    fn written(envelope: &Envelope) -> String {
+    fn serialize(envelope: &Envelope) -> String {
         let mut bytes = Vec::new();
         envelope.write(&mut bytes).expect("written");
         String::from_utf8(bytes).expect("UTF-8")
@@ -123,21 +123,21 @@ mod tests {
             encrypted_data: vec![0xfb, 0xff, 0xfe],
         };
         assert_eq!(
-            written(&envelope),
+            serialize(&envelope),
             "{\"serial\":-1,\"lineage\":\"\\u003ca\\u003e\\u0026\\u2028\\u2029\\\"\\\\\\b\\f\\n\\r\\t\\u0001\u{7f}ü/\",\
              \"meta\":{\"a\":\"\",\"b\\u003c\":\"e30=\"},\"encrypted_data\":\"+//+\",\"encryption_version\":\"v0\"}"
         );
     }
 
     #[test]
-    fn a_plan_says_no_serial() {
+    fn a_plan_is_written_without_serial_or_lineage() {
         let envelope = Envelope {
             identity: None,
             metadata: [].into(),
             encrypted_data: Vec::new(),
         };
         assert_eq!(
-            written(&envelope),
+            serialize(&envelope),
             r#"{"meta":{},"encrypted_data":"","encryption_version":"v0"}"#
         );
     }

@@ -135,7 +135,7 @@ impl Wrapping {
 
     /// Whether the agent, which reads the entry `agent_key`, finds the metadata of `provider` as
     /// other clients do.
-    pub(crate) fn is_whole(&self, agent_key: &str, provider: &str) -> bool {
+    pub(crate) fn agent_finds_metadata(&self, agent_key: &str, provider: &str) -> bool {
         let is_unwrapped = self.unwrapped.contains(provider);
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
             return keys.contains(provider) || !is_unwrapped;
@@ -239,7 +239,7 @@ mod tests {
     /// clients.
     #[test]
     fn a_tampered_agent_entry_is_detected() {
-        for (agent_entry, is_whole) in [
+        for (agent_entry, expected) in [
             (
                 r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#,
                 true,
@@ -255,8 +255,12 @@ mod tests {
             (r#"{"foo":1}"#, false),
         ] {
             let (_, wrapping) = unwrap(metadata([("a", "{}"), ("run.m", agent_entry)]));
-            assert_eq!(wrapping.is_whole("run.m", "a"), is_whole, "{agent_entry}");
-            assert!(wrapping.is_whole("run.n", "a"));
+            assert_eq!(
+                wrapping.agent_finds_metadata("run.m", "a"),
+                expected,
+                "{agent_entry}"
+            );
+            assert!(wrapping.agent_finds_metadata("run.n", "a"));
         }
     }
 

@@ -3,7 +3,7 @@
 use keyhost_secrets::crypto::{CryptoError, aead};
 use keyhost_secrets::secret::Secret;
 
-use super::keys::FreshKey;
+use super::keys::NewKey;
 use crate::error::{Error, Result};
 
 /// Decrypts `data`. `key` returns the key and a description of it for error messages.
@@ -35,11 +35,11 @@ pub(super) fn open(
 /// Encrypts `plaintext`. Returns `None` if the key does not round-trip.
 pub(super) fn seal(
     plaintext: Secret,
-    fresh: &FreshKey,
+    new_key: &NewKey,
     aad: &[u8],
 ) -> std::result::Result<Option<Vec<u8>>, String> {
-    let key = fresh.key.as_ref();
-    let Some(key) = key.filter(|key| fresh.decryption_key.as_ref() == Some(key)) else {
+    let key = new_key.key.as_ref();
+    let Some(key) = key.filter(|key| new_key.decryption_key.as_ref() == Some(key)) else {
         return Ok(None);
     };
     let sealed = aead::seal_in_place(key, plaintext.into_bytes(), aad);

@@ -12,7 +12,7 @@ use std::time::Duration;
 use keyhost_config::method::ExternalMethod;
 use keyhost_secrets::secret::Secret;
 
-use super::keys::FreshKey;
+use super::keys::NewKey;
 use crate::key_provider::external::program::TIMEOUT;
 use request::Request;
 use response::PROTOCOL;
@@ -30,16 +30,16 @@ const BASE_RESPONSE_SIZE: usize = 64 << 20;
 /// does not round-trip.
 pub(super) fn seal(
     plaintext: &Secret,
-    fresh: &FreshKey,
+    new_key: &NewKey,
     external: &ExternalMethod,
 ) -> Result<Option<Vec<u8>>, String> {
-    if fresh.key.is_some() != fresh.decryption_key.is_some() {
+    if new_key.key.is_some() != new_key.decryption_key.is_some() {
         return Ok(None);
     }
     let encrypt = &external.encrypt_command;
-    let sealed = run(encrypt, fresh.key.as_ref(), plaintext.expose())?;
+    let sealed = run(encrypt, new_key.key.as_ref(), plaintext.expose())?;
     let decrypt = &external.decrypt_command;
-    let opened = run(decrypt, fresh.decryption_key.as_ref(), sealed.expose());
+    let opened = run(decrypt, new_key.decryption_key.as_ref(), sealed.expose());
     let round_trips = opened.is_ok_and(|opened| opened == *plaintext);
     Ok(round_trips.then(|| std::mem::take(&mut *sealed.into_bytes())))
 }

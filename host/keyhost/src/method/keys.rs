@@ -12,7 +12,7 @@ use crate::key_provider::round_trip::Recovery;
 
 /// A new key for encrypting a single file.
 #[derive(Default)]
-pub(crate) struct FreshKey {
+pub(crate) struct NewKey {
     /// `None` if the method takes no key.
     pub(super) key: Option<Secret>,
     /// The key that a reader of the file will get, if there is one.
@@ -21,10 +21,10 @@ pub(crate) struct FreshKey {
 }
 
 /// Obtains a new key, if the method takes one.
-pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) -> Result<FreshKey> {
+pub(crate) fn new_key(source: Option<&KeySource>, providers: &KeyProviders<'_>) -> Result<NewKey> {
     Ok(match source {
-        None => FreshKey::default(),
-        Some(KeySource::Literal(pair)) => FreshKey {
+        None => NewKey::default(),
+        Some(KeySource::Literal(pair)) => NewKey {
             key: Some(pair.encryption_key.clone()),
             decryption_key: pair.decryption_key.clone(),
             metadata: StoredMetadata::new(),
@@ -33,7 +33,7 @@ pub(crate) fn fresh(source: Option<&KeySource>, providers: &KeyProviders<'_>) ->
             let (output, recovery) =
                 providers.confirmed(address, |address| providers.generate(address))?;
             let key = output.keys.encryption_key;
-            FreshKey {
+            NewKey {
                 decryption_key: match recovery {
                     Recovery::Verified | Recovery::Denied(_) => Some(key.clone()),
                     Recovery::OneWay(_) => None,

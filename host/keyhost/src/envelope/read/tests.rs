@@ -4,7 +4,7 @@ use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
 use super::{
-    Contents, Envelope, EnvelopeError, Identity, Kind, MAXIMUM_METADATA_ENTRIES, MOST_COPIED,
+    Contents, Envelope, EnvelopeError, Identity, Kind, MAXIMUM_COPY_SIZE, MAXIMUM_METADATA_ENTRIES,
     is_encrypted,
 };
 
@@ -34,7 +34,7 @@ fn a_plan_has_neither_serial_nor_lineage() {
 }
 
 #[test]
-fn tells_states_and_plans_in_the_clear() {
+fn unencrypted_states_and_plans_are_recognized() {
     for (bytes, kind) in [
         (&b"{\"version\":4}"[..], Kind::State),
         (b"PK\x03\x04 and so on", Kind::Plan),
@@ -47,12 +47,15 @@ fn tells_states_and_plans_in_the_clear() {
     }
     assert_eq!(read(b"{}"), Err(EnvelopeError::NotAState));
     assert_eq!(read(b" \n"), Err(EnvelopeError::Empty));
-    let marked = "\u{feff}{}".as_bytes();
-    assert_eq!(read(marked), Err(EnvelopeError::ByteOrderMark));
+    let with_byte_order_mark = "\u{feff}{}".as_bytes();
+    assert_eq!(
+        read(with_byte_order_mark),
+        Err(EnvelopeError::ByteOrderMark)
+    );
 }
 
 #[test]
-fn who_only_says_that_it_is_encrypted_is_not() {
+fn envelopes_with_plaintext_fields_or_short_data_count_as_unencrypted() {
     let encrypted = |bytes: &[u8]| is_encrypted(Zeroizing::new(bytes.to_vec()));
     let with = |fields: &str, length: usize| {
         let data = STANDARD.encode(vec![1; length]);
@@ -88,7 +91,7 @@ fn who_only_says_that_it_is_encrypted_is_not() {
 }
 
 #[test]
-fn escaped_texts_are_read_as_any() {
+fn json_escapes_are_decoded_in_every_field() {
     let envelope = envelope(
         r#"{"serial":1,"lineage":"\u003ca\u0026b\u003e","meta":{"k\u0031":"e30="},"encrypted_data":"QU\u0046B","encryption_version":"v\u0030"}"#,
     );
@@ -109,8 +112,8 @@ fn metadata_is_bounded_and_unambiguous() {
             entries.join(",")
         )
     };
-    let most = envelope(&with(MAXIMUM_METADATA_ENTRIES));
-    assert_eq!(most.metadata.len(), MAXIMUM_METADATA_ENTRIES);
+    let largest = envelope(&with(MAXIMUM_METADATA_ENTRIES));
+    assert_eq!(largest.metadata.len(), MAXIMUM_METADATA_ENTRIES);
     for text in [
         with(MAXIMUM_METADATA_ENTRIES + 1),
         r#"{"meta":{"k":"e30=","k":"e30="},"encryption_version":"v0"}"#.to_owned(),
@@ -118,11 +121,11 @@ fn metadata_is_bounded_and_unambiguous() {
         r#"{"encryption_version":"v0","encryption_version":"v0"}"#.to_owned(),
         format!(
             r#"{{"meta":{{"k":"{}"}},"encryption_version":"v0"}}"#,
-            "A".repeat(MOST_COPIED)
+            "A".repeat(MAXIMUM_COPY_SIZE)
         ),
         format!(
             r#"{{"lineage":"{}","encryption_version":"v0"}}"#,
-            "\\n".repeat(MOST_COPIED)
+            "\\n".repeat(MAXIMUM_COPY_SIZE)
         ),
     ] {
         assert!(
@@ -133,7 +136,7 @@ fn metadata_is_bounded_and_unambiguous() {
 }
 
 #[test]
-fn deep_nesting_ends_in_an_error_or_is_skipped() {
+fn deep_nesting_is_rejected_or_skipped() {
     let deep = "[".repeat(1_000_000);
     for text in [
         deep.clone(),
