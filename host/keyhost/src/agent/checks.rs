@@ -1,4 +1,4 @@
-//! Refusals at `tofu`'s first key request, before it has changed anything.
+//! Checks at `tofu`'s first key request, before it has changed anything.
 
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ impl Agent {
         Ok(())
     }
 
-    /// An unnamed dependency may have a team key, and must then not be read with a forgeable one.
+    /// An unidentified dependency may have a team key, so it must not be read with a forgeable key.
     pub(super) fn check_dependency(&self, unit: &Unit) -> Result<()> {
         let has_team = |loaded: &Arc<Loaded>| self.session(loaded).has_team();
         match unit.site.origin == Origin::Dependency
@@ -111,7 +111,7 @@ impl Agent {
     /// A value from the environment or the command line reaches every configuration. If they have
     /// different sources for the variable, it is right for at most one of them.
     pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
-        let mut verdicts = lock(&session.given_secrets);
+        let mut results = lock(&session.given_secrets);
         for secret in session.providers().given_secrets(address)? {
             let check = || {
                 let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
@@ -121,7 +121,7 @@ impl Agent {
                     .find(|it| source(it).is_some() && source(it) != own)?;
                 let cause = match session.config().matches_source(&secret) {
                     Some(true) => return None,
-                    None if self.is_addressed(session) => return None,
+                    None if self.is_selected_by_user(session) => return None,
                     None => "its own source cannot be read to confirm the value",
                     Some(false) => "the value differs from that of its own source",
                 };
@@ -132,16 +132,14 @@ impl Agent {
                     cause,
                 })
             };
-            let verdict = verdicts
-                .entry(secret.variable.clone())
-                .or_insert_with(check);
-            verdict.clone().map_or(Ok(()), Err)?;
+            let result = results.entry(secret.variable.clone()).or_insert_with(check);
+            result.clone().map_or(Ok(()), Err)?;
         }
         Ok(())
     }
 
     /// Whether the user started the command in this configuration's directory, or named it.
-    fn is_addressed(&self, session: &Session) -> bool {
+    fn is_selected_by_user(&self, session: &Session) -> bool {
         let is_start = session.identity() == self.root().identity();
         lock(&self.named).as_deref() == Some(session.identity())
             || is_start && canonical("".as_ref()).starts_with(directory_of(session.identity()))
@@ -180,8 +178,9 @@ pub(super) fn check_saved_plan(
     }
 }
 
-/// Fails if the module's own `encryption` block reads the state now, and would not after a write
-/// with the key of `provider` and metadata under `written_keys`. `None` stands for all that it needs.
+/// Fails if the module's own `encryption` block can decrypt the state now, but could not after a
+/// write with the key of `provider` and metadata under `written_keys`. `None` means that the write
+/// includes every metadata key that the block needs.
 pub(crate) fn check_own_block(
     unit: &Unit,
     provider: &Address,

@@ -177,7 +177,8 @@ impl Client {
         }
     }
 
-    /// After the agent stops, another user could listen at its path, but not in our directory.
+    /// After the agent stops, another user could listen at its path, but not in a directory that is
+    /// private to this user.
     fn is_socket_private(&self) -> bool {
         let directory = self
             .socket

@@ -16,7 +16,7 @@ use keyhost_secrets::{message, shown_text};
 use super::dispatch::Resolved;
 use super::event::EventKind;
 use super::protocol::{Call, Keys, Plaintext, Role};
-use super::provide::{local_metadata, of_module};
+use super::provide::{local_metadata, module_suffix};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::{Error, Result, failure};
@@ -141,8 +141,8 @@ impl Agent {
         Err(failure(message))
     }
 
-    /// The other configurations whose keys may decrypt a unit's data, and whether a parent's was
-    /// ruled out.
+    /// The other configurations whose keys may decrypt a unit's data, and whether a parent
+    /// configuration was excluded.
     fn other_sessions(&self, resolved: &Resolved<'_>) -> (Vec<Arc<Session>>, bool) {
         let Resolved {
             call,
@@ -150,7 +150,7 @@ impl Agent {
             lookup,
             unit,
         } = resolved;
-        // Only the location's own key shows that a saved plan belongs to it.
+        // Only decryption with the location's own key proves that a saved plan belongs to it.
         if unit.may_use_other_location(caller) {
             return (Vec::new(), false);
         }
@@ -168,7 +168,8 @@ impl Agent {
             let is_own = variant.identity == own.identity && variant.variables == own.variables;
             match (call.keys, session.has_team()) {
                 (Keys::WithParents, _) => true,
-                // Not even its own earlier version, which may accept a generation that is retired.
+                // This excludes even its own earlier version, which may accept a retired
+                // generation.
                 (_, true) => is_dependency && !is_own && other.has_team(),
                 (_, false) => !is_enforced || is_dependency || is_own,
             }
@@ -263,7 +264,7 @@ fn subject(unit: &Unit, target: &TargetName) -> String {
         TargetName::Remote(_) => "a terraform_remote_state".to_owned(),
         other => format!("the {other}"),
     };
-    kind + &of_module(unit)
+    kind + &module_suffix(unit)
 }
 
 fn explain(subject: &str, config: &str, call: &Call, causes: &[String]) -> String {

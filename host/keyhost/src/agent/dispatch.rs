@@ -29,7 +29,7 @@ use crate::unit::resolver::Unit;
 pub(crate) const READ_ONLY: &str =
     "keyhost started this command with read-only access to the state";
 
-/// A call from `tofu`, and the state that it is about.
+/// A call from `tofu`, and the unit that it concerns.
 pub(super) struct Resolved<'a> {
     pub(super) call: &'a Call,
     pub(super) caller: &'a Caller,
@@ -44,7 +44,7 @@ impl Agent {
     }
 
     pub(super) fn handle(&self, request: Request, payload: &mut Payload) -> Result<Response> {
-        let loaded = self.served(&request);
+        let loaded = self.served_config(&request);
         if !matches!(
             (&loaded, &request.operation),
             (Ok(Some(_)), Operation::Presence)
@@ -128,7 +128,7 @@ impl Agent {
         Ok(Response::Key(HexKey::new(&key), metadata))
     }
 
-    /// Handles a call from `tofu` in the process that `tofu` started, when no server does.
+    /// Handles a call in the process that `tofu` started, because no server has handled it.
     pub(crate) fn call_directly(
         &self,
         call: &Call,

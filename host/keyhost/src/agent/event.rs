@@ -1,4 +1,4 @@
-//! What `tofu` asked of the agent.
+//! A record of `tofu`'s requests to the agent.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use keyhost_config::target::TargetName;
 
 use crate::key_provider::metadata::StoredMetadata;
 
-/// A request from `tofu`. An unencrypted or missing state causes none that concerns decryption.
+/// A request from `tofu`. An unencrypted or missing state causes no decryption event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Event {

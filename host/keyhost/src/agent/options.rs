@@ -82,8 +82,8 @@ impl Options {
         self
     }
 
-    /// Gets keys from the agent that started this process, if that serves the configuration. It has
-    /// inputs that it removed from the environment.
+    /// Gets keys from the agent that started this process, if it serves the configuration. That
+    /// agent has inputs that it removed from the environment.
     #[must_use]
     pub fn uses_enclosing_agent(mut self, enabled: bool) -> Self {
         self.uses_enclosing_agent = enabled;

@@ -1,6 +1,7 @@
 //! Tells the user to restart when a configuration changes under a running agent.
 //!
-//! The agent gives its secrets to no later file, and the command's `TF_ENCRYPTION` is fixed.
+//! The agent withholds its secrets from files written after it started, and the command's
+//! `TF_ENCRYPTION` is fixed.
 
 use std::path::{Path, PathBuf};
 

@@ -77,27 +77,27 @@ pub(crate) struct Call {
     pub(crate) is_rekey: bool,
 }
 
-/// Which keys [`Role::Decrypt`] tries.
+/// The keys that [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {
-    /// Those of the unit's configuration and, unless that is enforced or has a team key, of its
+    /// The keys of the unit's configuration and, unless that is enforced or has a team key, of its
     /// parents.
     #[default]
     Usual,
-    /// Those of the parents too.
+    /// The keys of the unit's configuration and of its parents, without that exception.
     WithParents,
     /// Only the recovery identity.
     Recovery,
 }
 
-/// What `TF_ENCRYPTION` allows without encryption. A unit's own configuration may be stricter.
+/// The unencrypted data that `TF_ENCRYPTION` allows. A unit's own configuration may be stricter.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Plaintext {
     pub(crate) states: bool,
     pub(crate) plans: bool,
     #[serde(default)]
     pub(crate) remote_states: RemoteDefault,
-    /// Whether the user asked for that with a migration.
+    /// Whether the user requested a migration that adds a method.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
     #[serde(default)]
@@ -106,7 +106,7 @@ pub(crate) struct Plaintext {
     pub(crate) new_plans: NewPlans,
 }
 
-/// What `TF_ENCRYPTION` does for a plan that `tofu` saves.
+/// How `TF_ENCRYPTION` treats a plan that `tofu` saves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum NewPlans {
     /// It encrypts the plan, or the user asked to migrate away from keyhost.
@@ -114,11 +114,11 @@ pub(crate) enum NewPlans {
     AsRequested,
     /// It selects the `unencrypted` method.
     Unencrypted,
-    /// Nothing, so only the module's own `plan` block can encrypt it.
+    /// It has no `plan` target, so only the module's own `plan` block can encrypt the plan.
     Absent,
 }
 
-/// What `TF_ENCRYPTION` does for a `terraform_remote_state` that has no method of its own.
+/// How `TF_ENCRYPTION` treats a `terraform_remote_state` that has no method of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RemoteDefault {
     /// It requires encryption, or the command reads no remote state.
@@ -126,7 +126,7 @@ pub(crate) enum RemoteDefault {
     Encrypted,
     /// It also accepts unencrypted states.
     Unencrypted,
-    /// Nothing, so only the module's own default can require encryption.
+    /// It has no default, so only the module's own default can require encryption.
     Absent,
 }
 
@@ -179,10 +179,10 @@ pub(crate) enum Decryption {
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Response {
-    /// The caller has another configuration, or other variables, and has to work on its own.
+    /// The caller has another configuration, or other variables, and must derive its keys itself.
     Declined,
-    /// Like `Declined`, because the file at this path has changed. Only for
-    /// [`Operation::Tofu`], whose sender is the agent's own program.
+    /// Like `Declined`, because the file at this path has changed. Only for [`Operation::Tofu`],
+    /// whose sender is the same program as the agent.
     Outdated(OsString),
     Key(HexKey, StoredMetadata),
     KeyPair {

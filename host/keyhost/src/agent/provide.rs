@@ -1,4 +1,4 @@
-//! Answers the external key providers of the generated `TF_ENCRYPTION`.
+//! Responds to the external key providers of the generated `TF_ENCRYPTION`.
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
@@ -27,7 +27,7 @@ use crate::unit::resolver::Unit;
 const MAXIMUM_STORED: usize = 64;
 
 impl Agent {
-    /// The key of everything that this command writes with a provider.
+    /// The provider's session key, which encrypts everything that this command writes with it.
     pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
         self.check_given_secrets(session, address)?;
         let providers = session.providers();
@@ -48,7 +48,7 @@ impl Agent {
             aad, written_keys, ..
         } = &call.role
         {
-            let address = writer(session, &call.target, Some(aad))?;
+            let address = encrypting_provider(session, &call.target, Some(aad))?;
             self.check_backend(unit)?;
             self.check_given_secrets(session, &address)?;
             if let Some((own, _)) = written_keys.split_at_checked(1) {
@@ -86,11 +86,12 @@ impl Agent {
                 return Err(failure("the agent has stopped"));
             }
             Role::Write { decryption, .. } => {
-                // In a shell under `exec`, the next `tofu` gets another try at a passphrase.
+                // In a shell under `exec`, each new `tofu` may prompt again after a wrong
+                // passphrase.
                 if stored.is_none() && call.target == TargetName::State && !call.is_rekey {
                     allow_prompts(session);
                 }
-                let address = writer(session, &call.target, None)?;
+                let address = encrypting_provider(session, &call.target, None)?;
                 let (new, old) = side_by_side(
                     || self.encryption_key(session, &address),
                     || decryption_key(&address, *decryption),
@@ -111,9 +112,9 @@ impl Agent {
                 );
                 (new.keys.encryption_key, old, new.metadata)
             }
-            // Without a server, this process cannot know the key that another one gave out.
+            // Without a server, this process cannot know the key that another process returned.
             Role::Copy if is_serving => {
-                let address = writer(session, &call.target, None)?;
+                let address = encrypting_provider(session, &call.target, None)?;
                 (
                     unused,
                     None,
@@ -156,7 +157,7 @@ impl Agent {
         });
     }
 
-    /// An error from a key provider would stop `tofu` from trying its fallbacks.
+    /// Defers an error, because a failing key provider would stop `tofu` from trying its fallbacks.
     pub(super) fn stored_key_or_defer(
         &self,
         session: &Session,
@@ -195,7 +196,7 @@ impl Agent {
     }
 }
 
-/// Forgets the failures that the user can cure at another prompt.
+/// Clears the cached failures that the user can fix at another prompt.
 fn allow_prompts(session: &Session) {
     session.providers().unlocked.forget_failures();
     #[cfg(feature = "age")]
@@ -211,7 +212,7 @@ pub(super) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
 }
 
 /// ` of DIRECTORY`, or nothing for the working directory.
-pub(super) fn of_module(unit: &Unit) -> String {
+pub(super) fn module_suffix(unit: &Unit) -> String {
     match shown(unit.site.source()).as_str() {
         "." => String::new(),
         directory => format!(" of {directory}"),
@@ -220,7 +221,7 @@ pub(super) fn of_module(unit: &Unit) -> String {
 
 /// The key provider that encrypts a target. All modules of a command share one `TF_ENCRYPTION`,
 /// so they can differ in their keys but not in the cipher or its associated data.
-fn writer(
+fn encrypting_provider(
     session: &Session,
     target: &TargetName,
     expected_aad: Option<&Vec<u8>>,

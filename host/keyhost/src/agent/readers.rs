@@ -1,10 +1,10 @@
-//! Notices that a write would change who can read a state.
+//! Detects that a write would change who can read a state.
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
 use super::dispatch::Resolved;
-use super::provide::of_module;
+use super::provide::module_suffix;
 use super::sessions::Agent;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
@@ -32,9 +32,9 @@ impl Agent {
         if changes.is_empty() || stored.generation.and(new.generation).is_some() {
             return;
         }
-        let place = of_module(unit);
+        let suffix = module_suffix(unit);
         self.warn_once(&format!(
-            "the next write changes who can read the state{place}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
+            "the next write changes who can read the state{suffix}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
             changes.join("\n  ")
         ));
     }
@@ -62,7 +62,8 @@ impl Agent {
     }
 }
 
-/// Whoever was a member on another branch has the secret, so a new data key would only hide them.
+/// Refuses to drop a reader within one generation. A member who was added on another branch has the
+/// team's secret, so a new data key would only hide that access.
 fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
     let (stored, new) = (Readers::of(stored), Readers::of(new));
     match stored.without(&new).labels().first() {

@@ -14,7 +14,7 @@ use crate::unit::site::StateVariables;
 impl Agent {
     /// The configuration that a request names, unless the caller has to load it itself. If it fails
     /// to load here, the caller reports the error.
-    pub(super) fn served(&self, request: &Request) -> Result<Option<Arc<Loaded>>> {
+    pub(super) fn served_config(&self, request: &Request) -> Result<Option<Arc<Loaded>>> {
         let Request {
             config,
             caller,
@@ -64,8 +64,8 @@ impl Agent {
             && config.starts_with(lookup.top())
     }
 
-    /// Whether a configuration needs a variable that the agent's clients did not inherit. A helper
-    /// takes one in place of its `command` or `file` too.
+    /// Whether a configuration needs a variable that the agent's clients did not inherit. For a
+    /// credentials helper, a variable counts even if it has a `command` or `file`.
     fn has_inputs_of(&self, loaded: &Loaded, is_helper: bool) -> bool {
         let (config, names) = (&loaded.config, self.enclosing().variables);
         names.iter().any(|name| {

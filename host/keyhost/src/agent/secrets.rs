@@ -1,4 +1,4 @@
-//! Keeps the agent's inputs from the processes that it serves.
+//! Hides the agent's inputs from the processes that it serves.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;

@@ -28,7 +28,7 @@ pub struct Session {
     /// Errors held back so that `tofu` goes on to its fallbacks. The last fallback reports them
     /// without a second prompt or KMS request.
     pub(super) deferred: Mutex<BTreeMap<Address, (StoredMetadata, Error)>>,
-    /// By variable, why the value that was given for it may not encrypt.
+    /// By variable, the error that stops its supplied value from encrypting, if there is one.
     pub(super) given_secrets: Mutex<BTreeMap<String, Option<UnitError>>>,
 }
 

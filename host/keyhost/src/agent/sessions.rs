@@ -22,7 +22,7 @@ use crate::unit::lookup::Lookup;
 use crate::unit::resolver::{Resolver, Unit};
 use crate::unit::site::StateVariables;
 
-/// Older events are dropped if nobody takes them.
+/// The oldest event is dropped beyond this number.
 const MAXIMUM_EVENTS: usize = 4096;
 
 /// Holds configurations and their keys. A [`Server`](super::Server) shares it with other processes.
@@ -33,7 +33,8 @@ pub struct Agent {
     sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
     /// Set once the agent serves other processes.
     pub(super) socket: OnceLock<PathBuf>,
-    /// The configuration of the directory that the command names, which its inputs are meant for.
+    /// The configuration of the directory that the command names. The command's inputs are meant
+    /// for it.
     pub(crate) named: Mutex<Option<PathBuf>>,
     /// By directory and workspace.
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
@@ -46,7 +47,7 @@ pub struct Agent {
     warnings: Mutex<BTreeSet<String>>,
 }
 
-/// What decides whether a backend supports workspaces.
+/// The properties that determine whether a backend supports workspaces.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct BackendType {
     pub(crate) program: OsString,
@@ -55,7 +56,7 @@ pub(crate) struct BackendType {
     pub(crate) settings: BTreeSet<String>,
 }
 
-/// What `tofu` requested in one directory and workspace.
+/// A record of `tofu`'s requests in one directory and workspace.
 #[derive(Clone, Default)]
 pub(crate) struct Activity {
     /// The stored metadata that it sent, newest first.
@@ -182,7 +183,7 @@ impl Agent {
         lock(&self.events).extract_if(.., is_own).collect()
     }
 
-    /// Discards what was recorded about a directory that is being deleted.
+    /// Discards the events and activity of a directory that is being deleted.
     pub(crate) fn forget(&self, directory: &Path) {
         lock(&self.events).retain(|event| event.directory != directory);
         lock(&self.activity).retain(|(other, _), _| other != directory);

@@ -1,4 +1,4 @@
-//! Keeps an agent in the background away from the terminal.
+//! Stops an agent in the background from using the terminal.
 //!
 //! An interactive shell takes the foreground from the agent that started it. If the agent or one of
 //! its children then used the terminal, the kernel would stop the agent's whole process group, and
@@ -17,7 +17,7 @@ use rustix::termios::tcgetpgrp;
 use crate::error::{Result, failure};
 use crate::key_provider::cache::lock;
 
-/// Gives up the controlling terminal, for good, if another process group is in its foreground.
+/// Permanently releases the controlling terminal if another process group is in its foreground.
 pub(super) fn release_if_in_background() -> Result<()> {
     static RELEASE: Mutex<()> = Mutex::new(());
 

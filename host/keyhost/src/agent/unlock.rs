@@ -55,8 +55,8 @@ impl Agent {
     }
 }
 
-/// Unlocks the age identities and team keys of methods that only decrypt. Their data is not at
-/// hand yet, but the round trip of a new key prompts in the same way.
+/// Unlocks the age identities and team keys of methods that only decrypt. Their data is not
+/// available yet, but the round-trip check of a new key causes the same prompts.
 fn unlock_identities(session: &Session, has_state_key: bool) {
     let config = session.config();
     let names = config.targets().filter(|name| match name {
