@@ -31,13 +31,13 @@ pub struct Inventory<'a> {
     encryption: Encryption,
     migration: Migration,
     program: Option<OsString>,
-    /// For the configurations.
+    /// The inputs of the configurations.
     inputs: Inputs,
     backend_inputs: Inputs,
     /// Holds the files that were read, because a pipe can be read only once.
     context: Context,
     options: Box<Factory<'a>>,
-    /// Modules that start with the same configuration share one, so each secret is read once.
+    /// Modules that start with the same configuration share a server, so each secret is read once.
     servers: Vec<Server>,
 }
 
@@ -48,18 +48,18 @@ type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
 pub struct Entry {
     /// The directory, as a path that starts with the searched one.
     pub directory: PathBuf,
-    /// What is known about its states.
+    /// Whether keyhost can access its states.
     pub verdict: Verdict,
 }
 
-/// What is known about the states of a directory.
+/// Whether keyhost can access the states of a directory.
 #[non_exhaustive]
 pub enum Verdict {
-    /// [`Inventory::open`] reaches the states in this location.
+    /// [`Inventory::open`] gives access to the states in this location.
     Covered(Box<Location>),
     /// It has no state that belongs to this repository.
     Skipped(Skipped),
-    /// It may have states that keyhost cannot reach.
+    /// It may have states that keyhost cannot access.
     Unknown(Error),
 }
 
@@ -72,13 +72,13 @@ pub struct Location {
 }
 
 impl Location {
-    /// The backend's type and the place of the default workspace in it, without credentials.
+    /// The backend's type and the location of the default workspace in it, without credentials.
     pub fn describe(&self) -> String {
         let backend = &self.inner.site.backend;
         backend.describe(keyhost_config::workspace::DEFAULT, &self.launch.environment)
     }
 
-    /// Says that the module may have states in other locations too. Show it to the user.
+    /// A warning for the user that the module may have states in other locations too.
     pub fn warning(&self) -> Option<&str> {
         self.inner.warning.as_deref()
     }
@@ -116,7 +116,7 @@ impl<'a> Inventory<'a> {
     /// Configures the backend of a location from [`Inventory::scan`].
     ///
     /// # Errors
-    /// If `tofu` cannot configure it, or it cannot be protected.
+    /// If `tofu` cannot configure the backend, or would upload plaintext to it.
     pub fn open(&self, location: &Location) -> Result<Module<'_>> {
         let Location {
             inner,
@@ -134,7 +134,7 @@ impl<'a> Inventory<'a> {
         ))
     }
 
-    /// The same for a directory whose locations are unknown.
+    /// Like [`Inventory::unit_at`], for a directory whose locations are unknown.
     pub(crate) fn unit_in(&mut self, directory: &Path) -> Result<(&Agent, Unit)> {
         let server = self.server(directory)?;
         let agent = self.servers[server].agent();

@@ -59,9 +59,9 @@ pub enum RekeyError {
     NotVerified,
 }
 
-/// How a state is to be written.
+/// The encryption that the rewritten state must have.
 enum Goal {
-    /// With the key that has this metadata.
+    /// The key with this metadata.
     Key(StoredMetadata),
     Other(OtherMethod),
 }
@@ -130,8 +130,8 @@ impl Module<'_> {
         Err(RekeyError::NotVerified.into())
     }
 
-    /// Returns what [`Module::rekey`] would, without locking or writing. It decrypts the state and
-    /// creates the new key.
+    /// Returns the same result as [`Module::rekey`], without locking or writing. It decrypts the
+    /// state and creates the new key.
     ///
     /// # Errors
     /// If either of those fails.

@@ -37,14 +37,14 @@ pub struct Status {
     pub readers: Readers,
     /// How the state differs from the configuration. Empty if it matches.
     pub problems: Vec<String>,
-    /// The backend's type and the state's place in it.
+    /// The backend's type and the state's location in it.
     pub location: String,
     /// By key provider, the version of its KMS key, if the metadata names one.
     pub key_versions: BTreeMap<String, String>,
     /// The team key, if the state has one of the configured file's generations.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamStatus>,
-    /// How many of the last `problems` are in the settings, so that `rekey` does not solve them.
+    /// How many of the last `problems` are caused by fallback settings, which `rekey` does not fix.
     #[doc(hidden)]
     #[serde(skip)]
     pub fallback_problems: usize,
@@ -80,7 +80,7 @@ impl Module<'_> {
         let unit = self.unit(workspace)?;
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
-        // A state can be planted where there is none, too.
+        // An attacker can also plant a state in a workspace that has none.
         if !self.runner.encryption.is_drill {
             let providers = session.providers();
             let forgeable = fallbacks::forgeable(providers)?;
@@ -92,7 +92,7 @@ impl Module<'_> {
         Ok(status)
     }
 
-    /// The status, apart from fallbacks.
+    /// The status, without the problems of fallback settings.
     pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
         let (mut status, read) = self.examine(workspace)?;
         if !status.exists {
@@ -181,7 +181,7 @@ impl Status {
         let Some(stamp) = stamp.filter(|stamp| contents.position(stamp).is_some()) else {
             return;
         };
-        // Members who joined after the last write read it through the file.
+        // Members who joined after the last write decrypt the state through the key file.
         let joined = contents.readers().without(&self.readers).recipients;
         self.readers.recipients.extend(joined);
         self.team = Some(TeamStatus {

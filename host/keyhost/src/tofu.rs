@@ -1,7 +1,7 @@
 //! Runs OpenTofu with keys from an [agent](crate::agent).
 //!
 //! [`Encryption`] generates a `TF_ENCRYPTION` that makes `tofu` start your program for each key,
-//! and [`Callback`] answers those calls:
+//! and [`Callback`] responds to those calls:
 //!
 //! ```no_run
 #![doc = include_str!("../examples/custom_provider.rs")]

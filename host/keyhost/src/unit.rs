@@ -1,7 +1,7 @@
-//! Which states exist, and which configuration protects each of them.
+//! Determines which states exist, and which configuration protects each of them.
 //!
-//! Every command gets its answers here, so the readers of a state do not depend on how `tofu` was
-//! started. If the answer is not certain, the result is a [`UnitError`].
+//! Every command uses this module, so the readers of a state do not depend on how `tofu` was
+//! started. Any ambiguity is a [`UnitError`].
 
 pub(crate) mod backend;
 pub(crate) mod caller;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// The place of a result: part `part` of the `parts` that entry `entry` has.
+/// The position of a result: number `part` of the `parts` results of entry `entry`.
 #[derive(Clone, Copy)]
 pub(super) struct Position {
     pub(super) entry: usize,

@@ -106,7 +106,8 @@ impl Inventory<'_> {
     }
 }
 
-/// If all directories have the same configuration, the command's inputs are meant for it.
+/// The configuration that all directories share, if there is one. The command's inputs are meant
+/// for it.
 fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
     let nearest = |searched: &Searched<'_>| {
         let candidates = searched.lookup.candidates(&canonical(searched.top));

@@ -1,13 +1,13 @@
-//! Limits how many `tofu` processes run at once, and keeps two of them off the same state.
+//! Limits how many `tofu` processes run at once, and allows only one per state.
 
 use std::collections::BTreeSet;
 use std::sync::{Condvar, Mutex, PoisonError};
 
 use crate::key_provider::cache::lock;
 
-/// What a slot is used for. Equal uses exclude each other.
+/// The purpose of a slot. Equal purposes are mutually exclusive.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Use {
+pub(super) enum Purpose {
     /// Configuring the backend of the entry with this position.
     Entry(usize),
     /// Working on the state in this location.
@@ -21,11 +21,11 @@ pub(super) struct Slots {
 
 struct Usage {
     limit: usize,
-    taken: BTreeSet<Use>,
+    taken: BTreeSet<Purpose>,
 }
 
 /// Frees its slot when dropped.
-pub(super) struct Slot<'a>(&'a Slots, Use);
+pub(super) struct Slot<'a>(&'a Slots, Purpose);
 
 impl Slots {
     pub(super) fn new(limit: usize) -> Self {
@@ -42,7 +42,7 @@ impl Slots {
     }
 
     /// Waits for a free slot.
-    pub(super) fn take(&self, purpose: Use) -> Slot<'_> {
+    pub(super) fn take(&self, purpose: Purpose) -> Slot<'_> {
         let usage = self.changed.wait_while(lock(&self.usage), |usage| {
             usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)
         });

@@ -1,4 +1,4 @@
-//! Decides on each directory that a search found.
+//! Assigns a verdict to each directory that a search found.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::unit::UnitError;
 use crate::unit::discovery::{Candidate, Found};
 use crate::unit::resolver::Unit;
 
-/// What one scan has learned so far.
+/// The intermediate results of one scan.
 #[derive(Default)]
 pub(super) struct Progress {
     outputs: Outputs,
@@ -38,10 +38,10 @@ impl Inventory<'_> {
         let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
         let (mut verdicts, mut has_root) = (BTreeMap::new(), false);
         let skipped = |reason| Ok(vec![Verdict::Skipped(reason)]);
-        // The units say which modules are only their sources, so they come first.
+        // Units come first, because they determine which modules are only their sources.
         for (path, found) in units.into_iter().chain(others) {
             let identify = |it: &Candidate| match it.listing.is_unit() {
-                true => it.spelled(&lookup.environment),
+                true => it.logical_path(&lookup.environment),
                 false => it.source.clone(),
             };
             let source = found.candidate().map(identify);
@@ -162,7 +162,7 @@ impl Inventory<'_> {
     }
 }
 
-/// Whether two units whose locations are described alike have one state and different keys.
+/// Whether two units with the same location description share a state but have different keys.
 fn conflict(one: &Unit, two: &Unit) -> bool {
     let (first, second) = (&one.site.backend, &two.site.backend);
     // Local backends with one `path` can still differ in `workspace_dir`.

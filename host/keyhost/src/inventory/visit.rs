@@ -9,7 +9,7 @@ use std::time::Duration;
 use keyhost_secrets::threads;
 
 use super::in_order::{InOrder, Position};
-use super::slots::{Slots, Use};
+use super::slots::{Purpose, Slots};
 use super::{Entry, Inventory, Location, Verdict};
 use crate::error::{Error, Result};
 use crate::key_provider::cache::lock;
@@ -18,7 +18,7 @@ use crate::tofu::{Module, TofuError};
 
 /// The settings of [`Inventory::visit`].
 pub struct Schedule<'a> {
-    /// The most states in progress at once.
+    /// The maximum number of states in progress at once.
     pub jobs: NonZeroUsize,
     /// See [`Module::lock_timeout`].
     pub lock_timeout: Duration,
@@ -32,7 +32,7 @@ pub struct Visited<T> {
     pub entry: usize,
     /// `None` for the error of an entry.
     pub workspace: Option<String>,
-    /// What the work returned.
+    /// The result of the work.
     pub result: Result<T>,
 }
 
@@ -76,7 +76,8 @@ impl Inventory<'_> {
 type Work<'a, T> = dyn Fn(&Module<'_>, &str) -> Result<T> + Sync + 'a;
 type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
 
-/// The results that wait for earlier ones, where `None` was not started, and their destination.
+/// The results that wait for earlier ones, and the callback that receives them. `None` stands for a
+/// state that was not started.
 type Output<'a, T> = (InOrder<Option<Visited<T>>>, &'a mut Report<'a, T>);
 
 struct Visit<'a, T> {
@@ -113,7 +114,7 @@ impl<'a, T: Send> Visit<'a, T> {
     }
 
     fn open(&self, entry: usize, location: Location) -> Option<Result<(Module<'a>, Vec<String>)>> {
-        let _slot = self.slots.take(Use::Entry(entry));
+        let _slot = self.slots.take(Purpose::Entry(entry));
         if self.is_stopped() {
             return None;
         }
@@ -126,7 +127,7 @@ impl<'a, T: Send> Visit<'a, T> {
     }
 
     fn state(&self, module: &Module<'_>, workspace: &str) -> Option<Result<T>> {
-        let _slot = self.slots.take(Use::State(module.location(workspace)));
+        let _slot = self.slots.take(Purpose::State(module.location(workspace)));
         if self.is_stopped() {
             return None;
         }

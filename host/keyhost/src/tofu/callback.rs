@@ -58,7 +58,7 @@ impl Callback {
             .transpose()
     }
 
-    /// Runs the parsers on a call's way to the agent and back, for fuzzing.
+    /// Runs `data` through every parser between `tofu` and the agent, for fuzzing.
     #[doc(hidden)]
     pub fn parse_messages(data: &[u8]) {
         let _ = String::from_utf8_lossy(data).parse::<Self>();

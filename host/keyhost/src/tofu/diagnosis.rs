@@ -26,7 +26,7 @@ pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
 /// The total time for checking backends after a failed command.
 const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Something that the user should know about a module.
+/// A problem with a module that the user should know about.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Finding {
@@ -46,7 +46,7 @@ pub enum Finding {
     MissingGuard(PathBuf),
     /// This [guard] file still exists after a migration away from keyhost.
     LeftoverGuard(PathBuf),
-    /// `tofu` also uploads plain text to a backend of this type.
+    /// `tofu` also uploads plaintext to a backend of this type.
     PlaintextBackend(String),
 }
 

@@ -39,7 +39,8 @@ pub struct Encryption {
     pub(super) scope: Scope,
 }
 
-/// What the commands need keys for. `tofu` starts a process for every key provider that it is given.
+/// The targets that the commands need keys for. `tofu` starts a process for every key provider that
+/// it is given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     Everything,
@@ -139,7 +140,7 @@ impl Encryption {
         let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
             survey.is_incomplete = true;
-            // Loading them now fixes their contents, and tells which variables are secret.
+            // Loading them now pins their contents, and reveals which variables are secret.
             agent.resolver.all();
             let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
             match lookup.is_enabled {
@@ -156,8 +157,8 @@ impl Encryption {
     }
 
     /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing, if another one in
-    /// the repository does. It changes nothing for `tofu`, except that the agent can refuse the
-    /// modules of those others.
+    /// the repository does. It changes nothing for `tofu`, except that the agent can refuse modules
+    /// that use those other configurations.
     ///
     /// # Errors
     /// If the HCL cannot be formatted.
@@ -173,7 +174,8 @@ impl Encryption {
         blocks::format(&blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
     }
 
-    /// Like [`Encryption::render`], for `tofu state` in `module`, which stands for the unit.
+    /// Like [`Encryption::render`], for `tofu state` in `module`, which may be a scratch module for
+    /// the unit.
     pub(super) fn render_state_command(
         &self,
         agent: &Agent,

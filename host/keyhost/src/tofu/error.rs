@@ -1,6 +1,6 @@
 //! Failures of the programs that keyhost runs.
 
-/// `tofu` or Terragrunt did not do what keyhost asked. Diagnostics are safe to print.
+/// A `tofu` or Terragrunt command failed. Diagnostics are safe to print.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TofuError {
@@ -22,7 +22,7 @@ pub enum TofuError {
     #[error("{summary}\n  {diagnostic}")]
     #[non_exhaustive]
     Failed {
-        /// What it was to do.
+        /// The operation that failed.
         summary: &'static str,
         /// Its message.
         diagnostic: String,
@@ -33,7 +33,7 @@ pub enum TofuError {
     )]
     #[non_exhaustive]
     Locked {
-        /// What it was to do.
+        /// The operation that failed.
         summary: &'static str,
         /// Its message, which names the holder.
         diagnostic: String,
@@ -46,7 +46,8 @@ pub enum TofuError {
     /// No configured key decrypts a state.
     #[error("{0}")]
     Undecryptable(String),
-    /// A method of the module works only in the module, which is not initialized for this location.
+    /// A method of the module works only in the module's directory, which is not initialized for
+    /// this location.
     #[error(
         "the backend is not initialized\n  a method of the module needs the module itself\nhelp: run `tofu init` for this backend in the module"
     )]
@@ -56,7 +57,7 @@ pub enum TofuError {
         "{0} requested no key\nhelp: use OpenTofu 1.10 or later; Terraform cannot encrypt states"
     )]
     NoKeyRequested(String),
-    /// Terraform was to run in the module with this guard file.
+    /// The command would run Terraform in the module that has this guard file.
     #[error(
         "Terraform cannot encrypt states, and {0} requires that\nhelp: run tofu instead, or delete the file to accept an unencrypted state"
     )]

@@ -26,7 +26,7 @@ const TRANSPORT: [&str; 7] = [
     "tls_key_file",
 ];
 
-/// Removes what OpenTofu does not know, and adds what it requires.
+/// Removes the attributes that OpenTofu does not know, and adds those that it requires.
 pub(super) fn adapt(address: &Address, attributes: &mut Map<String, Value>) -> Result<()> {
     if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
         return Ok(());

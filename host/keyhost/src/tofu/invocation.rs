@@ -1,4 +1,4 @@
-//! What a command line needs from keyhost.
+//! Classifies a command line by how it uses states and plans.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub enum Mode {
     Wrapper,
 }
 
-/// A command line, as far as it concerns encryption.
+/// The parts of a command line that concern encryption.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Invocation {
@@ -87,7 +87,7 @@ impl Invocation {
         self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
     }
 
-    /// The state that the command works on. A wrapper's arguments say nothing about it.
+    /// The unit that the command works on. A wrapper's arguments are ignored.
     pub(super) fn unit(&self, agent: &Agent) -> Result<Unit> {
         let caller = agent.caller(&self.directory);
         agent.resolve(&match self.is_tofu() {
@@ -99,7 +99,7 @@ impl Invocation {
     /// Like [`Agent::module`], for the workspace and the backend that the command names.
     ///
     /// # Errors
-    /// As for [`Agent::module`], and if no one key is right for all that the command writes.
+    /// As for [`Agent::module`], and if the command writes states that need different keys.
     pub fn session(&self, agent: &Agent) -> Result<Arc<Session>> {
         Ok(agent.session(&self.unit(agent)?.loaded))
     }
@@ -107,7 +107,7 @@ impl Invocation {
     /// Like [`Agent::unlock`], for [`Invocation::session`].
     ///
     /// # Errors
-    /// As for those.
+    /// As for [`Agent::unlock`] and [`Invocation::session`].
     pub fn unlock(&self, agent: &Agent) -> Result<()> {
         agent.unlock_unit(&self.unit(agent)?)
     }

@@ -1,5 +1,5 @@
-//! What keyhost recognizes in the output of `tofu` and Terragrunt, which report these conditions
-//! only as text.
+//! The phrases that keyhost recognizes in the output of `tofu` and Terragrunt, which report these
+//! conditions only as text.
 
 pub(crate) const NO_STATE: &str = "No state file was found";
 pub(crate) const NO_MATCH: &str = "No matching objects found";
@@ -19,7 +19,8 @@ pub(super) const LOCKED_ON_OPENING: [&str; 5] = [
     "Failed to lock cos state",
 ];
 
-/// In the debug log of the `s3` backend, which otherwise hides that it may not list workspaces.
+/// Appears in the debug log of the `s3` backend, which otherwise hides that it was denied
+/// permission to list workspaces.
 pub(super) const LISTING_DENIED: &str = "<Code>AccessDenied</Code>";
 
 /// Terragrunt: a dependency was not applied, and has no mock outputs for this command.
@@ -28,7 +29,7 @@ pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
 /// Terragrunt: the configuration is a template for stacks.
 pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
 
-/// `tofu` stops for this after it has configured the backend.
+/// `tofu` fails with one of these only after it has configured the backend.
 pub(super) const NO_PROVIDERS: [&str; 2] = [
     "Required plugins are not installed",
     "Inconsistent dependency lock file",

@@ -1,4 +1,4 @@
-//! Which methods `tofu` reads and writes states with.
+//! The methods with which `tofu` reads and writes states.
 
 /// What `tofu` can do with the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Reaches the states in one backend location through `tofu`, which handles every backend.
+//! Accesses the states in one backend location through `tofu`, which supports every backend.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -193,7 +193,7 @@ impl<'a> Module<'a> {
             .collect()
     }
 
-    /// The backend's type and the place of a workspace's state in it, without credentials.
+    /// The backend's type and the location of a workspace's state in it, without credentials.
     pub fn location(&self, workspace: &str) -> String {
         let backend = &self.location.site.backend;
         backend.describe(workspace, &self.launch.environment)
@@ -227,7 +227,7 @@ impl<'a> Module<'a> {
         encryption.access(access).migration(migration)
     }
 
-    /// Where `tofu` runs.
+    /// The directory in which `tofu` runs.
     pub(super) fn directory(&self) -> PathBuf {
         let scratch = self.scratch.as_ref().map(Scratch::module);
         scratch.unwrap_or_else(|| self.location.site.working.clone())
@@ -242,7 +242,7 @@ impl<'a> Module<'a> {
         self.scoped_command(workspace, encryption.clone(), Scope::State)
     }
 
-    /// The module's own files can refer to any target, so only a scratch module gets fewer.
+    /// The module's own files can refer to any target, so `scope` applies only to a scratch module.
     fn scoped_command(
         &self,
         workspace: &str,

@@ -1,4 +1,4 @@
-//! Runs a command on one state, and collects what the agent saw of that state.
+//! Runs a command on one state, and collects the agent's events for that state.
 
 use std::process::Stdio;
 use std::thread;

@@ -33,7 +33,7 @@ impl Agent {
     /// Starts deriving the key that the command's remote state probably has. Call this just before
     /// [`Agent::unlock`], so that both derivations run in parallel.
     pub fn prefetch(&self, invocation: &Invocation) {
-        // On one core a right guess gains nothing.
+        // On one core, even a correct guess saves no time.
         if let Some(state) = self.remote_state(invocation)
             && let Some(guess) = state.remembered()
             && thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
@@ -82,7 +82,8 @@ impl Agent {
         })
     }
 
-    /// `tofu` asks for a new key whether or not it writes, so only the subcommand tells.
+    /// `tofu` requests a new key whether or not it writes, so the subcommand decides which metadata
+    /// is current.
     fn latest_metadata(
         &self,
         state: &RemoteState,

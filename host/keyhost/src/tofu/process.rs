@@ -17,13 +17,13 @@ const MAXIMUM_STDERR: u64 = 1 << 20;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The most lines of a diagnostic that an error quotes.
+/// The maximum number of lines that an error quotes from a diagnostic.
 const MAXIMUM_LINES: usize = 30;
 
 pub(super) struct Running {
     child: Child,
     program: String,
-    /// If this process died, a pipe would kill `tofu` before it released its lock.
+    /// A file, because if this process died, a pipe would kill `tofu` before it released its lock.
     stderr: File,
 }
 
@@ -94,7 +94,7 @@ impl Running {
 }
 
 impl Finished {
-    /// Whether the program failed with this phrase, however it was wrapped.
+    /// Whether the program failed with this phrase, regardless of line wrapping.
     pub(crate) fn failed_with(&self, phrase: &str) -> bool {
         let words = || Vec::from_iter(self.stderr.split_whitespace());
         !self.succeeded && words().join(" ").contains(phrase)

@@ -27,26 +27,26 @@ pub fn is_named_tofu(path: &Path) -> bool {
 /// `None` if there is only a shim.
 pub fn real(name: &OsStr) -> Option<OsString> {
     let environment = Environment::current();
-    behind_shims(environment.get(VARIABLE).unwrap_or(name), &environment)
+    skip_shims(environment.get(VARIABLE).unwrap_or(name), &environment)
 }
 
-/// The program for keyhost's own calls. If there is only a shim, that reports the problem.
+/// The program for keyhost's own calls. If there is only a shim, the shim reports the problem.
 pub(crate) fn chosen(chosen: Option<&OsStr>, environment: &Environment) -> OsString {
     let name = chosen.or(environment.get(VARIABLE));
     let name = name.unwrap_or("tofu".as_ref());
-    behind_shims(name, environment).unwrap_or_else(|| name.to_owned())
+    skip_shims(name, environment).unwrap_or_else(|| name.to_owned())
 }
 
-/// Whether `program` is OpenTofu, by its name or because the user said so.
+/// Whether `program` is OpenTofu, according to its name or to [`VARIABLE`].
 pub(super) fn is_tofu(program: &OsStr, environment: &Environment) -> bool {
     let is_same =
         |named: &OsStr| named == program || path::absolute(named).is_ok_and(|path| path == program);
     is_named_tofu(program.as_ref()) || environment.get(VARIABLE).is_some_and(is_same)
 }
 
-/// Leaves a name as it is unless it leads to a shim. A path becomes absolute, because commands
+/// Returns a name unchanged unless it resolves to a shim. A path becomes absolute, because commands
 /// run in other directories.
-fn behind_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
+fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
     let path = Path::new(program);
     let is_path = path.components().count() > 1;
     if is_path && !is_shim(path) {
@@ -67,7 +67,7 @@ fn behind_shims(program: &OsStr, environment: &Environment) -> Option<OsString> 
     }
 }
 
-/// A link to any installation of keyhost.
+/// Whether `path` resolves to any installation of keyhost.
 fn is_shim(path: &Path) -> bool {
     let own = env::current_exe().and_then(|own| own.canonicalize()).ok();
     let target = path.canonicalize();

@@ -1,7 +1,7 @@
 //! A stand-in for `tofu` that hands Terragrunt's calls to keyhost.
 //!
-//! Terragrunt prepares a unit and then starts `tofu` with everything that reaches its state: the
-//! working directory, the backend options and the credentials. The stand-in relays that to the
+//! Terragrunt prepares a unit and then starts `tofu` with everything needed to access its state:
+//! the working directory, the backend options and the credentials. The stand-in relays that to the
 //! process that started Terragrunt, so no provider is installed.
 
 use std::ffi::OsString;

@@ -15,7 +15,7 @@ use crate::unit::command_line::CommandLine;
 use crate::unit::environment::Environment;
 use crate::unit::resolver::Unit;
 
-/// What all commands of one workflow share.
+/// The settings that all commands of one workflow share.
 #[derive(Clone)]
 pub(crate) struct Runner<'a> {
     pub(crate) server: &'a Server,

@@ -1,7 +1,8 @@
 //! A temporary module that has only another module's backend.
 //!
-//! `tofu` reaches the states there without modules, providers or a lock file. So a fresh clone
-//! works, the checkout stays as it is, and an untrusted state cannot have a provider installed.
+//! `tofu` accesses the states there without modules, providers or a lock file. So a fresh clone
+//! works, the checkout is unchanged, and an untrusted state cannot cause a provider to be
+//! installed.
 
 use std::ffi::OsString;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -31,7 +32,7 @@ impl Scratch {
         fs::create_dir(&module)?;
         fs::create_dir(scratch.empty_directory())?;
         let Backend { kind, settings, .. } = &site.backend;
-        let settings = literal(Value::Object(settings.clone()));
+        let settings = escape_templates(Value::Object(settings.clone()));
         let text =
             Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
         fs::write(module.join(BACKEND_FILE), text)?;
@@ -74,7 +75,8 @@ impl Scratch {
     }
 }
 
-/// Makes an environment variable that names a file above the module work in the scratch directory.
+/// Makes an environment variable's value absolute if it names a file above the module, so that it
+/// also works in the scratch directory.
 pub(super) fn anchor(value: OsString, module: &Path) -> OsString {
     match Path::new(&value).starts_with("..") && module.join(&value).exists() {
         true => module.join(value).into(),
@@ -82,16 +84,16 @@ pub(super) fn anchor(value: OsString, module: &Path) -> OsString {
     }
 }
 
-/// Strings in a JSON module are templates.
-fn literal(value: Value) -> Value {
+/// Escapes `${` and `%{`, because strings in a JSON module are templates.
+fn escape_templates(value: Value) -> Value {
     let escape = |text: &str| text.replace("${", "$${").replace("%{", "%%{");
     match value {
         Value::String(text) => escape(&text).into(),
-        Value::Array(values) => values.into_iter().map(literal).collect(),
+        Value::Array(values) => values.into_iter().map(escape_templates).collect(),
         Value::Object(fields) => {
             let fields = fields.into_iter();
             fields
-                .map(|(name, value)| (escape(&name), literal(value)))
+                .map(|(name, value)| (escape(&name), escape_templates(value)))
                 .collect()
         }
         other => other,

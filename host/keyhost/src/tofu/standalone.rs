@@ -45,7 +45,7 @@ pub fn standalone(
     survey.has_remote_default &= form != Form::Module;
     survey.has_other_remote_default &= form != Form::Module;
     let is_guarded = form == Form::Module && directory.join(guard::FILE_NAME).exists();
-    // The settings outlast today's modules.
+    // The settings also apply to modules that are added later.
     survey.is_incomplete = true;
     let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
     let mut blocks = Blocks::default();
@@ -66,14 +66,14 @@ pub fn standalone(
                     .flat_map(|it| ["--for".into(), it.to_string()]),
             );
             let own = names::provider_name(&method.address);
-            for writer in writers(&providers, &target, method) {
-                let other = (writer != method.address).then_some(writer);
+            for candidate in candidate_methods(&providers, &target, method) {
+                let other = (candidate != method.address).then_some(candidate);
                 let name: Vec<_> = iter::once(own.as_str())
                     .chain(purpose)
                     .chain(other)
                     .collect();
                 let name = name.join("-");
-                let alias = (name != own).then(|| names::metadata_key(writer).into());
+                let alias = (name != own).then(|| names::metadata_key(candidate).into());
                 let mut attributes = vec![("command", command.clone().into())];
                 attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
                 let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
@@ -112,8 +112,13 @@ fn purpose(
 }
 
 /// The methods under whose names `tofu` has to look for a method's metadata. Another team's state
-/// probably has a name that `keyhost team` chose, which this configuration uses for its own key.
-fn writers<'a>(providers: &KeyProviders<'_>, target: &Target, method: &'a AesGcm) -> Vec<&'a str> {
+/// probably uses a method name that `keyhost team` chose, but this configuration uses that name for
+/// its own key.
+fn candidate_methods<'a>(
+    providers: &KeyProviders<'_>,
+    target: &Target,
+    method: &'a AesGcm,
+) -> Vec<&'a str> {
     let team = providers.team_behind(&method.provider);
     let is_foreign = matches!(target.name, TargetName::Remote(_))
         && team.is_some()

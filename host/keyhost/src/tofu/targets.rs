@@ -61,7 +61,8 @@ pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<V
     let is_team = providers.team_of(&TargetName::State).is_some();
     let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
     let name = TargetName::Remote(String::new());
-    // Every committed block for a team key has a default, which must not cost other modules theirs.
+    // Every committed block for a team key has a default, which must not stop other modules from
+    // getting the generated one.
     let has_default = config.has_target(&name)
         || survey.has_other_remote_default
         || survey.has_remote_default && !is_team;

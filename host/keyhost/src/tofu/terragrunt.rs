@@ -43,11 +43,11 @@ const IGNORED_SETTINGS: [&str; 6] = [
 /// Terragrunt, for one directory.
 pub(crate) struct Terragrunt<'a> {
     runner: &'a Runner<'a>,
-    /// With the links that Terragrunt is to see.
+    /// The logical path, with the symbolic links that Terragrunt must see.
     directory: PathBuf,
 }
 
-/// What a unit's configuration says.
+/// The result of evaluating a unit's configuration.
 pub(crate) struct Rendered {
     /// Its `source`, if that is a local directory.
     pub(crate) source: Option<PathBuf>,
@@ -56,7 +56,7 @@ pub(crate) struct Rendered {
 
 /// How Terragrunt is run with the stand-in.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum How {
+enum RelayMode {
     Render,
     Init,
     /// For a unit whose mock outputs are allowed only for planning.
@@ -78,7 +78,7 @@ struct Relayed {
 
 impl<'a> Terragrunt<'a> {
     pub(crate) fn new(runner: &'a Runner<'a>, candidate: &Candidate) -> Self {
-        let directory = candidate.spelled(runner.agent().environment());
+        let directory = candidate.logical_path(runner.agent().environment());
         Self { runner, directory }
     }
 
@@ -120,7 +120,7 @@ impl<'a> Terragrunt<'a> {
         let program = named.map_or_else(|| self.runner.tofu(), OsString::from);
         let Relayed {
             finished, cause, ..
-        } = self.relayed(How::Render, &program, outputs)?;
+        } = self.relayed(RelayMode::Render, &program, outputs)?;
         if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
             // Unlike `render`, this skips dependencies, on which a template can crash Terragrunt.
             let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
@@ -162,17 +162,17 @@ impl<'a> Terragrunt<'a> {
         rendered: &Rendered,
         outputs: &mut Outputs,
     ) -> Result<(PathBuf, Launch)> {
-        let mut run = |how| self.relayed(how, &rendered.program, outputs);
-        let mut result = run(How::Init)?;
+        let mut run = |mode| self.relayed(mode, &rendered.program, outputs);
+        let mut result = run(RelayMode::Init)?;
         let finished = &result.finished;
         let retry = match &result.prepared {
             Some(_) => None,
-            None if finished.failed_with(NO_OUTPUTS) => Some(How::Plan),
-            None if finished.failed_with(NOT_INITIALIZED) => Some(How::InitWithDependencies),
-            None => finished.succeeded.then_some(How::Exec),
+            None if finished.failed_with(NO_OUTPUTS) => Some(RelayMode::Plan),
+            None if finished.failed_with(NOT_INITIALIZED) => Some(RelayMode::InitWithDependencies),
+            None => finished.succeeded.then_some(RelayMode::Exec),
         };
-        if let Some(how) = retry {
-            result = run(how)?;
+        if let Some(mode) = retry {
+            result = run(mode)?;
         }
         match (result.prepared, result.cause) {
             (Some(prepared), _) => Ok(prepared),
@@ -184,16 +184,19 @@ impl<'a> Terragrunt<'a> {
     }
 
     /// Runs Terragrunt with the stand-in for `tofu`.
-    fn relayed(&self, how: How, program: &OsStr, outputs: &mut Outputs) -> Result<Relayed> {
-        let relay = Relay::new(&self.runner.encryption, how == How::InitWithDependencies)?;
+    fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &mut Outputs) -> Result<Relayed> {
+        let relay = Relay::new(
+            &self.runner.encryption,
+            mode == RelayMode::InitWithDependencies,
+        )?;
         let stand_in = relay.program();
-        let (subcommand, arguments): (_, &[&OsStr]) = match how {
-            How::Render => ("render", &["--json".as_ref()]),
-            How::Init | How::InitWithDependencies => {
+        let (subcommand, arguments): (_, &[&OsStr]) = match mode {
+            RelayMode::Render => ("render", &["--json".as_ref()]),
+            RelayMode::Init | RelayMode::InitWithDependencies => {
                 ("run", &["--", "init", FINAL_CALL].map(OsStr::new))
             }
-            How::Plan => ("run", &["--", "plan", FINAL_CALL].map(OsStr::new)),
-            How::Exec => (
+            RelayMode::Plan => ("run", &["--", "plan", FINAL_CALL].map(OsStr::new)),
+            RelayMode::Exec => (
                 "exec",
                 &[
                     "--in-download-dir".as_ref(),
@@ -205,8 +208,8 @@ impl<'a> Terragrunt<'a> {
         };
         let mut command = self.command(&[subcommand])?;
         command.arg("--tf-path").arg(&stand_in).args(arguments);
-        // Only `render` tells which program the unit uses.
-        if how != How::Render {
+        // The unit's program is unknown until `render` has finished.
+        if mode != RelayMode::Render {
             command.env(PROGRAM, program);
         }
         let (mut inits, mut markers) = (BTreeMap::new(), Vec::new());
@@ -231,7 +234,7 @@ impl<'a> Terragrunt<'a> {
             }
             Ok(Payload::default())
         });
-        // Those units are still not initialized.
+        // Restores the markers, because those units are still not initialized.
         for path in markers {
             fs::write(path, "").map_err(TofuError::temporary)?;
         }
@@ -247,14 +250,14 @@ impl<'a> Terragrunt<'a> {
         let unit = agent.resolve(&agent.caller(&self.directory))?;
         let encryption = runner.encryption.clone().access(Access::ReadOnly);
         let encryption = encryption.migration(runner.migration.clone());
-        let is_unwanted = |name: &str| {
+        let is_ignored = |name: &str| {
             let name = name
                 .strip_prefix("TG_")
                 .or(name.strip_prefix("TERRAGRUNT_"));
             name.is_some_and(|name| IGNORED_SETTINGS.contains(&name))
         };
         let environment = agent.environment().iter();
-        let environment = environment.filter(|(name, _)| !name.to_str().is_some_and(is_unwanted));
+        let environment = environment.filter(|(name, _)| !name.to_str().is_some_and(is_ignored));
         let mut command = runner.command(
             "terragrunt".as_ref(),
             environment,
@@ -290,7 +293,7 @@ impl<'a> Terragrunt<'a> {
     }
 }
 
-/// The JSON on the last line that starts one. `run_cmd` and hooks can print before it.
+/// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
 fn json(finished: &Finished) -> Option<Value> {
     let text = str::from_utf8(&finished.stdout)
         .ok()

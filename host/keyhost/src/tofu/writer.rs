@@ -41,9 +41,9 @@ impl Writer<'_> {
         module_has_fallback: bool,
     ) -> Result<()> {
         let (name, is_read_only) = (&target.name, self.access == Access::ReadOnly);
-        let is_leaving = matches!(migration, Migration::To(_));
-        let writes = !(is_read_only || is_leaving || matches!(name, TargetName::Remote(_)));
-        // Any fallback of ours would replace the module's.
+        let is_migrating_away = matches!(migration, Migration::To(_));
+        let writes = !(is_read_only || is_migrating_away || matches!(name, TargetName::Remote(_)));
+        // A generated fallback would replace the module's own.
         let has_fallback = !(module_has_fallback
             && self.access == Access::ReadWrite
             && target.methods.len() == 1
@@ -53,7 +53,8 @@ impl Writer<'_> {
         if migration.uses_module_method() || !has_fallback {
             free_keys.remove(COMMON_KEY);
         }
-        // The metadata goes under these too: for a renamed method, and for the module's own block.
+        // The metadata is also stored under these keys, for a renamed method and for the module's
+        // own block.
         let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
         if *name == TargetName::State && !migration.uses_module_method() {
             free_keys.extend(self.own_keys.iter().cloned());
@@ -101,7 +102,7 @@ impl Writer<'_> {
                 }
             }
         }
-        let position = if is_leaving { 0 } else { methods.len() };
+        let position = if is_migrating_away { 0 } else { methods.len() };
         methods.splice(position..position, self.other_methods(target, migration)?);
         if is_read_only {
             methods.insert(0, self.agent_method(name, free_keys)?);

@@ -133,8 +133,8 @@ impl Backend {
         self.kind == "local"
     }
 
-    /// Whether `other` has the same states. A connection string may be left out here, because it
-    /// has a password and often comes from the environment.
+    /// Whether `other` has the same states. `self` may omit the connection string, because that has
+    /// a password and often comes from the environment.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         self.compare(other, |name| {
             name == "conn_str" && !self.settings.contains_key(name)
@@ -158,7 +158,7 @@ impl Backend {
         self.kind == other.kind && required.iter().chain(optional).all(is_same)
     }
 
-    /// Whether `tofu` sends the backend plain text beside the encrypted state.
+    /// Whether `tofu` sends the backend plaintext in addition to the encrypted state.
     pub(crate) fn receives_plaintext(&self) -> bool {
         matches!(self.kind.as_str(), "cloud" | "remote")
     }
@@ -204,7 +204,7 @@ fn remove_nulls(settings: &mut Settings) {
     objects.for_each(remove_nulls);
 }
 
-/// Two spellings of one file compare equal, also before the file exists.
+/// Resolves `path` so that two spellings of one file compare equal, even before the file exists.
 fn absolute(module: &Path, path: &str) -> PathBuf {
     let path = module.join(path);
     let resolved = path.ancestors().skip(1).find_map(|parent| {

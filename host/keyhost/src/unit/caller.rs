@@ -57,7 +57,7 @@ impl Caller {
         Self { command, ..self }
     }
 
-    /// The same process, for a configuration as such rather than for a module.
+    /// The same process, requesting a configuration's keys independently of any module.
     #[must_use]
     pub(crate) fn without_module(self) -> Self {
         Self {
@@ -92,8 +92,8 @@ pub(crate) fn canonical(directory: &Path) -> PathBuf {
     fs::canonicalize(directory.join(".")).unwrap_or_else(|_| directory.to_owned())
 }
 
-/// The path by which processes agree on a configuration. A symbolic link to a file is a
-/// configuration of its own, because relative paths start beside the link.
+/// The path that identifies a configuration across processes. A symbolic link to a file is a
+/// configuration of its own, because relative paths start in the link's directory.
 pub(crate) fn identity(config: &Path) -> PathBuf {
     let resolved = match (config.is_dir(), config.parent(), config.file_name()) {
         (false, Some(parent), Some(name)) => {

@@ -37,8 +37,8 @@ impl CommandLine {
         line
     }
 
-    /// The command line of the `tofu` that started this process. Its key request does not say
-    /// which workspace or backend a command is about.
+    /// The command line of the `tofu` that started this process. It is needed because a key request
+    /// does not name the workspace or backend.
     pub(crate) fn of_parent(environment: &Environment) -> Self {
         let process = parent_id();
         let words = from_proc(process).or_else(|| from_ps(process));

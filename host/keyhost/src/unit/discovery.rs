@@ -11,7 +11,7 @@ use memchr::memmem;
 
 use super::backend::Backend;
 use super::caller::{canonical, directory_of};
-use super::download::as_in_shell;
+use super::download::to_logical_path;
 use super::environment::Environment;
 use super::error::UnitError;
 use super::lookup::{Declared, Lookup};
@@ -37,10 +37,11 @@ pub enum Skipped {
     /// The `states` block excludes it.
     #[error("excluded")]
     Excluded,
-    /// Another repository or a submodule. Name it to cover it.
+    /// Another repository or a submodule. It is covered only if it is searched explicitly.
     #[error("another repository")]
     Repository,
-    /// A symbolic link that leaves the searched directory. Name it to cover it.
+    /// A symbolic link that leaves the searched directory. It is covered only if it is searched
+    /// explicitly.
     #[error("a symbolic link")]
     Link,
 }
@@ -72,13 +73,13 @@ impl Found {
 }
 
 impl Candidate {
-    /// The absolute path as a shell would spell it. Terragrunt derives the state's location and
-    /// its download directory from that.
-    pub(crate) fn spelled(&self, environment: &Environment) -> PathBuf {
+    /// The absolute path with symbolic links unresolved, as in a shell. Terragrunt derives the
+    /// state's location and its download directory from it.
+    pub(crate) fn logical_path(&self, environment: &Environment) -> PathBuf {
         let path = &self.listing.path;
         match path.components().any(|part| part == Component::ParentDir) {
-            true => as_in_shell(&self.source, environment),
-            false => as_in_shell(&canonical("".as_ref()), environment)
+            true => to_logical_path(&self.source, environment),
+            false => to_logical_path(&canonical("".as_ref()), environment)
                 .join(path)
                 .components()
                 .collect(),
@@ -93,7 +94,7 @@ impl Candidate {
             .unwrap_or_default()
     }
 
-    /// Whether `tofu` has run here, or the configuration says that it does.
+    /// Whether `tofu` has run here, or the `states` block declares a location for it.
     pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
         let local = Backend::implicit(&self.source);
         !self.declared.locations.is_empty()
@@ -210,7 +211,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// A mistyped or outdated label must not pass for a covered module.
+    /// Reports declared modules that were not found, so that a mistyped or outdated label does not
+    /// look like a covered module.
     fn check_declarations(&mut self, top: &Path) {
         for config in &self.configs {
             for module in States::read(config).unwrap_or_default().modules {

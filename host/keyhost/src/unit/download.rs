@@ -47,11 +47,11 @@ impl<'a> Download<'a> {
     /// The unit, if it has the default download directory.
     pub(super) fn adjacent_unit(&self, environment: &Environment) -> Option<PathBuf> {
         let unit = self.parent.parent()?;
-        self.is_of(unit, environment).then(|| unit.to_owned())
+        self.belongs_to(unit, environment).then(|| unit.to_owned())
     }
 
-    pub(super) fn is_of(&self, unit: &Path, environment: &Environment) -> bool {
-        hash(unit) == self.digest || hash(&as_in_shell(unit, environment)) == self.digest
+    pub(super) fn belongs_to(&self, unit: &Path, environment: &Environment) -> bool {
+        hash(unit) == self.digest || hash(&to_logical_path(unit, environment)) == self.digest
     }
 
     /// The unit that contains the download directory, if the copy has its `terragrunt.hcl`. This
@@ -98,23 +98,24 @@ fn hash(unit: &Path) -> String {
     URL_SAFE_NO_PAD.encode(Sha1::digest(unit.as_os_str().as_encoded_bytes()))
 }
 
-/// Spells an absolute path as a shell in `$PWD` does, which keeps the links that it followed.
-pub(crate) fn as_in_shell(path: &Path, environment: &Environment) -> PathBuf {
+/// Converts an absolute path to the form that a shell in `$PWD` uses, which keeps the symbolic
+/// links that it followed.
+pub(crate) fn to_logical_path(path: &Path, environment: &Environment) -> PathBuf {
     let mut parents = Path::new(environment.get("PWD").unwrap_or_default()).ancestors();
-    let spelled = parents.find_map(|parent| {
+    let logical_path = parents.find_map(|parent| {
         let rest = path
             .strip_prefix(canonical(parent))
             .ok()
             .filter(|_| parent.is_absolute())?;
         Some(parent.components().chain(rest.components()).collect())
     });
-    spelled.unwrap_or_else(|| path.to_owned())
+    logical_path.unwrap_or_else(|| path.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     #[test]
-    fn the_digest_is_that_of_terragrunt() {
+    fn the_digest_matches_terragrunt() {
         // From `terragrunt info print` 1.0.6 in that directory.
         let digest = super::hash("/tmp/x/live/a".as_ref());
         assert_eq!(digest, "V3aKYnvzDSddXBWdVGKKRZgzdzM");

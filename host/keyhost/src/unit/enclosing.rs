@@ -18,7 +18,7 @@ const WITHHELD: &str = "it was given to `keyhost exec`, whose agent has stopped 
      help: start the command again, or set the variable here too";
 
 /// The names of the agent's inputs, never their values. A process that has to work without the
-/// agent uses them to refuse instead of deriving another key.
+/// agent uses them to fail instead of deriving a different key.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Enclosing {
     /// The configuration that the agent started with.
@@ -36,7 +36,7 @@ impl Enclosing {
         serde_json::from_str(environment.text(INPUTS_VARIABLE)?).ok()
     }
 
-    /// Keeps the defaults of the agent's variables from applying.
+    /// Stops the defaults of the agent's variables from applying.
     pub(crate) fn withhold(&self, context: Context) -> Context {
         let names = self.variables.iter();
         names.fold(context, |context, name| context.withhold(name, WITHHELD))

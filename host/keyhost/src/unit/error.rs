@@ -1,4 +1,4 @@
-//! Why keyhost refuses to choose a state or a key.
+//! Errors in locating a state or choosing its key.
 
 use std::path::{Path, PathBuf};
 
@@ -37,7 +37,7 @@ pub enum UnitError {
     )]
     #[non_exhaustive]
     UnknownLocation {
-        /// What is missing.
+        /// The information that is missing.
         cause: String,
         /// The configuration in which to declare the module.
         config: PathBuf,
@@ -94,7 +94,7 @@ pub enum UnitError {
         shown(.0)
     )]
     UnknownUnit(PathBuf),
-    /// The nearest configuration is a `keyhost.json`, which has to be named.
+    /// The nearest configuration is a `keyhost.json`, which has to be named explicitly.
     #[error("the nearest configuration is {0}, which is never looked up\nhelp: pass --config {0}")]
     JsonConfiguration(String),
     /// The nearest configuration is one that a Terragrunt stack copied from a unit's source.
@@ -103,7 +103,7 @@ pub enum UnitError {
         shown(.0)
     )]
     CopiedConfiguration(PathBuf),
-    /// A saved plan has its own backend, which need not be the one that chose the key.
+    /// A saved plan has its own backend, which may differ from the one that determined the key.
     #[error(
         "cannot confirm that the plan belongs to the location that the module is initialized with\n  {0}\nhelp: run `tofu init` with the plan's backend configuration; if it is the same, run `keyhost rekey` and plan again"
     )]
@@ -163,7 +163,7 @@ pub enum UnitError {
         /// The configuration that the command started with.
         start: PathBuf,
     },
-    /// `tofu` uploads plain text to this backend, whatever the encryption settings.
+    /// `tofu` uploads plaintext to this backend, whatever the encryption settings.
     #[error(
         "the `{kind}` backend is not protected\n  tofu also uploads {} to it in plain text\nhelp: move the state to another backend",
         if kind == "cloud" { "the whole state" } else { "all outputs, including sensitive ones," }
@@ -173,7 +173,8 @@ pub enum UnitError {
         /// `cloud` or `remote`.
         kind: String,
     },
-    /// The `TF_ENCRYPTION` that chose the key stayed with an agent that no longer serves the caller.
+    /// The key depends on an inherited `TF_ENCRYPTION`, and the agent that has it no longer serves
+    /// the caller.
     #[error(
         "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available\nhelp: run `keyhost exec` again"
     )]
@@ -212,7 +213,7 @@ impl UnitError {
     }
 }
 
-/// A path for a message, relative to the working directory if that is shorter to follow.
+/// A path for a message, relative to the working directory unless they share only `/`.
 pub(crate) fn shown(path: &Path) -> String {
     match relative(path) {
         here if here.as_os_str().is_empty() => ".".to_owned(),

@@ -31,7 +31,8 @@ pub(crate) struct Loaded {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Variant {
     pub(crate) identity: PathBuf,
-    /// `None` if any workspace will do, or for that of the configuration's own directory.
+    /// `None` if the configuration does not depend on the workspace, or uses the workspace of its
+    /// own directory.
     pub(crate) workspace: Option<String>,
     pub(crate) variables: StateVariables,
 }
@@ -100,8 +101,8 @@ impl Loader {
         *lock(&self.cutoff) = Some(SystemTime::now());
     }
 
-    /// The file for which [`Loader::load`] refuses a configuration, because it was changed or
-    /// written too late.
+    /// The file for which [`Loader::load`] refuses a configuration, because it changed after
+    /// loading or was written after [`Loader::refuse_later_files`].
     pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
         let is_late = || {
             let metadata = fs::metadata(path).ok()?;
@@ -184,7 +185,8 @@ impl Loader {
     }
 }
 
-/// A configuration that was looked up must not depend on where it was found from.
+/// Prepares the context for loading `path`. A configuration that was looked up must not depend on
+/// the directory in which the lookup started.
 pub(super) fn prepare(
     context: Context,
     path: &Path,

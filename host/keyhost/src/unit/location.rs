@@ -23,7 +23,7 @@ pub(crate) struct Location {
     pub(crate) site: Site,
     /// Workspaces to cover even if the backend does not list them.
     pub(crate) workspaces: Vec<String>,
-    /// Says that the module may have states elsewhere too.
+    /// A warning that the module may have states elsewhere too.
     pub(crate) warning: Option<String>,
     /// Whether only `.terraform` names it, so that `tofu` has to confirm it.
     pub(crate) may_be_stale: bool,
@@ -40,7 +40,7 @@ impl Location {
     }
 }
 
-/// What is known about a module.
+/// The inputs from which a module's locations are determined.
 pub(crate) struct Evidence<'a> {
     pub(crate) module: Module<'a>,
     pub(crate) declared: &'a Declared,
@@ -51,13 +51,13 @@ pub(crate) struct Evidence<'a> {
     pub(crate) is_unit: bool,
 }
 
-/// What the `backend` block says about a module without declarations.
+/// The result of evaluating the `backend` block of a module without declarations.
 #[derive(Default)]
 struct Inferred {
     /// The location, if the block names one.
     backend: Option<Backend>,
-    /// Why there may be others.
-    doubt: Option<String>,
+    /// The reason why the module may have other locations.
+    uncertainty: Option<String>,
     /// The settings, if Terragrunt or this command's inputs chose them.
     chosen: Option<Backend>,
 }
@@ -87,7 +87,8 @@ impl Evidence<'_> {
         let is_initialized = saved.is_some();
         let is_covered = |saved: &Backend| locations.iter().any(|it| it.site.backend.covers(saved));
         if let Some(saved) = saved.filter(|saved| !is_covered(saved)) {
-            // It may be left from another environment, branch or module, which has another key.
+            // It may be left over from another environment, branch or module, which has another
+            // key.
             if inferred
                 .chosen
                 .is_some_and(|chosen| !chosen.agrees_with(&saved))
@@ -101,9 +102,9 @@ impl Evidence<'_> {
                 ..self.location(saved, variables)
             });
             let cause = "it is initialized with a location that is not declared";
-            inferred.doubt.get_or_insert_with(|| cause.to_owned());
+            inferred.uncertainty.get_or_insert_with(|| cause.to_owned());
         }
-        if let Some(cause) = inferred.doubt {
+        if let Some(cause) = inferred.uncertainty {
             let warning = self.warning(&locations, &cause);
             let first = locations.first_mut().ok_or_else(|| self.unknown(cause))?;
             first.warning = Some(warning);
@@ -140,9 +141,9 @@ impl Evidence<'_> {
 
     fn infer(&self, saved: Option<&Backend>) -> Result<Inferred> {
         let init = self.module.init;
-        let only = |backend: Option<&Backend>, doubt| Inferred {
+        let only = |backend: Option<&Backend>, uncertainty| Inferred {
             backend: backend.cloned(),
-            doubt,
+            uncertainty,
             chosen: None,
         };
         // Terragrunt ran no `init`, because the saved backend is current.
@@ -161,7 +162,7 @@ impl Evidence<'_> {
         let has_block = matches!(BackendBlock::read(self.module.working), Ok(Some(_)));
         let has_options = has_block && init.has("backend-config");
         let is_chosen = self.is_unit || has_options || self.is_given(&variables);
-        let doubt = if self.is_unit || !has_block || backend.receives_plaintext() {
+        let uncertainty = if self.is_unit || !has_block || backend.receives_plaintext() {
             None
         } else if has_options {
             Some("TF_CLI_ARGS_init changes the backend".to_owned())
@@ -176,10 +177,10 @@ impl Evidence<'_> {
             let file = self.backend_files.first();
             file.map(|file| format!("{} can change the backend", fit(file)))
         };
-        let is_known = doubt.is_none() || is_chosen && backend.missing.is_none();
+        let is_known = uncertainty.is_none() || is_chosen && backend.missing.is_none();
         Ok(Inferred {
             backend: is_known.then(|| backend.clone()),
-            doubt,
+            uncertainty,
             chosen: is_chosen.then_some(backend),
         })
     }

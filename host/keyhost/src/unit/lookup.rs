@@ -1,4 +1,4 @@
-//! Finds the directory that a working directory stands for, and the configurations above it.
+//! Maps a working directory to its source directory, and finds the configurations above that.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -14,7 +14,7 @@ use super::tree::{STACK_DIRECTORY, Tree, repository};
 use crate::error::Result;
 use crate::key_provider::cache::lock;
 
-/// What a working directory is.
+/// The source of a working directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// This module or Terragrunt unit, or a copy of it.
@@ -31,7 +31,7 @@ pub(crate) struct Lookup {
     pub(crate) environment: Environment,
     /// The configuration that the command started with.
     start: Option<PathBuf>,
-    /// Otherwise `start` applies everywhere.
+    /// If this is false, `start` applies everywhere.
     pub(crate) is_enabled: bool,
     tree: Arc<Mutex<Option<Arc<Tree>>>>,
 }
@@ -59,7 +59,7 @@ impl Lookup {
         self.start.as_deref()
     }
 
-    /// The repository, or outside one the directory that the command started in.
+    /// The repository's root. Outside a repository, the directory that the command started in.
     pub(crate) fn top(&self) -> PathBuf {
         // Terragrunt passes on the `PWD` in which it was started.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
@@ -86,7 +86,7 @@ impl Lookup {
             let tree = self.tree();
             let mut units = tree.units.iter();
             units
-                .find(|unit| download.is_of(unit, environment))
+                .find(|unit| download.belongs_to(unit, environment))
                 .cloned()
         };
         // Terragrunt generates the units of a stack while it runs.
@@ -131,7 +131,7 @@ impl Lookup {
         }
     }
 
-    /// What the `states` blocks in and above a source directory say about it.
+    /// Collects the declarations for a source directory from the `states` blocks in and above it.
     pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
         let mut declared = Declared::default();
         for config in self.candidates(source).into_iter().flatten() {
@@ -148,8 +148,8 @@ impl Lookup {
     }
 }
 
-/// A stack copies each unit from its source, which may be another party's repository. Passing over
-/// such a file could give a state more readers than it names.
+/// Refuses a configuration that a stack copied from a unit's source, which may be another party's
+/// repository. Ignoring the file instead could give a state more readers than the file names.
 pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
     let absolute = identity(&config);
     match absolute.iter().any(|part| part == STACK_DIRECTORY) {

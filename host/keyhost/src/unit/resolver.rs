@@ -38,7 +38,7 @@ impl Unit {
 pub(crate) struct Resolver {
     pub(crate) lookup: Lookup,
     pub(crate) loader: Loader,
-    /// Scratch directories, and the sites that they stand for.
+    /// Scratch directories, and the sites that they represent.
     pub(crate) scratch: Mutex<BTreeMap<PathBuf, Site>>,
 }
 
@@ -121,7 +121,7 @@ impl Resolver {
     }
 
     /// The other configurations that may have encrypted a unit's data: those of its parent
-    /// directories, and the starting one, also as it was at the start.
+    /// directories, and the starting one, both now and as first loaded.
     pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
         let mut paths = Vec::from_iter(self.candidates(lookup, &unit.site).into_iter().flatten());
         paths.push(self.loader.root.path.clone());
@@ -169,7 +169,8 @@ impl Resolver {
     }
 }
 
-/// `tofu` requests one key per command, and does not say which workspace it writes with it.
+/// Refuses a `tofu init` that may copy other workspaces if the key depends on the workspace. `tofu`
+/// requests one key per command, and does not say which workspace it writes with it.
 pub(crate) fn check_migration(config: &Config, site: &Site, caller: &Caller) -> Result<()> {
     match config.depends_on_workspace() && site.may_copy_other_workspaces(caller) {
         true => Err(UnitError::WorkspaceMigration.into()),

@@ -23,14 +23,14 @@ pub(crate) struct Site {
     pub(crate) origin: Origin,
     /// The absolute directory in which `tofu` runs.
     pub(crate) working: PathBuf,
-    /// Where the states are now.
+    /// The backend that has the states now.
     pub(crate) backend: Backend,
     /// The backend that the running `tofu init` configures, if it can be evaluated.
     pub(crate) next_backend: Option<Backend>,
     pub(crate) variables: StateVariables,
 }
 
-/// What the `states` block adds to a configuration's inputs.
+/// The inputs that the `states` block adds to a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StateVariables {
     /// The `var_files` of this location.

@@ -15,7 +15,7 @@ use super::resolver::check_migration;
 use super::site::Site;
 use crate::error::Result;
 
-/// The nearest configuration of the module or Terragrunt unit that `directory` stands for.
+/// The nearest configuration of the module or Terragrunt unit that `directory` is, or is a copy of.
 ///
 /// # Errors
 /// If it belongs to another user, or the directory is a copy of a unit that cannot be found.
@@ -73,7 +73,8 @@ pub fn load_config(
 /// Like [`load_config`], for the state that the parent process, `tofu`, works on.
 ///
 /// # Errors
-/// Also [`Error::Unit`](crate::Error::Unit) if that is not one state.
+/// As for [`load_config`], and [`Error::Unit`](crate::Error::Unit) if the command writes states
+/// that need different keys.
 pub fn load_config_for_tofu(path: &Path, is_found: bool, inputs: &Inputs) -> Result<Config> {
     let environment = Environment::current();
     let caller = Caller::started_by_tofu(&environment);

@@ -15,20 +15,20 @@ use super::tree::Listing;
 
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
-/// What at least one of the modules has.
+/// The settings that at least one of the modules has.
 #[derive(Default)]
 pub(crate) struct Survey {
     /// A mention of `terraform_remote_state`, which may be in a string that Terragrunt generates a
     /// file from.
     pub(crate) reads_remote_state: bool,
-    /// Whether the command may install or generate modules that are not there yet.
+    /// Whether the command may install or generate modules that do not exist yet.
     pub(crate) is_incomplete: bool,
     pub(crate) has_remote_default: bool,
-    /// Such a default with other keys than the module's state.
+    /// A default for remote states whose keys differ from those of the module's state.
     pub(crate) has_other_remote_default: bool,
     pub(crate) has_state_fallback: bool,
     pub(crate) has_plan_fallback: bool,
-    /// The metadata keys under which the modules' own blocks have keyhost encrypt their states.
+    /// The metadata keys of the modules' own blocks that get their state key from keyhost.
     pub(crate) own_keys: BTreeSet<String>,
 }
 

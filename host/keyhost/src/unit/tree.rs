@@ -18,7 +18,7 @@ pub(crate) const STACK_DIRECTORY: &str = ".terragrunt-stack";
 /// Directories that hold only what a tool downloaded.
 const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
 
-/// A [`Tree`] is listed on the way to a key, so it stops after this many directory entries.
+/// A [`Tree`] is listed while a key request waits, so it stops after this many directory entries.
 const MAXIMUM_ENTRIES: usize = 100_000;
 
 /// The names in one directory, sorted.

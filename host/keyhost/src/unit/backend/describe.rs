@@ -9,7 +9,7 @@ use crate::unit::environment::Environment;
 use crate::unit::error::shown;
 
 impl Backend {
-    /// The backend's type and the place of a workspace's state in it.
+    /// The backend's type and the location of a workspace's state in it.
     pub(crate) fn describe(&self, workspace: &str, environment: &Environment) -> String {
         let get = |name: &str| self.text(name).unwrap_or_default();
         let or_variable = |name: &str, variable: &str, default: &'static str| {
@@ -24,7 +24,7 @@ impl Backend {
             let parts = parts.iter().map(|part| part.trim_matches('/'));
             Vec::from_iter(parts.filter(|part| !part.is_empty())).join("/")
         };
-        let place = match self.kind.as_str() {
+        let location = match self.kind.as_str() {
             "local" => shown(&self.state_path(workspace).unwrap_or_default()),
             "s3" if workspace == workspace::DEFAULT => join(&[get("bucket"), get("key")]),
             "s3" => {
@@ -52,7 +52,7 @@ impl Backend {
             ),
             _ => String::new(),
         };
-        fit(format!("{} {}", self.kind, place.trim_start()).trim_end())
+        fit(format!("{} {}", self.kind, location.trim_start()).trim_end())
     }
 }
 
