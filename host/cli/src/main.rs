@@ -1,4 +1,4 @@
-//! The command line of keyhost.
+//! The `keyhost` program.
 
 mod background;
 mod cli;
@@ -29,7 +29,7 @@ keyhost_secrets::detect_closed_output!();
 
 fn main() -> ExitCode {
     keyhost_secrets::process::harden();
-    // A file that may not grow is an error, and not the end.
+    // Exceeding the file size limit then fails the write instead of killing the process.
     let _ = signal_hook::flag::register(signal_hook::consts::SIGXFSZ, Arc::default());
     clap_complete::CompleteEnv::with_factory(cli::Cli::command)
         .var(cli::COMPLETION_VARIABLE)
@@ -42,7 +42,7 @@ fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // What another process told is not told again.
+            // Another process has already reported this failure.
             if !error.is::<error::CommandEnded>() {
                 stderr::error(&error);
             }
@@ -89,10 +89,10 @@ fn quotes_key(error: &clap::Error) -> bool {
     error.context().any(|(_, value)| matches!(value, ContextValue::String(text) if shown_text::is_key_material(text)))
 }
 
-/// The client hides standard error at times, and writes to standard input to
-/// its end whatever is wrong with the arguments.
+/// Runs as a credentials helper. Clients sometimes hide standard error, and write all of their
+/// input even if the arguments are invalid, so a usage error drains standard input first.
 fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> anyhow::Result<()> {
-    let refused = match arguments.map(cli::Cli::try_parse_from) {
+    let usage_error = match arguments.map(cli::Cli::try_parse_from) {
         Ok(Ok(cli)) => return commands::run(cli),
         Ok(Err(error)) => {
             let text = error.to_string().trim().replace('\n', " ");
@@ -104,5 +104,5 @@ fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> a
     if !io::IsTerminal::is_terminal(&io::stdin()) {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
     }
-    Err(refused)
+    Err(usage_error)
 }

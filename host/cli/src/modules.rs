@@ -48,7 +48,7 @@ impl Place<'_> {
     }
 }
 
-/// What the output says about an entry of the inventory.
+/// How an entry of the inventory is named in the output, and its warning.
 struct Label {
     directory: PathBuf,
     /// The backend location, if the module has several.
@@ -78,7 +78,7 @@ impl Label {
     }
 }
 
-/// Finds the modules in some directories. Those that are skipped are reported, and left out.
+/// Finds the modules in `directories`. Skipped ones are reported and left out of the result.
 pub(crate) fn scan<'a>(
     global: &'a Global,
     directories: &[PathBuf],
@@ -175,11 +175,12 @@ impl Modules {
     }
 }
 
-/// Whether the command got SIGINT or SIGTERM.
+/// Whether the command received SIGINT or SIGTERM.
 pub(crate) struct Interrupt(Arc<AtomicBool>);
 
 impl Interrupt {
-    /// From now on, the first signal lets the states in progress finish. A second one ends the process.
+    /// Installs handlers, so that the first signal lets the states in progress finish. A second one
+    /// ends the process.
     pub(crate) fn defer() -> anyhow::Result<Self> {
         let is_set = Arc::clone(&terminal::INTERRUPTED);
         for signal in [SIGINT, SIGTERM] {

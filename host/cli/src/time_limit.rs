@@ -1,4 +1,4 @@
-//! A command that a client waits for without a limit of its own.
+//! A timeout for commands that a client waits for, and that must not hang.
 
 use std::fs::File;
 use std::process;
@@ -10,11 +10,11 @@ use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr}
 
 use crate::{background, stderr};
 
-/// The limit counts while this lives.
+/// Cancels the timeout when dropped.
 pub(crate) struct Running(#[allow(dead_code)] Sender<()>);
 
-/// Ends the process with an error when the limit is over. What is stored is
-/// stored in one step, so that an end at any point loses nothing.
+/// Exits the process with an error once `limit` has elapsed. Stored data is written atomically, so
+/// exiting at any point loses nothing.
 pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<Running> {
     start_with_message(
         limit,
@@ -22,7 +22,7 @@ pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<Running> 
     )
 }
 
-/// Like [`start`], with the whole error message.
+/// Like [`start`], with a custom error message.
 pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Result<Running> {
     let (running, ended) = mpsc::channel();
     let terminal = Terminal::save();
@@ -36,7 +36,7 @@ pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Re
     Ok(Running(running))
 }
 
-/// The terminal's settings before any prompt, which has no chance to restore them after a timeout.
+/// The terminal's settings before any prompt. A prompt cannot restore them after a timeout.
 struct Terminal {
     device: File,
     settings: Termios,
@@ -53,7 +53,7 @@ impl Terminal {
     fn restore(&self) {
         let is_changed =
             tcgetattr(&self.device).is_ok_and(|now| now.local_modes != self.settings.local_modes);
-        // A background process would be stopped.
+        // The kernel would stop a background process that changes the settings.
         if is_changed && tcgetpgrp(&self.device) == Ok(getpgrp()) {
             let _ = tcsetattr(&self.device, OptionalActions::Flush, &self.settings);
         }

@@ -1,11 +1,11 @@
-//! Requests to the kernel about the pages of a buffer. The kernel may refuse each of them.
+//! Best-effort requests to the kernel about the pages of a buffer. Failures are ignored.
 
 /// Keeps bytes out of swap space. The pages stay locked after the bytes are freed, because other
 /// secrets may share them.
 #[allow(unsafe_code)]
 pub(crate) fn lock(bytes: &[u8]) {
     let start = bytes.as_ptr().cast_mut().cast();
-    // SAFETY: this only stops the kernel from moving the pages to a disk.
+    // SAFETY: this only stops the kernel from swapping the pages out.
     let _ = unsafe { rustix::mm::mlock(start, bytes.len()) };
 }
 

@@ -37,7 +37,7 @@ pub fn set_suspend(suspend: Suspend) {
     SUSPEND.get_or_init(|| suspend);
 }
 
-/// Runs something that prompts or prints, without a progress bar in its way. Calls must not nest.
+/// Hides the progress bar while `action` prompts or prints. Calls must not nest.
 pub fn interact<T>(action: impl FnOnce() -> T) -> T {
     let Some(suspend) = SUSPEND.get() else {
         return action();

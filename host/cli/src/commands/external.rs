@@ -12,7 +12,7 @@ use keyhost_config::reference::Address;
 use crate::cli::{Data, External, Global};
 use crate::{files, stderr, time_limit};
 
-/// Speaks OpenTofu's protocol.
+/// Responds to a request in OpenTofu's external key provider or method protocol.
 pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
     stderr::copy_warnings_to_terminal();
     let message = format!(

@@ -23,8 +23,8 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             return Ok((module.preview_rekey(workspace)?, Vec::new()));
         }
         let result = module.rekey(workspace, command.modules.lock_timeout)?;
-        let is_leaving = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
-        match is_leaving || command.migrate_to.is_some() {
+        let is_migrating_away = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
+        match is_migrating_away || command.migrate_to.is_some() {
             true => Ok((result, Vec::new())),
             false => Ok((result, module.unencrypted_backups())),
         }

@@ -40,7 +40,7 @@ pub(super) fn derive(
     result.map_err(argon2_error)
 }
 
-/// Keeps the lanes out of rayon's global pool, whose threads may be waiting for this very key.
+/// Keeps the lanes out of rayon's global pool, whose threads may be waiting for this key.
 fn in_own_pool<T: Send>(lanes: usize, mut work: impl FnMut() -> T + Send) -> T {
     let cores = available_parallelism().map_or(1, usize::from);
     let run = || {
@@ -48,8 +48,8 @@ fn in_own_pool<T: Send>(lanes: usize, mut work: impl FnMut() -> T + Send) -> T {
         let result = pool.build_scoped(ThreadBuilder::run, |pool| pool.install(&mut work));
         result.unwrap_or_else(|_| {
             // No thread can be started. This fails only if the thread is in a pool already.
-            let alone = ThreadPoolBuilder::new().num_threads(1).use_current_thread();
-            let _pool = alone.build();
+            let single_thread = ThreadPoolBuilder::new().num_threads(1).use_current_thread();
+            let _pool = single_thread.build();
             work()
         })
     };

@@ -10,7 +10,7 @@ const VARIABLE: &str = "KEYHOST_KDF_MEMORY_MIB";
 /// Four derivations with the 64 MiB parameters of RFC 9106.
 const DEFAULT_MIB: u32 = 256;
 
-/// Why a derivation does not get its memory.
+/// A derivation cannot reserve its memory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BudgetError {
@@ -72,7 +72,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Waits until other derivations have left enough room.
+    /// Waits until other derivations have released enough memory.
     pub(super) fn reserve(&self, kib: u32) -> Result<Reservation<'_>, BudgetError> {
         self.check(kib)?;
         let mib = kib.div_ceil(1024);
