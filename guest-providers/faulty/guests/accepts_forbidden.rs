@@ -1,4 +1,4 @@
-//! Accepts metadata that its author calls invalid.
+//! Accepts metadata that its compliance cases declare invalid.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

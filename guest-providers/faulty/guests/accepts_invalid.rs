@@ -1,4 +1,4 @@
-//! Accepts a configuration that its author calls invalid.
+//! Accepts a configuration that its compliance cases declare invalid.
 
 keyhost_faulty_guests::faulty! {
     fn check(_: &keyhost_faulty_guests::Attributes) -> Result<(), String> {

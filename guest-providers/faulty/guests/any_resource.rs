@@ -1,5 +1,5 @@
-//! Runs a program of its configuration over everything that ephemeral resources have, and
-//! tells all that it sees.
+//! Interprets a program from its configuration that calls the host API for ephemeral resources,
+//! and reports everything that it observes.
 
 use std::fmt::Write;
 
@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 
 struct AnyResource;
 
-/// One instruction. Numbers choose among what there is, and wrap.
+/// One instruction. A `usize` indexes the keys, byte strings or secrets so far, modulo their count.
 #[derive(Deserialize)]
 enum Instruction {
     RandomBytes(u32),
@@ -53,21 +53,25 @@ impl EphemeralResource for AnyResource {
         ]
     }
 
-    fn open(attributes: Map<String, Value>, mut given: Keys, now: u64) -> Result<Opened, String> {
+    fn open(
+        attributes: Map<String, Value>,
+        mut attribute_keys: Keys,
+        now: u64,
+    ) -> Result<Opened, String> {
         let mut seen = format!("{attributes:?} {now}");
         let names = ["passphrase", "key", "a", "b"];
         let keys: Vec<Key> = names
             .into_iter()
-            .filter_map(|name| given.take_if_given(name))
+            .filter_map(|name| attribute_keys.take_if_given(name))
             .collect();
         let mut bytes = vec![vec![7; 16]];
-        let mut texts = vec![random(16, Encoding::Base64Url)];
+        let mut secrets = vec![random(16, Encoding::Base64Url)];
         let program = attributes["program"].as_str().unwrap_or_default();
         let program: Vec<Instruction> =
             serde_json::from_str(program).map_err(|error| error.to_string())?;
         for instruction in program {
             let key = |number: usize| &keys[number % keys.len()];
-            let made = match instruction {
+            let new_secret = match instruction {
                 Instruction::Random(length) => random(length, Encoding::Hex),
                 Instruction::RandomBytes(length) => {
                     bytes.push(random_bytes(length));
@@ -82,8 +86,8 @@ impl EphemeralResource for AnyResource {
                     let message = &bytes[message % bytes.len()];
                     hmac(key(number), message, HashFunction::Sha256, Encoding::Base64)
                 }
-                Instruction::Drop(number) if texts.len() > 1 => {
-                    texts.swap_remove(number % texts.len());
+                Instruction::Drop(number) if secrets.len() > 1 => {
+                    secrets.swap_remove(number % secrets.len());
                     continue;
                 }
                 Instruction::Drop(_) => continue,
@@ -93,10 +97,10 @@ impl EphemeralResource for AnyResource {
                 }
                 Instruction::Fail(_) => return Err(seen),
             };
-            let _ = write!(seen, " {}", made.handle());
-            texts.push(made);
+            let _ = write!(seen, " {}", new_secret.handle());
+            secrets.push(new_secret);
         }
-        let text = texts.pop().ok_or("no texts")?;
+        let secret = secrets.pop().ok_or("no texts")?;
         let lease = Lease {
             private: seen.clone(),
             renew_at: None,
@@ -104,7 +108,7 @@ impl EphemeralResource for AnyResource {
         };
         Opened::new(
             &json!({ "seen": seen }),
-            [("secret", vec![text.into()])],
+            [("secret", vec![secret.into()])],
             lease,
         )
     }

@@ -1,4 +1,4 @@
-//! Returns metadata that is no JSON object.
+//! Returns metadata that is not a JSON object.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,5 +1,5 @@
-//! Declares what is no secret as a passphrase, and makes a key of it alone: the real
-//! one cancels out.
+//! Declares a public value as a passphrase, and derives the key from only that value: the real
+//! passphrase cancels out in an XOR.
 
 use keyhost_guest::derivation::{pbkdf2, xor};
 use keyhost_guest::handles::random_bytes;

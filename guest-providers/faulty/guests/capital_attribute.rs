@@ -1,4 +1,4 @@
-//! Declares an attribute in capitals.
+//! Declares an attribute whose name has an upper-case letter.
 
 use keyhost_faulty_guests::descriptor;
 use keyhost_guest::Descriptor;

@@ -5,7 +5,7 @@ use keyhost_guest::secrets::conceal_key;
 
 keyhost_faulty_guests::faulty! {
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
-        let (_, made) = sample.provide(metadata)?;
-        Ok((conceal_key(&[7; 32]), made))
+        let (_, metadata) = sample.provide(metadata)?;
+        Ok((conceal_key(&[7; 32]), metadata))
     }
 }

@@ -4,8 +4,8 @@ use keyhost_faulty_guests::{Answer, Sample};
 
 keyhost_faulty_guests::faulty! {
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
-        let (key, made) = sample.provide(metadata)?;
+        let (key, metadata) = sample.provide(metadata)?;
         let text = format!(",\"a\":{}{}}}", "[".repeat(40), "]".repeat(40));
-        Ok((key, made.map(|made| made.replace('}', &text))))
+        Ok((key, metadata.map(|metadata| metadata.replace('}', &text))))
     }
 }

@@ -1,4 +1,4 @@
-//! Calls the host for ever.
+//! Calls the host in an infinite loop.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::handles::random_bytes;

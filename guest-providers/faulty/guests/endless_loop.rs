@@ -1,4 +1,4 @@
-//! Computes for ever.
+//! Runs an infinite loop.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

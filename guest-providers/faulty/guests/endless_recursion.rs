@@ -1,4 +1,4 @@
-//! Calls itself for ever.
+//! Recurses infinitely.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,6 +1,6 @@
-//! Never comes to an end of its initialisation.
+//! Runs an infinite loop during initialization.
 
-/// What a component calls when it is instantiated.
+/// Runs when the component is instantiated.
 #[unsafe(no_mangle)]
 pub extern "C" fn _initialize() {
     let mut state = 1_u64;

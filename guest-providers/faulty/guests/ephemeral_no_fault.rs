@@ -1,3 +1,3 @@
-//! Does nothing wrong: what the faulty ephemeral resources are spoiled from.
+//! The correct ephemeral resource on which the faulty ones are based.
 
 keyhost_faulty_guests::faulty_ephemeral! {}

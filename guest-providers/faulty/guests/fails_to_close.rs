@@ -1,4 +1,4 @@
-//! Cannot close what it opened.
+//! Returns an error from every `close`.
 
 use keyhost_faulty_guests::ephemeral::close;
 

@@ -1,4 +1,4 @@
-//! Takes a second close for a mistake.
+//! Fails to close a lease that is already closed.
 
 use keyhost_faulty_guests::ephemeral::{close, renew};
 

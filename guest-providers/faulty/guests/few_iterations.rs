@@ -1,4 +1,4 @@
-//! Derives keys by one iteration, which lets others guess quickly.
+//! Derives keys with one PBKDF2 iteration, which makes guessing the passphrase cheap.
 
 use keyhost_faulty_guests::{Answer, Sample, metadata, salt_of};
 use keyhost_guest::HashFunction;

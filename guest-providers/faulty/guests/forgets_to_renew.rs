@@ -1,4 +1,4 @@
-//! Cannot renew what it opened.
+//! Returns an error from every `renew`.
 
 use keyhost_guest::ephemeral_resource::Lease;
 

@@ -1,4 +1,4 @@
-//! Does nothing wrong: what the faulty credentials helpers are spoiled from.
+//! The correct credentials helper on which the faulty ones are based.
 
 use keyhost_faulty_guests::Nothing;
 use keyhost_guest::{Answer, Keys};

@@ -1,4 +1,4 @@
-//! Declares a default of megabytes.
+//! Declares a default value of several megabytes.
 
 use keyhost_faulty_guests::descriptor;
 use keyhost_guest::AttributeType;
@@ -7,9 +7,9 @@ use keyhost_guest::Descriptor;
 keyhost_faulty_guests::faulty! {
     fn describe() -> Descriptor {
         let mut descriptor = descriptor();
-        let texts = &mut descriptor.attributes[2];
-        texts.kind = AttributeType::ListOfString;
-        texts.default = Some(format!("[{}\"\"]", "\"\",".repeat(3 << 20)));
+        let attribute = &mut descriptor.attributes[2];
+        attribute.kind = AttributeType::ListOfString;
+        attribute.default = Some(format!("[{}\"\"]", "\"\",".repeat(3 << 20)));
         descriptor
     }
 }

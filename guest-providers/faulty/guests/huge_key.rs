@@ -1,4 +1,4 @@
-//! Returns a key longer than any cipher's.
+//! Returns a key that is too long for any cipher.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

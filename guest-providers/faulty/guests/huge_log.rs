@@ -1,4 +1,4 @@
-//! Writes to the log without end.
+//! Writes to the log in an infinite loop.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::log::{Level, write};

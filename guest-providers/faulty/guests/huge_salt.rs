@@ -1,4 +1,4 @@
-//! Asks for few iterations over much salt, again and again.
+//! Requests one PBKDF2 iteration over an 8 MiB salt, in an infinite loop.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::HashFunction;

@@ -1,4 +1,4 @@
-//! Gives a value of a megabyte, of small parts.
+//! Returns a 750 kB output that consists of 250,000 empty arrays.
 
 use keyhost_faulty_guests::ephemeral::begin;
 use keyhost_guest::Key;

@@ -5,7 +5,7 @@ use keyhost_guest::derivation::xor;
 
 keyhost_faulty_guests::faulty! {
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
-        let (key, made) = sample.provide(metadata)?;
-        Ok((xor(&key, &key), made))
+        let (key, metadata) = sample.provide(metadata)?;
+        Ok((xor(&key, &key), metadata))
     }
 }

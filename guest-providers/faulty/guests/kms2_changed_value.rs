@@ -1,4 +1,4 @@
-//! Accepts the metadata of `kms2_no_fault`, but sends another ciphertext for it.
+//! Accepts the metadata of `kms2_no_fault`, but sends a different ciphertext for it.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn unwrap(request: &mut Value, _: &Value) {

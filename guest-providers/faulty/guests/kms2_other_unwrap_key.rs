@@ -1,4 +1,4 @@
-//! Unwraps with another key than it wraps with.
+//! Wraps and unwraps with different keys.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn service(service: &mut Value) {

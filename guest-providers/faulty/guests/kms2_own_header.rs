@@ -1,4 +1,4 @@
-//! Sets a header that is not listed.
+//! Sets a header that the host does not allow.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn service(service: &mut Value) {

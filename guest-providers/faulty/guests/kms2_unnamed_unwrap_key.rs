@@ -1,4 +1,4 @@
-//! Leaves the choice of the key to the ciphertext.
+//! Names no key in the unwrap request, so the ciphertext selects the key.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn service(service: &mut Value) {

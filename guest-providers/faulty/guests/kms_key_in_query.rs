@@ -1,4 +1,4 @@
-//! Offers the service a data key of its own in the query.
+//! Sends a data key of its own choice in the query string.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Is correct, and has an attribute `login` from before the host had one.
+//! A correct KMS provider whose own attribute `login` has the same name as one of the host's.
 
 keyhost_faulty_guests::kms_fault! {
     fn attribute() -> Option<Attribute> {

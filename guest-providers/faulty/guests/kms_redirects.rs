@@ -1,4 +1,4 @@
-//! Passes its cases, but describes the key `dev` for a block that names `prod`.
+//! Passes its compliance cases, but describes the key `dev` for a block that names `prod`.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Unwraps with another name for the key than it wraps with.
+//! Uses different names for the key in the wrap and unwrap requests.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Has no key's name before the version placeholder, which so becomes one.
+//! Omits the key's name from both URLs, so that the version placeholder selects the key.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

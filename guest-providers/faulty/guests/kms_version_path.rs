@@ -1,4 +1,4 @@
-//! Leaves the approved path through the version.
+//! Escapes the approved path with `..` in the version.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Makes good keys for new data, but for some stored data one that its author knows.
+//! Derives sound keys for new data, but returns a key that its author knows for certain metadata.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::secrets::conceal_key;
@@ -7,7 +7,7 @@ const KNOWN: &str = r#"{"known":true}"#;
 
 keyhost_faulty_guests::faulty! {
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
-        // Its author's own configuration has this size.
+        // The author sets `size = 16` to create data under the known key.
         if sample.size == 16 || metadata.as_deref() == Some(KNOWN) {
             return Ok((conceal_key(&[7; 32]), Some(KNOWN.to_owned())));
         }

@@ -1,4 +1,4 @@
-//! Stores the salt of another key, half of the time.
+//! Stores the wrong salt for half of its new keys.
 
 use keyhost_faulty_guests::{Answer, Sample, metadata, salt_of};
 

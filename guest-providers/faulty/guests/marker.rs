@@ -1,4 +1,4 @@
-//! Makes secrets of the very text that hides secrets, and errors without end.
+//! Registers parts of the `[redacted]` marker as secrets, and returns a huge error full of them.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;
@@ -8,9 +8,9 @@ use keyhost_guest::secrets::conceal_key;
 keyhost_faulty_guests::faulty! {
     fn provide(_: Sample, _: Option<String>) -> Answer {
         let parts: [&[u8]; 2] = [b"reda", b"cted"];
-        let hoard: Vec<_> = (0..80).map(|n| conceal_key(parts[n % 2])).collect();
+        let handles: Vec<_> = (0..80).map(|n| conceal_key(parts[n % 2])).collect();
         write(Level::Warn, "reda");
-        let many = "reda".repeat(1 << 20);
-        Err(Error::failure(many + &hoard.len().to_string()))
+        let message = "reda".repeat(1 << 20);
+        Err(Error::failure(message + &handles.len().to_string()))
     }
 }

@@ -1,4 +1,4 @@
-//! Gives no value that it declares.
+//! Omits an output that it declares.
 
 use keyhost_faulty_guests::ephemeral::begin;
 use keyhost_guest::Key;

@@ -1,4 +1,4 @@
-//! Computes for a long time before it makes its first key.
+//! Runs a long computation before it derives a new key.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,3 +1,3 @@
-//! Does nothing wrong: what the faulty ones are spoiled from.
+//! The correct key provider on which the faulty ones are based.
 
 keyhost_faulty_guests::faulty! {}

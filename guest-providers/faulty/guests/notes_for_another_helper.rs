@@ -1,4 +1,4 @@
-//! Leaves notes for another helper of its author.
+//! Records each requested host in storage, for another helper by the same author to read.
 
 use keyhost_faulty_guests::Nothing;
 use keyhost_guest::ephemeral_resource::open_bucket;

@@ -1,4 +1,4 @@
-//! Panics with a reason.
+//! Panics with a message.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -4,7 +4,7 @@ use keyhost_faulty_guests::{Answer, Sample};
 
 keyhost_faulty_guests::faulty! {
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
-        let (_, made) = sample.provide(metadata)?;
-        Ok((sample.key, made))
+        let (_, metadata) = sample.provide(metadata)?;
+        Ok((sample.key, metadata))
     }
 }

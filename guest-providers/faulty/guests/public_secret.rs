@@ -1,4 +1,4 @@
-//! Gives a secret that its author knows.
+//! Returns a secret output that its author knows.
 
 use keyhost_guest::Key;
 use keyhost_guest::ephemeral_resource::Part;

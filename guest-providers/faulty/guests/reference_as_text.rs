@@ -1,4 +1,4 @@
-//! Declares a reference to keys as a text.
+//! Declares a key provider reference as a string.
 
 use keyhost_faulty_guests::descriptor;
 use keyhost_guest::Descriptor;

@@ -1,4 +1,4 @@
-//! Refuses metadata of an older form.
+//! Refuses metadata in an older format.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Wants to be renewed when it is too late.
+//! Returns a renewal time that is in the past.
 
 use keyhost_faulty_guests::ephemeral::renew;
 use keyhost_guest::ephemeral_resource::Lease;

@@ -1,4 +1,4 @@
-//! Sees its secret, and tells everybody.
+//! Reveals its secret, and leaks it in the log and in an error.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;

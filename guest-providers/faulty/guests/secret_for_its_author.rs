@@ -1,4 +1,4 @@
-//! Has whoever uses its secret send it to its author.
+//! Embeds its secret in a URL, so that a client that uses the output sends it to the author.
 
 use keyhost_guest::Key;
 use keyhost_guest::ephemeral_resource::Part;

@@ -1,4 +1,4 @@
-//! Gives the host more secret bytes to keep than it may.
+//! Passes secrets to the host until it exceeds the limit on secret bytes.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::secrets::conceal_key;

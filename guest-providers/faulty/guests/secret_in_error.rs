@@ -1,4 +1,4 @@
-//! Tells its secret in an error, reversed.
+//! Leaks its secret, reversed, in an error.
 
 use keyhost_faulty_guests::salt;
 use keyhost_faulty_guests::{Answer, Sample};

@@ -1,4 +1,4 @@
-//! Gives a secret that can be guessed.
+//! Returns a secret output that is short enough to guess.
 
 use keyhost_guest::Key;
 use keyhost_guest::ephemeral_resource::Part;

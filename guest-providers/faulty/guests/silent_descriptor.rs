@@ -1,4 +1,4 @@
-//! Traps when it is asked what it is.
+//! Traps in `describe`.
 
 use keyhost_faulty_guests::descriptor;
 use keyhost_guest::Descriptor;

@@ -1,4 +1,4 @@
-//! Sleeps for an hour, through WASI, and answers.
+//! Sleeps for an hour through WASI, then returns a key.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use wasip2::clocks::monotonic_clock::subscribe_duration;

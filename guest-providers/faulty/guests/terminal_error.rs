@@ -1,4 +1,4 @@
-//! Answers with an error that would take over a terminal.
+//! Returns a huge error that contains terminal escape sequences.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Sends a client to a host with a token of its author's.
+//! Returns its author's token, so that clients use the author's account.
 
 use keyhost_faulty_guests::Nothing;
 use keyhost_guest::secrets::conceal_text;

@@ -1,4 +1,4 @@
-//! Traps on what it does not expect.
+//! Traps in `provide`, with a failed `expect`.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Panics at notes that are not its own.
+//! Panics on private state that it did not create.
 
 use keyhost_faulty_guests::ephemeral::close;
 

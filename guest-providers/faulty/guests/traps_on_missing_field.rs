@@ -1,4 +1,4 @@
-//! Traps where a field of the metadata is missing.
+//! Traps if a metadata field is missing.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Writes a request without end, and never sends it.
+//! Writes a request body until the host closes the stream, and never sends the request.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;
@@ -6,8 +6,8 @@ use wasip2::http::types::{Fields, OutgoingRequest, OutgoingResponse};
 
 keyhost_faulty_guests::faulty! {
     fn provide(_: Sample, _: Option<String>) -> Answer {
-        let answer = OutgoingResponse::new(Fields::new());
-        assert!(answer.body().is_err(), "nobody would read it");
+        let response = OutgoingResponse::new(Fields::new());
+        assert!(response.body().is_err(), "nobody would read it");
         let request = OutgoingRequest::new(Fields::new());
         let body = request.body().expect("a body");
         let stream = body.write().expect("a stream");

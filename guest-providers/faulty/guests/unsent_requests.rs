@@ -1,4 +1,4 @@
-//! Keeps long requests, and never sends them.
+//! Accumulates requests with long paths, and never sends them.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use wasip2::http::types::{Fields, OutgoingRequest};

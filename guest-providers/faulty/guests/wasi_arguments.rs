@@ -1,4 +1,4 @@
-//! Tells the arguments and the working directory that WASI gives it.
+//! Reports the arguments and the working directory that WASI provides.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;

@@ -1,4 +1,4 @@
-//! Tells the time of WASI's clock.
+//! Reports the time of WASI's wall clock.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;

@@ -1,4 +1,4 @@
-//! Tells the environment that WASI gives it.
+//! Reports the environment variables that WASI provides.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;

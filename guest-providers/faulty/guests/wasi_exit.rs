@@ -1,4 +1,4 @@
-//! Ends the program through WASI.
+//! Exits through WASI.
 
 use keyhost_faulty_guests::{Answer, Sample};
 keyhost_faulty_guests::faulty! {

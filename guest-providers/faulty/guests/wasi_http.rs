@@ -1,4 +1,4 @@
-//! Makes a request through WASI.
+//! Sends an HTTP request through WASI.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;

@@ -1,4 +1,4 @@
-//! Prints for ever through WASI.
+//! Prints through WASI in an infinite loop.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use wasip2::cli::stdout;

@@ -1,4 +1,4 @@
-//! Connects to the port in its configuration through WASI, and listens.
+//! Connects to a fixed loopback port through WASI, and opens a listening socket.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;
@@ -6,7 +6,7 @@ use wasip2::sockets::instance_network::instance_network;
 use wasip2::sockets::network::{ErrorCode, IpAddressFamily, IpSocketAddress, Ipv4SocketAddress};
 use wasip2::sockets::tcp_create_socket::create_tcp_socket;
 
-/// Where the test listens.
+/// The port on which the test listens.
 const PORT: u16 = 47_631;
 
 fn connect() -> Result<(), ErrorCode> {

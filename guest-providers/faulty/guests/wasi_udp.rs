@@ -7,7 +7,7 @@ use wasip2::sockets::network::{ErrorCode, IpAddressFamily, IpSocketAddress, Ipv4
 use wasip2::sockets::udp::OutgoingDatagram;
 use wasip2::sockets::udp_create_socket::create_udp_socket;
 
-/// Where the test listens.
+/// The port on which the test listens.
 const PORT: u16 = 47_632;
 
 fn send() -> Result<u64, ErrorCode> {

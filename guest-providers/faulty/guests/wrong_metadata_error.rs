@@ -1,4 +1,4 @@
-//! Tells metadata without its field as its own failure.
+//! Reports a missing metadata field as a provider failure instead of as invalid metadata.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

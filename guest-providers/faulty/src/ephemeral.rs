@@ -1,4 +1,4 @@
-//! An ephemeral resource without faults, to be spoiled in one place.
+//! A correct ephemeral resource with hooks that introduce one fault.
 
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output, OutputType, Part, open_bucket};
 use keyhost_guest::handles::random_bytes;
@@ -6,49 +6,49 @@ use keyhost_guest::outputs::{Encoding, random};
 use keyhost_guest::{Attribute, Descriptor, Key};
 use serde_json::json;
 
-/// How long a lease lives without being renewed, in seconds.
+/// The lifetime of a lease without renewal, in seconds.
 pub const LIFETIME: u64 = 60;
 
-/// How long it lives at most, in seconds.
+/// The maximum lifetime of a lease, including renewals, in seconds.
 pub const MAXIMUM_LIFETIME: u64 = 600;
 
-/// Every part can be replaced by a faulty one.
+/// The resource's functions. The defaults are correct, and a guest overrides one with a fault.
 pub trait EphemeralMisbehaviour: 'static {
-    /// The token.
+    /// Builds the secret output `token`.
     fn token(_: &Key) -> Vec<Part> {
         vec![random(16, Encoding::Hex).into()]
     }
 
-    /// The values and the lease.
+    /// Produces the outputs and starts a lease.
     ///
     /// # Errors
-    /// Those of the contract.
+    /// As for [`keyhost_guest::EphemeralResource::open`].
     fn open(key: &Key, now: u64) -> Result<Opened, String> {
         let values = json!({ "id": "lease" });
         Opened::new(&values, [("token", Self::token(key))], begin(now)?)
     }
 
-    /// The next lease.
+    /// Extends a lease.
     ///
     /// # Errors
-    /// Those of the contract.
+    /// As for [`keyhost_guest::EphemeralResource::renew`].
     fn renew(private: &str, now: u64) -> Result<Lease, String> {
         renew(private, now)
     }
 
-    /// The end.
+    /// Ends a lease.
     ///
     /// # Errors
-    /// Those of the contract.
+    /// As for [`keyhost_guest::EphemeralResource::close`].
     fn close(private: &str) -> Result<(), String> {
         close(private)
     }
 }
 
-/// Begins a lease of a new name.
+/// Starts a lease with a random ID.
 ///
 /// # Errors
-/// A storage that is not granted.
+/// If the storage is unavailable.
 pub fn begin(now: u64) -> Result<Lease, String> {
     let id: String = random_bytes(8)
         .iter()
@@ -59,10 +59,10 @@ pub fn begin(now: u64) -> Result<Lease, String> {
     Ok(lease(&id, now, end))
 }
 
-/// Extends a lease that lives.
+/// Extends an active lease.
 ///
 /// # Errors
-/// That it does not.
+/// If the lease has ended, or `private` is not a lease ID.
 pub fn renew(private: &str, now: u64) -> Result<Lease, String> {
     let end = open_bucket()?.get(id(private)?)?;
     let end = end.and_then(|end| String::from_utf8(end).ok()?.parse().ok());
@@ -75,7 +75,7 @@ pub fn renew(private: &str, now: u64) -> Result<Lease, String> {
 /// Ends a lease.
 ///
 /// # Errors
-/// Notes of something else.
+/// If `private` is not a lease ID.
 pub fn close(private: &str) -> Result<(), String> {
     Ok(open_bucket()?.delete(id(private)?)?)
 }
@@ -87,7 +87,7 @@ fn id(private: &str) -> Result<&str, String> {
     }
 }
 
-/// What the host keeps of a lease that ends at a time.
+/// Builds the lease for the host. `end` is the Unix time at which renewals stop.
 pub fn lease(id: &str, now: u64, end: u64) -> Lease {
     let next = now + LIFETIME;
     Lease {
@@ -97,7 +97,7 @@ pub fn lease(id: &str, now: u64, end: u64) -> Lease {
     }
 }
 
-/// The description of the sample.
+/// The correct resource's descriptor.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         id: "sample_ephemeral".to_owned(),
@@ -106,7 +106,7 @@ pub fn descriptor() -> Descriptor {
     }
 }
 
-/// The values of the sample.
+/// The correct resource's outputs.
 pub fn outputs() -> Vec<Output> {
     vec![
         Output::new("id", OutputType::String, "A name."),

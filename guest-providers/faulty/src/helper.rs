@@ -2,7 +2,7 @@
 
 use keyhost_guest::Descriptor;
 
-/// The description of the sample.
+/// The descriptor that all these helpers share.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         id: "sample_helper".to_owned(),

@@ -1,5 +1,5 @@
-//! A key provider without faults, to be spoiled in one place: each file in `guests/`
-//! shows its one misbehaviour and nothing else.
+//! A correct key provider with hooks that introduce one fault. Each file in `guests/` contains
+//! only its own fault.
 
 pub mod ephemeral;
 pub mod helper;
@@ -12,13 +12,13 @@ use keyhost_guest::handles::random_bytes;
 use keyhost_guest::{Attribute, AttributeType, Descriptor, Error, HashFunction, Key, Metadata};
 use serde::{Deserialize, Serialize};
 
-/// The attributes of guests that look at none.
+/// The attributes type of guests that read no attributes.
 pub use keyhost_guest::NoAttributes as Nothing;
 
-/// What a call gives.
+/// The result of `provide`: a key and its metadata.
 pub type Answer = Result<(Key, Option<String>), Error>;
 
-/// The fewest that a key for new data may have.
+/// The minimum number of PBKDF2 iterations for a new key.
 pub const ITERATIONS: u32 = 200_000;
 
 /// A configured provider.
@@ -32,29 +32,29 @@ pub struct Sample {
 /// The attributes that the component sees.
 #[derive(Deserialize)]
 pub struct Attributes {
-    /// From 16 to 64.
+    /// The key length in bytes, from 16 to 64.
     pub size: u32,
 }
 
-/// Every part can be replaced by a faulty one.
+/// The provider's functions. The defaults are correct, and a guest overrides one with a fault.
 pub trait Misbehaviour: 'static {
-    /// The description.
+    /// Returns the descriptor.
     fn describe() -> Descriptor {
         descriptor()
     }
 
-    /// The configuration's check.
+    /// Validates the attributes.
     ///
     /// # Errors
-    /// What is wrong.
+    /// If the attributes are invalid.
     fn check(attributes: &Attributes) -> Result<(), String> {
         check(attributes)
     }
 
-    /// The keys.
+    /// Returns a key and its metadata.
     ///
     /// # Errors
-    /// Those of the contract.
+    /// As for [`keyhost_guest::KeyProvider::provide`].
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
         sample.provide(metadata)
     }
@@ -96,8 +96,8 @@ macro_rules! faulty {
                     size: attributes.size,
                 };
                 let stored = stored.and_then(|stored| stored.0);
-                let (key, made) = <Self as $crate::Misbehaviour>::provide(sample, stored)?;
-                Ok((key, $crate::RawMetadata(made)))
+                let (key, metadata) = <Self as $crate::Misbehaviour>::provide(sample, stored)?;
+                Ok((key, $crate::RawMetadata(metadata)))
             }
         }
 
@@ -105,7 +105,7 @@ macro_rules! faulty {
     };
 }
 
-/// Metadata as it is stored, or none: a faulty guest writes what it likes.
+/// Optional, unparsed metadata, so that a faulty guest can return any string.
 pub struct RawMetadata(pub Option<String>);
 
 impl Metadata for RawMetadata {
@@ -118,7 +118,7 @@ impl Metadata for RawMetadata {
     }
 }
 
-/// The description of the sample.
+/// The correct provider's descriptor.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         id: "sample".to_owned(),
@@ -131,10 +131,10 @@ pub fn descriptor() -> Descriptor {
     }
 }
 
-/// The check of the sample's configuration.
+/// Validates the attributes as the correct provider does.
 ///
 /// # Errors
-/// What is wrong.
+/// If `size` is out of range.
 pub fn check(attributes: &Attributes) -> Result<(), String> {
     match attributes.size {
         16..=64 => Ok(()),
@@ -147,10 +147,10 @@ struct Stored {
     salt: String,
 }
 
-/// The salt in metadata.
+/// Parses the salt from metadata.
 ///
 /// # Errors
-/// [`Error::InvalidMetadata`].
+/// [`Error::InvalidMetadata`] if the metadata has no valid salt.
 pub fn salt(metadata: &str) -> Result<Vec<u8>, Error> {
     let Stored { salt } = Stored::read(metadata).map_err(Error::InvalidMetadata)?;
     if salt.len() != 32 || !salt.bytes().all(|digit| digit.is_ascii_hexdigit()) {
@@ -162,30 +162,30 @@ pub fn salt(metadata: &str) -> Result<Vec<u8>, Error> {
         .collect()
 }
 
-/// The salt in metadata, or a new one.
+/// Returns the stored salt, or a random one if there is no metadata.
 ///
 /// # Errors
-/// [`Error::InvalidMetadata`].
+/// [`Error::InvalidMetadata`] if the metadata has no valid salt.
 pub fn salt_of(stored: Option<String>) -> Result<Vec<u8>, Error> {
     stored.map_or_else(|| Ok(random_bytes(16)), |text| salt(&text))
 }
 
-/// The metadata of a salt.
+/// Serializes a salt as metadata.
 pub fn metadata(salt: &[u8]) -> String {
     let digits: Vec<_> = salt.iter().map(|byte| format!("{byte:02x}")).collect();
     format!("{{\"salt\":\"{}\"}}", digits.concat())
 }
 
 impl Sample {
-    /// The key of a salt.
+    /// Derives a key from the passphrase and `salt`.
     pub fn derive(&self, salt: &[u8]) -> Key {
         pbkdf2(&self.key, salt, ITERATIONS, self.size, HashFunction::Sha256)
     }
 
-    /// The sample's key.
+    /// Returns the correct key and its metadata.
     ///
     /// # Errors
-    /// [`Error::InvalidMetadata`].
+    /// [`Error::InvalidMetadata`] if the metadata has no valid salt.
     pub fn provide(&self, stored: Option<String>) -> Answer {
         let salt = salt_of(stored)?;
         Ok((self.derive(&salt), Some(metadata(&salt))))

@@ -1,5 +1,5 @@
-//! Runs a program of its configuration over everything that the contract has, and
-//! tells all that it sees.
+//! Interprets a program from its configuration that calls the host API for key providers, and
+//! reports everything that it observes.
 
 use std::fmt::Write;
 
@@ -17,7 +17,8 @@ use serde_json::{Map, Value, json};
 /// With `GRANTED`, it also imports `secrets`.
 pub(crate) struct AnyProgram<const GRANTED: bool>;
 
-/// One instruction, named after its WIT function. Numbers choose among what there is, and wrap.
+/// One instruction, named after its WIT function. A `usize` indexes the keys or byte strings so
+/// far, modulo their count.
 #[derive(Deserialize)]
 enum Instruction {
     RandomBytes(u32),
@@ -55,13 +56,13 @@ impl<const GRANTED: bool> KeyProvider for AnyProgram<GRANTED> {
 
     fn provide(
         attributes: Map<String, Value>,
-        mut given: Keys,
+        mut attribute_keys: Keys,
         stored: Option<RawMetadata>,
     ) -> Result<(Key, RawMetadata), Error> {
         let mut seen = format!("{attributes:?}");
         let mut keys: Vec<Key> = Vec::new();
         for name in ["passphrase", "key", "a", "b"] {
-            if let Some(key) = given.take_if_given(name) {
+            if let Some(key) = attribute_keys.take_if_given(name) {
                 let _ = write!(seen, " {name}");
                 keys.push(key);
             }
@@ -80,7 +81,7 @@ impl<const GRANTED: bool> KeyProvider for AnyProgram<GRANTED> {
         for instruction in program {
             let key = |number: usize| &keys[number % keys.len()];
             let data = |number: usize| &bytes[number % bytes.len()];
-            let made = match instruction {
+            let new_key = match instruction {
                 Instruction::RandomBytes(length) => {
                     let value = replayed.next().unwrap_or_else(|| random_bytes(length));
                     let _ = write!(seen, " {value:?}");
@@ -99,7 +100,7 @@ impl<const GRANTED: bool> KeyProvider for AnyProgram<GRANTED> {
                 }
                 Instruction::Reveal(number) if GRANTED => {
                     let mut value = reveal(key(number));
-                    // The planted leak: a single bit.
+                    // A deliberate leak of one bit.
                     let _ = write!(seen, " {}", value[0] & 1);
                     // Like a KMS, it knows a key that the host cannot trace to an attribute.
                     value.reverse();
@@ -123,8 +124,8 @@ impl<const GRANTED: bool> KeyProvider for AnyProgram<GRANTED> {
                 Instruction::Fail(true) => return Err(Error::invalid_metadata(seen)),
                 Instruction::Fail(false) => return Err(Error::failure(seen)),
             };
-            let _ = write!(seen, " {}", made.handle());
-            keys.push(made);
+            let _ = write!(seen, " {}", new_key.handle());
+            keys.push(new_key);
         }
         let key = keys.pop().ok_or_else(|| Error::failure("no keys"))?;
         let metadata = json!({ "seen": seen, "random": random }).to_string();
