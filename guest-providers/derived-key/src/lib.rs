@@ -1,6 +1,6 @@
-//! The `derived-key` ephemeral resource: a subkey of a key provider's key, by
-//! HKDF (RFC 5869) under a context. The same context gives the same subkey;
-//! there is no lease.
+//! The `derived-key` ephemeral resource: derives a subkey from a key provider's key with HKDF
+//! (RFC 5869), using `context` as the info. The same context gives the same subkey, and there is
+//! no lease.
 
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output};
 use keyhost_guest::outputs::{Encoding, hkdf};
@@ -15,7 +15,7 @@ struct Attributes {
     length: u32,
 }
 
-/// Both values are secret.
+/// The non-secret outputs. There are none, because both outputs are secret.
 #[derive(Serialize)]
 struct NoValues {}
 

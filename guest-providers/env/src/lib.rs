@@ -1,4 +1,4 @@
-//! The `env` credentials helper: read-only, with the tokens that the operator's
+//! The `env` credentials helper: a read-only helper for the tokens that the operator's
 //! configuration takes from variables.
 
 use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, NoAttributes, Plugin};

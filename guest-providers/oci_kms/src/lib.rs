@@ -1,8 +1,8 @@
 //! Oracle Cloud Infrastructure Key Management.
 //!
 //! The key, its version and the algorithm are in the request body. All three come from the block,
-//! so stored metadata controls only the ciphertext. A version is an OCID of its own, which in
-//! metadata could name another key's version, and Oracle need not return `keyId` for a check.
+//! so stored metadata controls only the ciphertext. A version has its own OCID, so a stored one
+//! could select another key, and Oracle need not return a `keyId` that the host could check.
 
 use keyhost_guest::kms::v2::{Authentication, Ciphertext, KmsProvider, Service, UnwrapRequest};
 use keyhost_guest::{Attribute, Descriptor, Plugin};
@@ -54,7 +54,7 @@ impl Plugin for OciKms {
                 "key_version_id is only for {RSA}; an AES key follows rotations without it"
             )),
             (RSA, Some(version)) => check_ocid("key_version_id", version, "ocid1.keyversion."),
-            // An RSA ciphertext does not identify its version, so a rotation would lose it.
+            // An RSA ciphertext does not name its key version, so rotation would break decryption.
             (RSA, None) => Err(format!("{RSA} requires key_version_id")),
             _ => Err(format!("encryption_algorithm must be {AES} or {RSA}")),
         }

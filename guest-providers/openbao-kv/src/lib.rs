@@ -22,7 +22,7 @@ struct Attributes {
     namespace: String,
 }
 
-/// A response: <https://openbao.org/api-docs/secret/kv/kv-v2/#read-secret-version>
+/// The read response: <https://openbao.org/api-docs/secret/kv/kv-v2/#read-secret-version>
 #[derive(Deserialize)]
 struct Secret {
     data: Version,

@@ -21,7 +21,7 @@ struct Errors {
 impl Server<'_> {
     /// Reads `/v1/PATH`, and retries transient statuses.
     pub(crate) fn get(&self, path: &str) -> Result<Response, String> {
-        // The server decodes the path, so a mount that is already encoded stays as it is.
+        // Keep `%`: the server decodes the path, and a mount may already be percent-encoded.
         let path = percent_encode(path).replace("%2F", "/").replace("%25", "%");
         let mut request =
             Request::get(&format!("{}/v1/{path}", self.address.trim_end_matches('/')))?
@@ -40,7 +40,7 @@ impl Server<'_> {
         request.send()
     }
 
-    /// Asks as `bao kv` does. If the server does not say, version 2 is assumed.
+    /// Queries the mount's version as `bao kv` does. Assumes version 2 if the query fails.
     pub(crate) fn is_kv_version_1(&self, mount: &str) -> bool {
         let response = self.get(&format!("sys/internal/ui/mounts/{mount}"));
         let body = response.and_then(|response| response.json::<serde_json::Value>());

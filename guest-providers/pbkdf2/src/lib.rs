@@ -16,14 +16,14 @@ use serde::Deserialize;
 use metadata::Metadata;
 use parameters::Hash;
 
-/// OpenTofu refuses fewer when encrypting.
+/// OpenTofu's minimum for encryption.
 const MINIMUM_ITERATIONS: u32 = 200_000;
 
-/// Derives a new key with a fresh salt, and an earlier one with the parameters that its
-/// metadata names.
+/// Derives a new key with a fresh salt, or an existing key with the parameters in its stored
+/// metadata.
 struct Pbkdf2;
 
-/// The parameters of new keys, and where they come from.
+/// The parameters of new keys, and whether `passphrase` and `chain` are set.
 #[derive(Deserialize)]
 struct Attributes {
     #[serde(default)]

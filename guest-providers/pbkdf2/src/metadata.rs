@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::parameters::Hash;
 
-/// The parameters of one derivation, with OpenTofu's names and order. Stored
-/// metadata rules decryption alone; the host bounds the work that it asks for.
+/// The parameters of one derivation, with OpenTofu's field names and order. Decryption uses only
+/// the stored parameters, not the block's; the host limits the work that they can demand.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Metadata {
     #[serde(with = "salt")]
@@ -15,7 +15,7 @@ pub(crate) struct Metadata {
     pub(crate) key_length: NonZeroU32,
 }
 
-/// A salt, in standard base64 and not empty.
+/// Serializes a salt as standard base64, and rejects an empty one when deserializing.
 mod salt {
     use base64::Engine;
     use base64::engine::general_purpose::STANDARD;
@@ -49,13 +49,13 @@ mod tests {
         r#"{"salt":"AAECAw==","iterations":1000,"hash_function":"sha512","key_length":32}"#;
 
     #[test]
-    fn keeps_the_order_and_spelling_of_the_stored_form() {
+    fn stored_metadata_round_trips_byte_for_byte() {
         let metadata = Metadata::read(STORED).and_then(|metadata| metadata.write());
         assert_eq!(metadata, Ok(Some(STORED.to_owned())));
     }
 
     #[test]
-    fn refuses_what_is_not_exactly_a_parameter() {
+    fn malformed_parameters_are_rejected() {
         for (from, to) in [
             ("1000", "0"),
             ("1000", "-1"),

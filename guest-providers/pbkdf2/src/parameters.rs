@@ -1,4 +1,4 @@
-//! How parameters are spelled, in the configuration and in metadata.
+//! The names of the hash functions in the configuration and in metadata.
 
 use keyhost_guest::HashFunction;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ pub(crate) enum Hash {
     Sha512,
 }
 
-// By hand, since serde's own way also takes {"sha256":null}.
+// Not derived, because serde's derived deserializer also accepts {"sha256":null}.
 impl TryFrom<String> for Hash {
     type Error = &'static str;
 

@@ -25,7 +25,7 @@ unsafe extern "C" {
 /// ```
 #[derive(Default)]
 pub struct CallAllocator {
-    /// The first free address; 0 stands for the heap's base.
+    /// The first free address, or 0 for the base of the heap.
     top: AtomicUsize,
 }
 
@@ -44,7 +44,7 @@ impl CallAllocator {
         }
     }
 
-    /// Hands out what begins at an address.
+    /// Allocates `size` bytes at `start`, growing the memory if needed. Returns null on failure.
     fn take(&self, start: usize, size: usize) -> *mut u8 {
         let Some(end) = start.checked_add(size) else {
             return null_mut();
@@ -58,9 +58,9 @@ impl CallAllocator {
     }
 }
 
-// SAFETY: addresses from the top on are handed out once, or again after the
-// last piece came back; instances have one thread, and whoever chooses this
-// allocator has nothing else that grows the memory.
+// SAFETY: an address at or above `top` is allocated only once, or again after the last allocation
+// was freed. Instances are single-threaded, and a component that selects this allocator must
+// have no other code that grows the memory.
 unsafe impl GlobalAlloc for CallAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         match self.top().checked_next_multiple_of(layout.align()) {
@@ -82,8 +82,8 @@ unsafe impl GlobalAlloc for CallAllocator {
         if size <= layout.size() {
             return pointer;
         }
-        // SAFETY: the size is not zero and fits the alignment, as the caller
-        // promised, and both pieces are at least as long as what is copied.
+        // SAFETY: the caller guarantees that `size` is non-zero and valid for the alignment.
+        // Both allocations hold at least the `layout.size()` bytes that are copied.
         unsafe {
             let moved = self.alloc(Layout::from_size_align_unchecked(size, layout.align()));
             if !moved.is_null() {

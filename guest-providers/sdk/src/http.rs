@@ -29,7 +29,7 @@ use wasip2::http::types::{
 };
 use wasip2::io::streams::StreamError;
 
-/// The most bytes that WASI accepts in one blocking write.
+/// The maximum number of bytes that WASI accepts in one blocking write.
 const WRITE_SIZE: usize = 4096;
 
 const READ_SIZE: u64 = 64 << 10;
@@ -194,7 +194,7 @@ fn read_body(response: &IncomingResponse) -> Option<Vec<u8>> {
     }
 }
 
-/// The host logs the details for the operator.
+/// Summarizes an error code. The host logs the details for the operator.
 fn describe(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::HttpRequestDenied => "the `network` grant does not allow it",

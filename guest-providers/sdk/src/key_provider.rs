@@ -22,8 +22,8 @@ pub trait KeyProvider: Plugin {
     /// deserialized, but an attacker may have written it.
     ///
     /// # Errors
-    /// [`Error::InvalidMetadata`] when the stored metadata is damaged or
-    /// another provider's; [`Error::KeyProviderFailure`] for all else.
+    /// [`Error::InvalidMetadata`] if the stored metadata is corrupt or belongs to another
+    /// provider, and [`Error::KeyProviderFailure`] for any other failure.
     fn provide(
         attributes: Self::Attributes,
         keys: Keys,

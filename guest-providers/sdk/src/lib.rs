@@ -101,8 +101,8 @@ pub mod bindings {
     pub mod plugin;
 }
 
-/// Panics go to the log: a module of `wasm32-unknown-unknown` has no other place
-/// for their text.
+/// Sends panic messages to the host's log, because a `wasm32-unknown-unknown` module has no
+/// standard error.
 fn log_panics() {
     #[cfg(target_arch = "wasm32")]
     std::panic::set_hook(Box::new(|panic| {

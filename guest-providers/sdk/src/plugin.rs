@@ -68,15 +68,15 @@ impl<P: Plugin> configuration::Guest for Adapter<P> {
     }
 }
 
-/// Reads a JSON object.
+/// Deserializes a JSON object, with error messages that are meant for the user.
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| {
-        // The parser names neither the attribute nor what people write.
+        // serde's error names no attribute, and uses Rust's type names, such as `u32`.
         let attributes: BTreeMap<String, Value> = serde_json::from_str(text).unwrap_or_default();
         let is_odd = |value: &Value| value.is_number() && !value.is_u64();
         match attributes.iter().find(|(_, value)| is_odd(value)) {
             Some((name, value)) => format!("{name} must be a non-negative integer, not {value}"),
-            // Nobody wrote the line that it counts columns of.
+            // Drop the line and column: they refer to JSON that the user did not write.
             None => {
                 let message = error.to_string();
                 let end = message.find(" at line ").unwrap_or(message.len());

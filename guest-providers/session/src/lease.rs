@@ -1,22 +1,22 @@
-//! Leases, by name in the component's storage while they live.
+//! Active leases, stored by ID in the component's bucket.
 
 use keyhost_guest::ephemeral_resource::{Lease, open_bucket};
 use keyhost_guest::handles::random_bytes;
 use serde::{Deserialize, Serialize};
 
-/// The length of a lease's name in bytes.
+/// The length of a lease ID in bytes.
 const ID_LENGTH: u32 = 16;
 
-/// How long after its end a lease is still known, in seconds: clocks differ.
+/// How long an expired lease's record is kept, in seconds, to allow for clock skew.
 const KEPT_AFTER: u64 = 3_600;
 
-/// A lease that lives. Times are in seconds since 1970.
+/// The stored record of a lease. `lifetime` is in seconds, and the other fields are Unix times.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Record {
     lifetime: u64,
-    /// When it ends unless it is renewed.
+    /// When the lease expires unless it is renewed.
     expires_at: u64,
-    /// When it ends however often it is renewed.
+    /// When the lease ends regardless of renewals.
     pub(crate) ends_at: u64,
 }
 
@@ -42,7 +42,7 @@ pub(crate) fn renew(private: &str, now: u64) -> Result<Lease, String> {
     record.keep(private)
 }
 
-/// Deletes what is left of leases that nobody closed: their processes were killed.
+/// Deletes the records of expired leases that were never closed because their process was killed.
 pub(crate) fn forget_ended(now: u64) -> Result<(), String> {
     let bucket = open_bucket()?;
     for id in bucket.list_keys(None)?.keys {
@@ -55,18 +55,18 @@ pub(crate) fn forget_ended(now: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// Ends a lease, if there is one.
+/// Ends a lease. Also succeeds if the lease does not exist.
 pub(crate) fn end(private: &str) -> Result<(), String> {
     Ok(open_bucket()?.delete(id(private)?)?)
 }
 
 impl Record {
-    /// Extends the lease, as far as it may live.
+    /// Extends the lease to `lifetime` from `now`, but not beyond `ends_at`.
     fn extend(&mut self, now: u64) {
         self.expires_at = now.saturating_add(self.lifetime).min(self.ends_at);
     }
 
-    /// Writes the lease down. The result is what the host keeps.
+    /// Stores the record, and returns the lease for the host.
     pub(crate) fn keep(&self, id: &str) -> Result<Lease, String> {
         let record = serde_json::to_vec(self).map_err(|error| error.to_string())?;
         open_bucket()?.set(id, &record)?;
@@ -78,7 +78,7 @@ impl Record {
     }
 }
 
-/// The name in private notes, which may be anybody's.
+/// Validates that the private state, which is untrusted, is a lease ID.
 fn id(private: &str) -> Result<&str, String> {
     let is_id = private.len() == 2 * ID_LENGTH as usize
         && private.bytes().all(|byte| byte.is_ascii_hexdigit());

@@ -1,5 +1,5 @@
-//! The `session` ephemeral resource: a signed token (JWT, HS256) under a key that
-//! the component never sees, with a lease that its storage knows while it lives.
+//! The `session` ephemeral resource: a JWT, signed (HS256) with a key that the component never
+//! sees. Its lease is recorded in the component's storage while it is active.
 
 mod lease;
 mod token;
@@ -8,7 +8,7 @@ use keyhost_guest::ephemeral_resource::{Lease, Opened, Output, OutputType};
 use keyhost_guest::{Attribute, AttributeType, Descriptor, EphemeralResource, Keys, Plugin};
 use serde::{Deserialize, Serialize};
 
-/// A day more than a year, in seconds: no session lives as long.
+/// The upper bound of `maximum_lifetime`: 366 days, in seconds.
 const LONGEST: u64 = 366 * 86_400;
 
 struct Session;

@@ -21,7 +21,7 @@ struct Claims<'a> {
     jti: &'a str,
 }
 
-/// The token (RFC 7519). The host makes the signature.
+/// Builds the JWT (RFC 7519). The host computes the signature.
 pub(crate) fn sign(
     key: &Key,
     attributes: &Attributes,

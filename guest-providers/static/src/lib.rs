@@ -1,10 +1,10 @@
-//! The `static` key provider: a key written in the configuration, for tests
+//! The `static` key provider: a literal key from the configuration, for tests
 //! and as the start of a chain. It mirrors OpenTofu's provider of that name.
 
 use keyhost_guest::{Attribute, Descriptor, Error, Key, KeyProvider, Keys, NoAttributes, Plugin};
 use serde::{Deserialize, Serialize};
 
-/// What OpenTofu's static provider stores to recognise its own metadata.
+/// The string that OpenTofu's `static` provider stores to recognize its own metadata.
 const MAGIC: &str = "Hello world!";
 
 struct Static;

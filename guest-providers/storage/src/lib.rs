@@ -1,4 +1,4 @@
-//! The `storage` credentials helper: clients store tokens, and get them back.
+//! The `storage` credentials helper: returns the tokens that clients have stored.
 
 use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, NoAttributes, Plugin};
 

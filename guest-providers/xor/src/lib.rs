@@ -1,5 +1,5 @@
 //! The `xor` key provider: two keys of equal length combined into one, so that
-//! neither alone decrypts. It mirrors OpenTofu's provider of that name.
+//! decryption requires both. It mirrors OpenTofu's provider of that name.
 
 use keyhost_guest::derivation::xor;
 use keyhost_guest::{

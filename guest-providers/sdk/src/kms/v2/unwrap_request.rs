@@ -55,7 +55,7 @@ mod tests {
     use super::UnwrapRequest;
 
     #[test]
-    fn a_request_has_its_fields_and_version() {
+    fn a_request_serializes_its_fields_and_version() {
         let request = UnwrapRequest::new("cipher", "YQ==").expect("a request");
         assert_eq!(json!(request), json!({ "fields": { "cipher": "YQ==" } }));
         let request = request

@@ -38,7 +38,7 @@ fn the_default_scheme_does_not_replace_a_selected_one() {
 }
 
 #[test]
-fn every_property_has_its_name_from_the_contract() {
+fn properties_serialize_with_their_plugin_api_names() {
     let service = service()
         .with_authentication(Authentication::XApiKey)
         .with_wrap_only_field("a", "1")
