@@ -290,7 +290,8 @@ pub(crate) struct Exec {
     /// --migrate-from, except parent
     #[arg(long, value_name = "METHOD", value_parser = parse_method)]
     pub(crate) migrate_to: Option<OtherMethod>,
-    /// Keep KEYHOST_VAR_NAME and sensitive TF_VAR_NAME in the command's environment
+    /// Keep KEYHOST_VAR_NAME, KEYHOST_AGE_IDENTITY and sensitive TF_VAR_NAME in the command's
+    /// environment
     #[arg(long)]
     pub(crate) keep_env: bool,
     /// Hold the leases for another keyhost
