@@ -1,6 +1,6 @@
 //! The results for one component, which every report format uses.
 
-use std::borrow::Cow;
+use keyhost_secrets::message::shell_word;
 
 use crate::check::{Judgement, Outcome};
 use crate::suites;
@@ -41,7 +41,7 @@ impl Verdict {
             format!(" --cases {}", quote_path(cases))
         });
         let (component, id) = (quote_path(&self.component), judgement.check.id);
-        let flags = flags.iter().map(|flag| format!(" {}", quote(flag.into())));
+        let flags = flags.iter().map(|flag| format!(" {}", shell_word(flag)));
         let flags: String = flags.collect();
         format!("keyhost compliance {component}{cases}{flags} --suite {id}")
     }
@@ -80,19 +80,10 @@ impl Verdict {
 }
 
 /// Quotes a path as one shell word that cannot be mistaken for an option.
-fn quote_path(path: &str) -> Cow<'_, str> {
-    quote(match path.starts_with('-') {
-        true => Cow::Owned(format!("./{path}")),
-        false => Cow::Borrowed(path),
-    })
-}
-
-fn quote(text: Cow<'_, str>) -> Cow<'_, str> {
-    let is_plain =
-        |character: char| character.is_alphanumeric() || "/._-+:@%,=".contains(character);
-    match text.chars().all(is_plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', r"'\''")).into(),
+fn quote_path(path: &str) -> String {
+    match path.starts_with('-') {
+        true => shell_word(&format!("./{path}")),
+        false => shell_word(path),
     }
 }
 

@@ -40,6 +40,19 @@ pub fn one_line(message: &str) -> String {
         .replace("\n  ", ": ")
 }
 
+/// Quotes a word of a suggested shell command, if necessary.
+///
+/// `shell_words::quote` would leave `{a,b}` and `!` for an interactive shell to expand, and would
+/// quote every `NAME=VALUE`.
+pub fn shell_word(word: &str) -> String {
+    let is_plain =
+        |character: char| character.is_alphanumeric() || "/._-+=:,@%".contains(character);
+    match word.chars().all(is_plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::{arrange, one_line, with_help};

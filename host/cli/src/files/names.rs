@@ -4,6 +4,7 @@ use std::fs::{self, Metadata};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use keyhost_secrets::message::shell_word;
 pub(crate) use keyhost_secrets::shown_text::path as shown;
 
 /// Whether a path is `-`, which means standard input or output.
@@ -39,11 +40,5 @@ pub(crate) fn is_same_file(path: &Path, other: &Path) -> bool {
 
 /// Quotes a path for a shell, if necessary.
 pub(crate) fn in_shell(path: &Path) -> String {
-    let text = shown(path);
-    let is_plain =
-        |character: char| character.is_alphanumeric() || "/._-+=:,@%".contains(character);
-    match text.chars().all(is_plain) {
-        true => text,
-        false => format!("'{}'", text.replace('\'', "'\\''")),
-    }
+    shell_word(&shown(path))
 }

@@ -1,5 +1,7 @@
 //! The shell commands that a user would type in the root of the checkout.
 
+use keyhost_secrets::message::shell_word;
+
 use crate::case::{Download, ENVIRONMENTS, Edit, Input, Kind, ROOT, Repository, Start, WORKSPACES};
 use crate::files;
 use crate::model::{Model, StateId};
@@ -31,10 +33,6 @@ fn download(download: Download) -> &'static str {
         Download::OutsideCheckout => "TG_DOWNLOAD_DIR=$SANDBOX/downloads ",
         Download::InsideCheckout => "TG_DOWNLOAD_DIR=$CHECKOUT/.downloads ",
     }
-}
-
-pub(crate) fn quote(script: &str) -> String {
-    format!("'{}'", script.replace('\'', r"'\''"))
 }
 
 fn keyhost_for_all(repository: &Repository) -> String {
@@ -118,11 +116,11 @@ pub(crate) fn apply(model: &Model, launch: &Launch) -> Vec<String> {
         );
         commands.extend(edit(repository, launch));
         commands.push(format!("{workspace}{apply}"));
-        let script = format!("sh -c {}", quote(&commands.join(" && ")));
+        let script = format!("sh -c {}", shell_word(&commands.join(" && ")));
         return vec![wrap(repository, launch, &variables, &script)];
     }
     if let Some(edit) = edit(repository, launch) {
-        apply = format!("sh -c {}", quote(&format!("{edit} && {apply}")));
+        apply = format!("sh -c {}", shell_word(&format!("{edit} && {apply}")));
     }
     for command in &mut commands {
         *command = wrap(repository, launch, "", command);
@@ -202,7 +200,7 @@ fn wrap(repository: &Repository, launch: &Launch, variables: &str, command: &str
         keyhost(repository, &[zone]),
     );
     let nested = |inner: &str| {
-        let script = quote(&format!("cd {directory} && {inner} exec -- {command}"));
+        let script = shell_word(&format!("cd {directory} && {inner} exec -- {command}"));
         format!("{variables}{in_root} exec -- sh -c {script}")
     };
     match launch.start {

@@ -1,12 +1,13 @@
 //! The shell commands that a person would type in the root of a checkout.
 
+use keyhost_secrets::message::shell_word;
+
 use super::case::{Change, Kind, Name, Repository, Start};
 use super::files::KEY_FILE;
 use super::key_file::{Names, Version};
 use super::model::{Model, StateId};
 use super::plan::{Launch, Verb};
 use crate::case::WORKSPACES;
-use crate::commands::quote;
 
 pub(crate) const GIT: &str = "git -c user.name=test -c user.email=test@example.com";
 const PLAN: &str = "$SANDBOX/saved.tfplan";
@@ -95,7 +96,7 @@ fn launch_command(model: &Model, launch: &Launch) -> String {
         commands.join(" && ")
     };
     let (plain, wrapped) = (joined(""), joined("keyhost exec -- "));
-    let script = |script: String| format!("keyhost exec -- sh -c {}", quote(&script));
+    let script = |script: String| format!("keyhost exec -- sh -c {}", shell_word(&script));
     match launch.start {
         Start::InModule => format!("cd {directory} && {wrapped}"),
         Start::FromRoot => wrapped,
