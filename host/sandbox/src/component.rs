@@ -16,7 +16,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::Limits;
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{message, shown_text};
 use wasmtime::component::{Component, InstancePre, Linker};
 
 use crate::bindings::configuration::AnyPluginPre;
@@ -168,7 +168,7 @@ impl<'a> Request<'a> {
     }
 
     fn invalid(&self, error: &wasmtime::Error) -> Refused {
-        let reason = shown_text::fit(&keyhost_secrets::message::one_line(&format!("{error:#}")));
+        let reason = message::sanitized_line(&format!("{error:#}"));
         Refused::Invalid(self.path.to_owned(), reason)
     }
 }

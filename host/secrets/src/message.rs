@@ -40,6 +40,11 @@ pub fn one_line(message: &str) -> String {
         .replace("\n  ", ": ")
 }
 
+/// Like [`one_line`], for a message that contains untrusted text.
+pub fn sanitized_line(message: &str) -> String {
+    crate::shown_text::fit(&one_line(message))
+}
+
 /// Quotes a word of a suggested shell command, if necessary.
 ///
 /// `shell_words::quote` would leave `{a,b}` and `!` for an interactive shell to expand, and would

@@ -17,7 +17,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::{file, shown_text};
+use keyhost_secrets::{file, message, shown_text};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
 use crate::error::{NotCompliant, UsageError};
@@ -117,9 +117,7 @@ fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> 
 /// control the terminal or corrupt a report.
 fn sanitize(outcome: &mut Outcome) {
     match outcome {
-        Outcome::Passed(text) | Outcome::Skipped(text) => {
-            *text = shown_text::fit(&keyhost_secrets::message::one_line(text))
-        }
+        Outcome::Passed(text) | Outcome::Skipped(text) => *text = message::sanitized_line(text),
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
             for finding in findings {
                 for text in [
@@ -127,7 +125,7 @@ fn sanitize(outcome: &mut Outcome) {
                     &mut finding.expected,
                     &mut finding.actual,
                 ] {
-                    *text = shown_text::fit(&keyhost_secrets::message::one_line(text));
+                    *text = message::sanitized_line(text);
                 }
             }
         }
@@ -153,8 +151,7 @@ impl Tester {
         let verdict = Verdict {
             component: files::shown(path),
             cases: self.cases.as_ref().map(|(name, _)| name.clone()),
-            result: result
-                .map_err(|refused| shown_text::fit(&keyhost_secrets::message::one_line(&refused))),
+            result: result.map_err(|refused| message::sanitized_line(&refused)),
         };
         Tested { verdict, digests }
     }
