@@ -21,6 +21,7 @@
 
 mod client;
 mod error;
+mod host;
 mod proxy;
 mod request;
 mod response;
@@ -30,6 +31,8 @@ mod transport;
 
 pub use client::{Client, ClientBuilder};
 pub use error::{Error, ErrorKind, Result, without_userinfo};
+#[doc(hidden)]
+pub use host::{host_and_port, is_loopback};
 pub use http::{Method, StatusCode};
 pub use keyhost_secrets::shown_text::Redactions;
 pub use proxy::Proxies;

@@ -15,10 +15,11 @@ use http::header::{CONTENT_LENGTH, HOST};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use reqwest::blocking;
-use url::{Position, Url};
+use url::Url;
 use zeroize::Zeroizing;
 
 use crate::error::Result;
+use crate::host::host_and_port;
 use crate::proxy::Proxies;
 use crate::request::Request;
 use crate::response::Response;
@@ -67,11 +68,11 @@ impl Transport {
     }
 
     pub(crate) fn send(&self, request: &Request, url: &Url, deadline: Instant) -> Result<Response> {
-        let host = authority(url);
+        let host = host_and_port(url);
         let (route, peer) = match (&self.unix_socket, self.proxies.for_url(url)?) {
             (Some(path), _) => (Ok(Route::Socket(path.clone())), shown_text::path(path)),
             (None, Some(proxy)) => {
-                let peer = format!("{host} through the proxy {}", authority(&proxy));
+                let peer = format!("{host} through the proxy {}", host_and_port(&proxy));
                 (Ok(Route::Proxy(proxy)), peer)
             }
             (None, None) => (self.direct_route(url), host.to_owned()),
@@ -106,7 +107,7 @@ impl Transport {
         let (mut target, mut headers) = (url.clone(), request.headers.clone());
         if let Route::Alias(name, _) = route {
             target.set_host(Some(name)).map_err(io::Error::other)?;
-            headers.insert(HOST, authority(url).parse().map_err(io::Error::other)?);
+            headers.insert(HOST, host_and_port(url).parse().map_err(io::Error::other)?);
         }
         // hyper omits the length of an empty body, which some servers answer with 411.
         if request.body.is_empty() && matches!(request.method.as_str(), "POST" | "PUT" | "PATCH") {
@@ -174,8 +175,4 @@ pub(crate) fn reqwest_builder(tls: rustls::ClientConfig) -> blocking::ClientBuil
         .redirect(reqwest::redirect::Policy::none())
         .connect_timeout(CONNECT_TIMEOUT)
         .user_agent(concat!("keyhost/", env!("CARGO_PKG_VERSION")))
-}
-
-fn authority(url: &Url) -> &str {
-    &url[Position::BeforeHost..Position::AfterPort]
 }

@@ -3,6 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http_auth::ChallengeRef;
+use keyhost_http::host_and_port;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::Redactions;
 use reqwest::Method;
@@ -177,7 +178,7 @@ impl Session {
 
     fn check_status(&self, response: Response, what: &str) -> Result<Response> {
         let status = response.status();
-        let (host, name) = (transport::host(response.url()), self.reference.name());
+        let (host, name) = (host_and_port(response.url()), self.reference.name());
         let mut error = match status.as_u16() {
             200..=299 => return Ok(response),
             401 | 403 => Error::new(

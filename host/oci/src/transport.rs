@@ -1,4 +1,5 @@
-//! Sends requests with redirects, retries and size limits.
+//! Sends requests with redirects, retries and size limits. Messages show only the host and port,
+//! because the rest of a URL may hold a presigned token.
 //!
 //! `oci_client::Client` is not used for this. It has no redirect policy and resends
 //! `Authorization` when a storage host redirects a second time, and it reads manifests, tokens
@@ -8,10 +9,11 @@ use std::io::{self, Read};
 use std::time::{Duration, Instant};
 use std::{iter, thread};
 
+use keyhost_http::{host_and_port, is_loopback};
 use reqwest::Method;
 use reqwest::blocking::{Client, Response};
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, LOCATION};
-use url::{Host, Url};
+use url::Url;
 
 use crate::error::{Error, ErrorKind, Result};
 
@@ -139,7 +141,7 @@ impl Transport {
     ) -> Result<Response> {
         let url = &request.url;
         if !is_allowed(url, self.allows_loopback_http) {
-            let message = format!("refusing to contact {} without HTTPS", host(url));
+            let message = format!("refusing to contact {} without HTTPS", host_and_port(url));
             return Err(Error::new(ErrorKind::Registry, message).with_help(
                 "plain HTTP is allowed only when both this host and the registry are on loopback",
             ));
@@ -221,15 +223,10 @@ pub(crate) fn location(response: &Response) -> Result<Url> {
         .ok_or_else(|| bad_response(response.url(), "missing or invalid Location header"))
 }
 
-/// Messages show only the host and port: the rest of a URL may hold a presigned token.
-pub(crate) fn host(url: &Url) -> &str {
-    &url[url::Position::BeforeHost..url::Position::AfterPort]
-}
-
 pub(crate) fn bad_response(url: &Url, cause: &str) -> Error {
     Error::new(
         ErrorKind::Registry,
-        format!("unexpected response from {}", host(url)),
+        format!("unexpected response from {}", host_and_port(url)),
     )
     .with_cause(cause)
 }
@@ -242,7 +239,7 @@ fn connection_failed(url: &Url, error: reqwest::Error) -> Error {
     };
     Error::new(
         ErrorKind::Registry,
-        format!("cannot connect to {}", host(url)),
+        format!("cannot connect to {}", host_and_port(url)),
     )
     .with_cause(cause)
     .with_help(help)
@@ -257,15 +254,6 @@ fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
 
 fn is_allowed(url: &Url, allows_loopback_http: bool) -> bool {
     url.scheme() == "https" || url.scheme() == "http" && allows_loopback_http && is_loopback(url)
-}
-
-fn is_loopback(url: &Url) -> bool {
-    match url.host() {
-        Some(Host::Domain(name)) => name == "localhost",
-        Some(Host::Ipv4(address)) => address.is_loopback(),
-        Some(Host::Ipv6(address)) => address.is_loopback(),
-        None => false,
-    }
 }
 
 #[cfg(test)]

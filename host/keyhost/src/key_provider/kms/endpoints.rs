@@ -1,7 +1,8 @@
 //! The wrap and unwrap URLs, validated to address the same key.
 
+use keyhost_http::is_loopback;
 use serde_json::Value;
-use url::{Host, Position, Url};
+use url::{Position, Url};
 
 use super::error::{Error, Rule};
 
@@ -197,13 +198,7 @@ fn parse_origin(text: &str) -> Result<Url, Error> {
 
 /// Whether a request to `url` is safe from eavesdropping: it uses HTTPS or a loopback address.
 pub(super) fn is_confidential(url: &Url) -> bool {
-    let is_loopback = match url.host() {
-        Some(Host::Domain(name)) => name == "localhost",
-        Some(Host::Ipv4(address)) => address.is_loopback(),
-        Some(Host::Ipv6(address)) => address.is_loopback(),
-        None => false,
-    };
-    url.scheme() == "https" || url.scheme() == "http" && is_loopback
+    url.scheme() == "https" || url.scheme() == "http" && is_loopback(url)
 }
 
 /// Accepts only URLs that the operator, this parser and the server all interpret the same way.

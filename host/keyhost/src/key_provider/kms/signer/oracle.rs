@@ -4,13 +4,14 @@ use std::env;
 use std::time::SystemTime;
 
 use configparser::ini::Ini;
+use keyhost_http::host_and_port;
 use keyhost_native::Settings;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use ring::digest::{SHA256, digest};
 use ring::signature::RSA_PKCS1_SHA256;
-use url::{Position, Url};
+use url::Url;
 
 use super::{Api, Error, Signed};
 use crate::key_provider::kms::attributes::{self, is_set, string};
@@ -141,10 +142,7 @@ impl ApiKey {
         let signed = [
             ("date", httpdate::fmt_http_date(now)),
             ("(request-target)", format!("post {}", url.path())),
-            (
-                "host",
-                url[Position::BeforeHost..Position::AfterPort].to_owned(),
-            ),
+            ("host", host_and_port(url).to_owned()),
             ("content-length", body.len().to_string()),
             ("content-type", JSON.to_owned()),
             ("x-content-sha256", body_digest.clone()),
