@@ -10,6 +10,7 @@ use std::io::{self, Read};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use keyhost_secrets::file;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::error::Category;
@@ -24,7 +25,7 @@ use metadata::{ExternalData, FORMAT_VERSION, wrapped};
 pub const HEADER: &str = "{\"magic\":\"OpenTofu-External-Key-Provider\",\"version\":1}\n";
 
 /// The maximum request size, in bytes. It leaves room for the metadata of a long chain.
-const MAXIMUM_INPUT_SIZE: u64 = 4 << 20;
+const MAXIMUM_INPUT_SIZE: usize = 4 << 20;
 
 /// An unusable request from OpenTofu.
 #[derive(Debug, thiserror::Error)]
@@ -88,14 +89,10 @@ struct Keys {
 /// Reads OpenTofu's request. `null`, `{"external_data":null}` and `{}` ask only for an encryption
 /// key. Any other valid request is for decryption.
 pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
-    let mut bytes = Vec::new();
-    input
-        .take(MAXIMUM_INPUT_SIZE + 1)
-        .read_to_end(&mut bytes)
-        .map_err(ExternalError::Read)?;
-    if bytes.len() as u64 > MAXIMUM_INPUT_SIZE {
-        return Err(ExternalError::TooLong);
-    }
+    let bytes = file::read_from(input, MAXIMUM_INPUT_SIZE).map_err(|error| match error.kind() {
+        io::ErrorKind::FileTooLarge => ExternalError::TooLong,
+        _ => ExternalError::Read(error),
+    })?;
     let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
     if bytes.is_empty() {
         return Err(ExternalError::Empty);
@@ -211,7 +208,7 @@ mod tests {
         ] {
             assert!(read(text).is_err(), "{text}");
         }
-        let long = " ".repeat(usize::try_from(MAXIMUM_INPUT_SIZE).expect("size") + 1);
+        let long = " ".repeat(MAXIMUM_INPUT_SIZE + 1);
         assert!(matches!(read(&long), Err(ExternalError::TooLong)));
     }
 }

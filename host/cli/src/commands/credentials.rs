@@ -16,6 +16,7 @@ use keyhost::key_provider::KeyProviders;
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::host_name::{HostName, InvalidHost};
+use keyhost_secrets::file;
 use zeroize::Zeroizing;
 
 use crate::cli::{self, CredentialsCommand, Global};
@@ -112,14 +113,11 @@ fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
     if input.is_terminal() {
         stderr::note("Type a credentials object, such as {\"token\":\"…\"}, and end with Ctrl-D:");
     }
-    // A buffer that grows leaves copies of the token behind.
-    let mut object = Zeroizing::new(Vec::with_capacity(MAXIMUM_SIZE + 2));
-    (&mut input)
-        .take(MAXIMUM_SIZE as u64 + 1)
-        .read_to_end(&mut object)
-        .and_then(|_| io::copy(&mut input, &mut io::sink()))
-        .context("standard input cannot be read")?;
-    Ok(object)
+    // One byte over the limit lets the parser report an oversized object.
+    let limit = MAXIMUM_SIZE + 1;
+    file::read_from((&mut input).take(limit as u64), limit)
+        .and_then(|object| io::copy(&mut input, &mut io::sink()).map(|_| object))
+        .context("standard input cannot be read")
 }
 
 /// The helper that `--helper` names, or else the only configured one.
