@@ -13,10 +13,7 @@ mod instructions;
 mod kms;
 
 use std::cell::RefCell;
-use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 
 use keyhost::lone_component::{LoneComponent, Settings};
 use keyhost_policy::descriptor::Descriptor;
@@ -28,6 +25,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_secrets::secret::{KeyPair, Secret};
+use keyhost_secrets::threads;
 use keyhost_test_support::guest;
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
@@ -172,27 +170,14 @@ fn no_program_sees_a_secret() {
     });
     let engine = Engine::pooling().expect("engine");
     let runners = ["any_program", "any_resource"].map(|guest| Runner::load(&engine, guest));
-    let succeeded = AtomicU64::new(0);
-    let search = |seeds: Range<u64>| {
-        for seed in seeds {
-            let program = Program::new(seed, &[]);
-            let runner = &runners[usize::from(program.is_for_resources)];
-            let [one, other] = [0, 1].map(|run| runner.run(&program, run));
-            assert_eq!(one, other, "program {seed} sees a secret: {}", program.text);
-            if one.starts_with("Some") {
-                succeeded.fetch_add(1, Ordering::Relaxed);
-            }
-        }
-    };
-    let threads = thread::available_parallelism().map_or(1, usize::from) as u64;
-    let share = programs.div_ceil(threads);
-    thread::scope(|scope| {
-        for thread in 0..threads {
-            let seeds = thread * share..programs.min((thread + 1) * share);
-            scope.spawn(|| search(seeds));
-        }
+    let completed = threads::map_on_cores(&Vec::from_iter(0..programs), |&seed| {
+        let program = Program::new(seed, &[]);
+        let runner = &runners[usize::from(program.is_for_resources)];
+        let [one, other] = [0, 1].map(|run| runner.run(&program, run));
+        assert_eq!(one, other, "program {seed} sees a secret: {}", program.text);
+        one.starts_with("Some")
     });
-    let succeeded = succeeded.into_inner();
+    let succeeded: u64 = completed.into_iter().map(u64::from).sum();
     println!("{programs} programs in 2 runs, {succeeded} ran to completion: no difference");
     assert!(succeeded > programs / 10, "most programs end early");
 }

@@ -5,8 +5,6 @@ mod clock;
 
 use std::io;
 use std::sync::Arc;
-#[cfg(feature = "compiler")]
-use std::thread;
 
 use wasmtime::{Config, Enabled, PoolingAllocationConfig, WasmBacktraceDetails};
 
@@ -80,7 +78,7 @@ impl Engine {
         // NaN bit patterns differ between CPUs.
         config.cranelift_nan_canonicalization(true);
         let engine = wasmtime::Engine::new(&config)?;
-        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let cores = keyhost_secrets::threads::cores();
         let pool = rayon::ThreadPoolBuilder::new()
             .num_threads(threads.min(cores))
             .build()?;

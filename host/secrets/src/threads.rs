@@ -67,9 +67,15 @@ pub fn map_on_cores<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync
     // Counting the cores takes longer than a short job.
     let threads = match items.len() {
         0 | 1 => 1,
-        _ => available_parallelism().map_or(1, usize::from),
+        _ => cores(),
     };
     map(items, threads, work)
+}
+
+/// The number of cores that this process may use, or 1 if that is unknown.
+#[doc(hidden)]
+pub fn cores() -> usize {
+    available_parallelism().map_or(1, usize::from)
 }
 
 #[cfg(test)]

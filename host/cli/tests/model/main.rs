@@ -35,7 +35,7 @@ mod team;
 mod transcript;
 mod world;
 
-use std::thread;
+use keyhost_secrets::threads::cores;
 
 use crate::age::Age;
 use crate::runner::Suite;
@@ -65,10 +65,7 @@ fn run_generated<S: Suite>() {
     };
     let first = runner::setting("KEYHOST_FIRST_SEED").unwrap_or(0);
     let seeds: Vec<_> = (first..first + count).collect();
-    runner::run::<S>(
-        &seeds,
-        thread::available_parallelism().map_or(1, usize::from),
-    );
+    runner::run::<S>(&seeds, cores());
 }
 
 #[test]

@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::mem::{Discriminant, discriminant};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-use std::{env, panic, thread};
+use std::{env, panic};
 
+use keyhost_secrets::threads;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{self, RngAlgorithm, TestRng, TestRunner};
 
@@ -65,29 +66,18 @@ fn tree<S: Suite>(seed: u64) -> impl ValueTree<Value = S::Case> {
 
 /// Runs the seeds and prints their coverage. After a failure, starts no more and then panics.
 pub(crate) fn run<S: Suite>(seeds: &[u64], threads: usize) {
-    let (next, has_failed) = (AtomicUsize::new(0), AtomicBool::new(false));
-    let started = Instant::now();
-    let work = || {
-        let mut results = Vec::new();
-        while !has_failed.load(Ordering::Relaxed)
-            && let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed))
-        {
-            // The harness panics if a command hangs, and the report still needs the seed.
-            let result = panic::catch_unwind(|| run_seed::<S>(seed));
-            let result =
-                result.unwrap_or_else(|_| Err(format!("{} seed {seed} panicked", S::NAME)));
-            has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
-            results.push(result.map(|()| situations::<S>(seed)));
+    let (has_failed, started) = (AtomicBool::new(false), Instant::now());
+    let results = threads::map(seeds, threads, |&seed| {
+        if has_failed.load(Ordering::Relaxed) {
+            return None;
         }
-        results
-    };
-    let results: Vec<_> = thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        let results = workers.into_iter().map(|worker| worker.join());
-        results
-            .flat_map(|results| results.expect("panics are caught"))
-            .collect()
+        // The harness panics if a command hangs, and the report still needs the seed.
+        let result = panic::catch_unwind(|| run_seed::<S>(seed));
+        let result = result.unwrap_or_else(|_| Err(format!("{} seed {seed} panicked", S::NAME)));
+        has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
+        Some(result.map(|()| situations::<S>(seed)))
     });
+    let results: Vec<_> = results.into_iter().flatten().collect();
     let passed: Vec<_> = results.iter().flatten().cloned().collect();
     let (count, seconds) = (passed.len(), started.elapsed().as_secs());
     println!(

@@ -7,10 +7,10 @@ use std::fs;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
+use keyhost_secrets::threads;
 use wasm_encoder::{
     ComponentExportKind, ComponentInstanceSection, ComponentSection, ComponentSectionId, RawSection,
 };
@@ -102,21 +102,14 @@ fn cpu_time(child: &Child) -> Duration {
 
 /// Inspects a component of each kind with `count` repetitions, and passes the result to `check`.
 fn each_kind(count: fn(&Kind) -> usize, check: fn(&str, Option<String>)) {
-    let kinds = Mutex::new(KINDS.iter());
-    let inspect_kinds = || {
-        while let Some(kind) = { kinds.lock().expect("kinds").next() } {
-            let (name, count) = (kind.name, count(kind));
-            let path = guest_with(
-                &format!("{name} {count}"),
-                &component(name, &kind.text(count)),
-            );
-            check(name, inspect(&path));
-            fs::remove_file(path).expect("remove");
-        }
-    };
-    thread::scope(|scope| {
-        scope.spawn(inspect_kinds);
-        scope.spawn(inspect_kinds);
+    threads::map(KINDS, 2, |kind| {
+        let (name, count) = (kind.name, count(kind));
+        let path = guest_with(
+            &format!("{name} {count}"),
+            &component(name, &kind.text(count)),
+        );
+        check(name, inspect(&path));
+        fs::remove_file(path).expect("remove");
     });
 }
 

@@ -9,6 +9,7 @@ mod states;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use keyhost_secrets::threads;
 use serde_json::Value;
 
 use crate::support::data;
@@ -70,26 +71,11 @@ impl Deviations {
 /// Checks the vectors in parallel on all cores, and reports every failure.
 fn each(vectors: &[Value], check: impl Fn(&Value) -> Result<(), String> + Sync) {
     assert!(!vectors.is_empty());
-    let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let failures: Vec<String> = std::thread::scope(|scope| {
-        let chunk = vectors.chunks(vectors.len().div_ceil(threads));
-        let threads: Vec<_> = chunk
-            .map(|chunk| {
-                let check = &check;
-                scope.spawn(move || {
-                    let failed = |vector: &Value| {
-                        let failure = check(vector).err()?;
-                        Some(format!("{}: {failure}", vector["name"]))
-                    };
-                    chunk.iter().filter_map(failed).collect::<Vec<_>>()
-                })
-            })
-            .collect();
-        threads
-            .into_iter()
-            .flat_map(|thread| thread.join().expect("no panic"))
-            .collect()
+    let failures = threads::map_on_cores(vectors, |vector| {
+        let failure = check(vector).err()?;
+        Some(format!("{}: {failure}", vector["name"]))
     });
+    let failures: Vec<_> = failures.into_iter().flatten().collect();
     assert!(
         failures.is_empty(),
         "{} failed:\n{}",

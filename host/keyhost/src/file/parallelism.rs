@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::thread::available_parallelism;
 
 use keyhost_config::Config;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::crypto::pbkdf2;
+use keyhost_secrets::threads::cores;
 
 /// The total size of the files that may be in memory in addition to one per core.
 const EXTRA_BYTES: u64 = 16 << 20;
@@ -19,7 +19,7 @@ const MAXIMUM_EXTRA_THREADS: usize = 48;
 /// That is one per core. With a `pbkdf2` key provider and small files it is more, because
 /// concurrent derivations share a core's SIMD lanes.
 pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
-    let cores = available_parallelism().map_or(1, usize::from);
+    let cores = cores();
     let mut providers = config.addresses(PluginKind::KeyProvider);
     if !providers.any(|address| address.kind() == "pbkdf2") {
         return cores;

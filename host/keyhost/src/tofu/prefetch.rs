@@ -10,6 +10,7 @@ use std::thread;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::threads::cores;
 
 use super::invocation::Invocation;
 use crate::agent::session::Session;
@@ -36,7 +37,7 @@ impl Agent {
         // On one core, even a correct guess saves no time.
         if let Some(state) = self.remote_state(invocation)
             && let Some(guess) = state.remembered()
-            && thread::available_parallelism().is_ok_and(|cores| cores.get() > 1)
+            && cores() > 1
         {
             let derive = move || state.session.providers().prefetch(&state.provider, &guess);
             // Without a thread, the key is derived when `tofu` asks for it.

@@ -4,8 +4,6 @@
 mod avx2;
 mod prf;
 
-use std::thread::available_parallelism;
-
 use pbkdf2::pbkdf2;
 
 use super::HashFunction;
@@ -49,8 +47,7 @@ pub fn lanes() -> usize {
 
 /// Derives the keys in parallel, and returns them in the order of the jobs.
 pub fn derive(jobs: &[Job]) -> Vec<Secret> {
-    let cores = available_parallelism().map_or(1, usize::from);
-    threads::map(jobs, cores * lanes(), |job| {
+    threads::map(jobs, threads::cores() * lanes(), |job| {
         let mut key = vec![0; job.key_length as usize];
         let password = job.password.expose();
         derive_into(password, &job.salt, job.iterations, job.hash, &mut key);

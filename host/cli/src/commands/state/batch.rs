@@ -1,12 +1,12 @@
 //! Processes files in parallel. A failure does not stop the other files.
 
 use std::path::{Path, PathBuf};
-use std::thread;
 
 use anyhow::Context;
 use keyhost::envelope::Contents;
 use keyhost::file::parallelism;
 use keyhost_config::Config;
+use keyhost_secrets::threads::cores;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
@@ -52,7 +52,6 @@ impl<'a> Batch<'a> {
         &self,
         work: impl Fn(&Path) -> anyhow::Result<T> + Sync,
     ) -> Vec<anyhow::Result<T>> {
-        let cores = || thread::available_parallelism().map_or(1, usize::from);
         progress::map_files(self.files, self.jobs.unwrap_or_else(cores), work)
     }
 

@@ -1,6 +1,6 @@
 //! Runs Argon2id with its lanes in parallel, within the memory budget.
 
-use std::thread::{self, available_parallelism};
+use std::thread;
 
 use argon2::{Algorithm, Argon2, Block, Params, Version};
 use rayon::iter::repeat_n;
@@ -42,7 +42,7 @@ pub(super) fn derive(
 
 /// Keeps the lanes out of rayon's global pool, whose threads may be waiting for this key.
 fn in_own_pool<T: Send>(lanes: usize, mut work: impl FnMut() -> T + Send) -> T {
-    let cores = available_parallelism().map_or(1, usize::from);
+    let cores = threads::cores();
     let run = || {
         let pool = ThreadPoolBuilder::new().num_threads(lanes.min(cores));
         let result = pool.build_scoped(ThreadBuilder::run, |pool| pool.install(&mut work));

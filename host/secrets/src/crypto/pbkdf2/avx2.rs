@@ -11,22 +11,20 @@ mod scheduler;
 mod single;
 
 use std::sync::LazyLock;
-use std::thread::available_parallelism;
 
 use hmac::KeyInit;
 use zeroize::Zeroizing;
 
 use super::prf;
+use crate::threads;
 use block::Block;
 use kernel::Kernel;
 use scheduler::Scheduler;
 
 const BLOCK_LENGTH: usize = 64;
 
-static SCHEDULER: LazyLock<Option<Scheduler>> = LazyLock::new(|| {
-    let cores = available_parallelism().map_or(1, usize::from);
-    Some(Scheduler::new(Kernel::detect()?, cores))
-});
+static SCHEDULER: LazyLock<Option<Scheduler>> =
+    LazyLock::new(|| Some(Scheduler::new(Kernel::detect()?, threads::cores())));
 
 /// How many keys one core derives at once, if this processor is supported.
 pub(super) fn lanes() -> Option<usize> {
