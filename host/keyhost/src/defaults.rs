@@ -1,9 +1,9 @@
 //! Default locations of the user's configuration, cache and store.
 
-use std::env;
 use std::path::PathBuf;
 
 use keyhost_config::lookup;
+use keyhost_secrets::env_path;
 
 use crate::unit::find_config;
 
@@ -12,9 +12,7 @@ pub const CONFIG: &str = lookup::FILE_NAME;
 
 /// The configuration that `KEYHOST_CONFIG` names.
 pub fn named_config() -> Option<PathBuf> {
-    env::var_os("KEYHOST_CONFIG")
-        .filter(|path| !path.is_empty())
-        .map(PathBuf::from)
+    env_path::get("KEYHOST_CONFIG")
 }
 
 /// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
@@ -26,23 +24,13 @@ pub fn config() -> PathBuf {
 /// The compile cache: `$KEYHOST_CACHE_DIR`, `$XDG_CACHE_HOME/keyhost` or
 /// `~/.cache/keyhost`.
 pub fn cache() -> Option<PathBuf> {
-    let named = env::var_os("KEYHOST_CACHE_DIR").filter(|path| !path.is_empty());
-    if named.is_some() {
-        return named.map(PathBuf::from);
-    }
-    let home = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
-    Some(home?.join("keyhost"))
+    let default = || Some(env_path::home()?.join(".cache"));
+    let cache_home = env_path::absolute("XDG_CACHE_HOME").or_else(default);
+    env_path::get("KEYHOST_CACHE_DIR").or_else(|| Some(cache_home?.join("keyhost")))
 }
 
 /// The default store file: `$XDG_DATA_HOME/keyhost/storage.redb` or
 /// `~/.local/share/keyhost/storage.redb`.
 pub(crate) fn storage() -> Option<PathBuf> {
-    let home = absolute("XDG_DATA_HOME").or_else(|| Some(absolute("HOME")?.join(".local/share")));
-    Some(home?.join("keyhost/storage.redb"))
-}
-
-/// The path in an environment variable, if it is absolute.
-fn absolute(variable: &str) -> Option<PathBuf> {
-    let path = PathBuf::from(env::var_os(variable)?);
-    path.is_absolute().then_some(path)
+    Some(env_path::data_home()?.join("keyhost/storage.redb"))
 }

@@ -1,16 +1,15 @@
 //! Copies messages to a log file, for callers that hide a program's standard error.
 
-use std::env;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process;
 use std::sync::Once;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use chrono::DateTime;
-use keyhost_secrets::{message, shown_text};
+use keyhost_secrets::{env_path, message, shown_text};
 use rustix::fs::OFlags;
 
 /// The environment variable that names the file.
@@ -24,10 +23,9 @@ const MAXIMUM_SIZE: u64 = 1 << 20;
 /// `warn`.
 pub fn append(text: &str, warn: impl FnOnce(&str)) {
     static WARNED: Once = Once::new();
-    let Some(path) = env::var_os(VARIABLE).filter(|path| !path.is_empty()) else {
+    let Some(path) = env_path::get(VARIABLE) else {
         return;
     };
-    let path = PathBuf::from(path);
     if let Err(reason) = write(&path, text) {
         let path = shown_text::path(&path);
         WARNED.call_once(|| warn(&format!("{VARIABLE}={path} cannot be written: {reason}")));

@@ -1,10 +1,10 @@
 //! The interface of a native key provider. Like a component, it describes itself, validates its
 //! block and provides keys.
 
-use std::env;
 use std::path::PathBuf;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
+use keyhost_secrets::env_path::home;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -169,12 +169,6 @@ impl Settings {
     pub fn read_credential(&self, path: &str) -> Result<Secret> {
         crate::files::read_credential(&self.path(path))
     }
-}
-
-/// The user's home directory.
-pub(crate) fn home() -> Option<PathBuf> {
-    let home = PathBuf::from(env::var_os("HOME")?);
-    home.is_absolute().then_some(home)
 }
 
 /// Declares an optional attribute.

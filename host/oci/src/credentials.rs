@@ -4,11 +4,12 @@ mod helper;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{env, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+use keyhost_secrets::env_path;
 use serde::{Deserialize, Deserializer};
 use zeroize::Zeroizing;
 
@@ -48,14 +49,9 @@ impl Credentials {
     /// Searches `$REGISTRY_AUTH_FILE` and `$DOCKER_CONFIG/config.json` if either variable is
     /// set. Otherwise searches the default files of Podman and then Docker, as OpenTofu does.
     pub fn from_environment() -> Self {
-        let variable = |name| {
-            env::var_os(name)
-                .filter(|value| !value.is_empty())
-                .map(PathBuf::from)
-        };
-        let under = |name, file| Some(variable(name)?.join(file));
+        let under = |name, file| Some(env_path::get(name)?.join(file));
         let mut files = vec![
-            variable("REGISTRY_AUTH_FILE"),
+            env_path::get("REGISTRY_AUTH_FILE"),
             under("DOCKER_CONFIG", "config.json"),
         ];
         if files.iter().all(Option::is_none) {

@@ -1,6 +1,8 @@
 //! Secret handling: memory that is wiped, redaction of output, and cryptography on secrets.
 
 pub mod crypto;
+#[doc(hidden)]
+pub mod env_path;
 pub mod file;
 #[doc(hidden)]
 pub mod message;

@@ -1,10 +1,10 @@
 //! Components that come from a registry: the `source` attribute, the `signer` block and the
 //! location of the downloaded file. Nothing here uses the network.
 
-use std::env;
 use std::path::{Path, PathBuf};
 
 use hcl::Value;
+use keyhost_secrets::env_path;
 use keyhost_secrets::sha256::Digest;
 
 use super::edit::ComponentEditor;
@@ -148,16 +148,8 @@ fn string(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<String, Con
 /// # Errors
 /// [`ConfigError`] if none of these variables is set.
 pub fn store_directory() -> Result<PathBuf, ConfigError> {
-    let variable = |name| {
-        env::var_os(name)
-            .filter(|value| !value.is_empty())
-            .map(PathBuf::from)
-    };
-    let absolute = |name| variable(name).filter(|path| path.is_absolute());
-    let data =
-        || absolute("XDG_DATA_HOME").or_else(|| Some(absolute("HOME")?.join(".local/share")));
-    variable("KEYHOST_COMPONENT_DIR")
-        .or_else(|| Some(data()?.join("keyhost/components")))
+    env_path::get("KEYHOST_COMPONENT_DIR")
+        .or_else(|| Some(env_path::data_home()?.join("keyhost/components")))
         .ok_or_else(|| {
             ConfigError::new(
                 "cannot locate the component store\nhelp: set HOME or KEYHOST_COMPONENT_DIR",

@@ -6,9 +6,10 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::{env, fmt, fs};
+use std::{fmt, fs};
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::env_path;
 use keyhost_secrets::secret::KeyPair;
 use rustix::process::geteuid;
 use zeroize::Zeroizing;
@@ -48,8 +49,8 @@ impl fmt::Debug for Client {
 impl Client {
     /// A client of the agent that started this process, if there is one.
     pub fn from_environment(config: &Path) -> Option<Self> {
-        let socket = env::var_os(SOCKET_VARIABLE).filter(|path| !path.is_empty())?;
-        Some(Self::new(socket.into(), config))
+        let socket = env_path::get(SOCKET_VARIABLE)?;
+        Some(Self::new(socket, config))
     }
 
     /// A client of the agent at `socket`. It connects once per request.

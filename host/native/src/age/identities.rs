@@ -14,13 +14,14 @@ use std::sync::{Mutex, PoisonError};
 use std::{env, fs, iter, mem};
 
 use age::DecryptError;
+use keyhost_secrets::env_path::home;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{file, shown_text};
 
 use super::members::SECRET_PREFIX;
 use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
-use crate::provider::{Error, Result, home};
+use crate::provider::{Error, Result};
 pub(super) use key_file::{KeyFile, PrivateKey, Prompt};
 pub use prompt::forget_failed_prompts;
 use search::Search;

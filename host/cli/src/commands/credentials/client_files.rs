@@ -3,10 +3,11 @@
 //! `tofu` ignores its XDG configuration directory once `~/.terraform.d` exists, and the `tofurc` in
 //! it once `~/.tofurc` or `~/.terraformrc` does. Installing the helper must not hide either.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{env, fs};
 
 use anyhow::{Context, bail};
+use keyhost_secrets::env_path;
 
 use crate::files;
 
@@ -66,15 +67,9 @@ fn has_configuration(directory: &Path) -> bool {
 
 /// `tofu` has no defaults for the XDG variables.
 fn xdg_directory(name: &str) -> Option<PathBuf> {
-    Some(variable(name)?.join("opentofu"))
+    Some(env_path::get(name)?.join("opentofu"))
 }
 
 fn home() -> anyhow::Result<PathBuf> {
-    variable("HOME").context("HOME is not set\nhelp: pass --directory DIRECTORY")
-}
-
-fn variable(name: &str) -> Option<PathBuf> {
-    env::var_os(name)
-        .filter(|value| !value.is_empty())
-        .map(PathBuf::from)
+    env_path::get("HOME").context("HOME is not set\nhelp: pass --directory DIRECTORY")
 }

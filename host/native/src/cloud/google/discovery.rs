@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_secrets::env_path::home;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -9,7 +10,7 @@ use super::credentials::Credentials;
 use super::quota;
 use crate::cloud::token_source::TokenSource;
 use crate::files::read_credential;
-use crate::provider::{Error, Result, Settings, home};
+use crate::provider::{Error, Result, Settings};
 use crate::remote::{exposed, variable};
 
 pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
