@@ -74,13 +74,7 @@ fn parse_json() -> Config {
 fn decode(bencher: Bencher<'_, '_>) {
     let config = parse(HCL, Syntax::Hcl);
     let address: Address = "key_provider.pbkdf2.main".parse().expect("address");
-    let attribute = |name: &str, kind| Attribute {
-        name: name.to_owned(),
-        kind,
-        required: false,
-        default: None,
-        description: String::new(),
-    };
+    let attribute = |name: &str, kind| Attribute::optional(name, kind, "");
     let descriptor = Descriptor {
         id: "pbkdf2".to_owned(),
         version: "1.0.0".to_owned(),

@@ -15,7 +15,7 @@ use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 
-use crate::provider::{Error, KeyProvider, Native, NewKey, Result, Settings, optional};
+use crate::provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 pub use identities::{Identities, forget_failed_prompts};
 pub use recipients::Recipients;
 pub use wrapped_key::WrappedKey;
@@ -33,27 +33,27 @@ const KEY_LENGTH: usize = 32;
 fn attributes() -> Vec<Attribute> {
     use AttributeType::{Bool, ListOfString, Passphrase, String};
     vec![
-        optional(
+        Attribute::optional(
             "recipients",
             ListOfString,
             "The public keys to encrypt to: age1…, ssh-ed25519 … or ssh-rsa ….",
         ),
-        optional(
+        Attribute::optional(
             "recipients_file",
             String,
             "A file with one public key per line.",
         ),
-        optional(
+        Attribute::optional(
             "identity",
             Passphrase,
             "The age or SSH private key to decrypt with.",
         ),
-        optional(
+        Attribute::optional(
             "identity_file",
             String,
             "A file or pipe with the private key; by default ~/.ssh/id_ed25519 and ~/.ssh/id_rsa.",
         ),
-        optional(
+        Attribute::optional(
             "refuse_reader_changes",
             Bool,
             "Refuse an apply that would change a state's recipients; only `keyhost rekey` may.",

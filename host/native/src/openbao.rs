@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings, optional};
+use crate::provider::{self, Error, KeyProvider, Native, NewKey, Result, Settings};
 use crate::remote::{self, data_key};
 use server::Server;
 
@@ -35,15 +35,15 @@ fn attributes() -> Vec<Attribute> {
     use AttributeType::{Number, Passphrase, String};
     let with_default = |name, kind, default, description| Attribute {
         default: Some(default),
-        ..optional(name, kind, description)
+        ..Attribute::optional(name, kind, description)
     };
     vec![
         Attribute {
             required: true,
-            ..optional("key_name", String, "The transit key that wraps new keys.")
+            ..Attribute::optional("key_name", String, "The transit key that wraps new keys.")
         },
-        optional("address", String, "The server's URL. Defaults to BAO_ADDR."),
-        optional(
+        Attribute::optional("address", String, "The server's URL. Defaults to BAO_ADDR."),
+        Attribute::optional(
             "token",
             Passphrase,
             "Defaults to BAO_TOKEN, then the token from `bao login`.",
@@ -60,24 +60,24 @@ fn attributes() -> Vec<Attribute> {
             DEFAULT_MOUNT.into(),
             "The mount path of the transit engine.",
         ),
-        optional(
+        Attribute::optional(
             "associated_data",
             String,
             "Base64 data to bind to new keys. Needs OpenBao 2.5 or later.",
         ),
-        optional("role_id", String, "The role ID for an AppRole login."),
-        optional(
+        Attribute::optional("role_id", String, "The role ID for an AppRole login."),
+        Attribute::optional(
             "secret_id",
             Passphrase,
             "The secret ID for an AppRole login.",
         ),
-        optional("role", String, "The role for a JWT or Kubernetes login."),
-        optional(
+        Attribute::optional("role", String, "The role for a JWT or Kubernetes login."),
+        Attribute::optional(
             "jwt",
             Passphrase,
             "The JWT, such as a CI job's token. Defaults to the pod's token.",
         ),
-        optional(
+        Attribute::optional(
             "auth_path",
             String,
             "The mount path of the auth method. Defaults to approle, jwt or kubernetes.",

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
+use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_secrets::env_path::home;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
@@ -168,16 +168,5 @@ impl Settings {
     #[doc(hidden)]
     pub fn read_credential(&self, path: &str) -> Result<Secret> {
         crate::files::read_credential(&self.path(path))
-    }
-}
-
-/// Declares an optional attribute.
-pub(crate) fn optional(name: &str, kind: AttributeType, description: &str) -> Attribute {
-    Attribute {
-        name: name.to_owned(),
-        kind,
-        required: false,
-        default: None,
-        description: description.to_owned(),
     }
 }

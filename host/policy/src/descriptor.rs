@@ -158,6 +158,18 @@ const SECRET_WORDS: [&str; 6] = ["jwt", "key", "keys", "pass", "phrase", "psk"];
 const PUBLIC_SUFFIXES: [&str; 4] = ["kms_encryption_key", "kms_key", "public_key", "public_keys"];
 
 impl Attribute {
+    /// An optional attribute without a default.
+    #[doc(hidden)]
+    pub fn optional(name: &str, kind: AttributeType, description: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            kind,
+            required: false,
+            default: None,
+            description: description.to_owned(),
+        }
+    }
+
     /// Whether the attribute is named like a secret, but has a type that the component can read.
     fn exposes_secret(&self) -> bool {
         if self.kind.is_hidden() || matches!(self.kind, AttributeType::Number | AttributeType::Bool)
@@ -300,13 +312,7 @@ mod tests {
     use serde_json::json;
 
     fn attribute(name: &str, kind: AttributeType) -> Attribute {
-        Attribute {
-            name: name.to_owned(),
-            kind,
-            required: false,
-            default: None,
-            description: String::new(),
-        }
+        Attribute::optional(name, kind, "")
     }
 
     fn accepts(attributes: Vec<Attribute>) -> bool {

@@ -40,11 +40,8 @@ const FILE_NAME: &str = "keyhost.team";
 
 pub(super) fn attributes() -> Vec<Attribute> {
     let attribute = |name: &str, kind, description: &str| Attribute {
-        name: name.to_owned(),
-        kind,
-        required: false,
         default: (name == "file").then(|| FILE_NAME.into()),
-        description: description.to_owned(),
+        ..Attribute::optional(name, kind, description)
     };
     vec![
         attribute(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use serde::Deserialize;
 
-use crate::provider::{Error, Result, optional};
+use crate::provider::{Error, Result};
 
 /// OpenTofu's default for `max_retries`, which counts attempts despite its name.
 const DEFAULT_ATTEMPTS: u32 = 5;
@@ -116,7 +116,7 @@ pub(super) fn all() -> Vec<Attribute> {
     use AttributeType::{Bool, ListOfString, MapOfString, Number, Object, Passphrase, String};
     let required = |name, description| Attribute {
         required: true,
-        ..optional(name, String, description)
+        ..Attribute::optional(name, String, description)
     };
     let ignored = "Accepted for compatibility, and ignored.";
     let mut attributes = vec![
@@ -208,7 +208,7 @@ pub(super) fn all() -> Vec<Attribute> {
         ("allowed_account_ids", ListOfString, ignored),
         ("forbidden_account_ids", ListOfString, ignored),
     ] {
-        attributes.push(optional(name, kind, description));
+        attributes.push(Attribute::optional(name, kind, description));
     }
     attributes
 }

@@ -14,7 +14,7 @@ mod method;
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 
 use super::token_source::TokenSource;
-use crate::provider::{Result, Settings, optional};
+use crate::provider::{Result, Settings};
 
 /// The attributes that select credentials.
 pub fn attributes() -> Vec<Attribute> {
@@ -38,7 +38,7 @@ pub fn attributes() -> Vec<Attribute> {
         ("oidc_request_token", Passphrase, "The token for that URL."),
     ];
     let with_variable = with_variable.map(|(name, kind, description)| {
-        optional(
+        Attribute::optional(
             name,
             kind,
             &format!("{description} Defaults to ARM_{}.", name.to_uppercase()),
@@ -54,7 +54,8 @@ pub fn attributes() -> Vec<Attribute> {
         ("client_certificate_password", Passphrase, "Not supported."),
         ("client_certificate_path", String, "Not supported."),
     ];
-    let others = others.map(|(name, kind, description)| optional(name, kind, description));
+    let others =
+        others.map(|(name, kind, description)| Attribute::optional(name, kind, description));
     with_variable.into_iter().chain(others).collect()
 }
 

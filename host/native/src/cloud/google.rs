@@ -14,28 +14,28 @@ mod quota;
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 
 use super::token_source::TokenSource;
-use crate::provider::{Result, Settings, optional};
+use crate::provider::{Result, Settings};
 
 /// The attributes that select credentials.
 pub fn attributes() -> Vec<Attribute> {
     use AttributeType::{ListOfString, Passphrase, String};
     vec![
-        optional(
+        Attribute::optional(
             "access_token",
             Passphrase,
             "An OAuth access token. Defaults to GOOGLE_OAUTH_ACCESS_TOKEN.",
         ),
-        optional(
+        Attribute::optional(
             "credentials",
             Passphrase,
             "The path or contents of a JSON credentials file. Defaults to GOOGLE_CREDENTIALS.",
         ),
-        optional(
+        Attribute::optional(
             "impersonate_service_account",
             String,
             "A service account to impersonate. Defaults to GOOGLE_IMPERSONATE_SERVICE_ACCOUNT.",
         ),
-        optional(
+        Attribute::optional(
             "impersonate_service_account_delegates",
             ListOfString,
             "The delegation chain for impersonation.",

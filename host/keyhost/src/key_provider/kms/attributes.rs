@@ -94,13 +94,7 @@ pub(super) fn for_credentials(scheme: Scheme) -> Vec<Attribute> {
 }
 
 fn from_rows(rows: &[Row]) -> Vec<Attribute> {
-    let attribute = |(name, kind, description): &Row| Attribute {
-        name: (*name).to_owned(),
-        kind: *kind,
-        required: false,
-        default: None,
-        description: (*description).to_owned(),
-    };
+    let attribute = |&(name, kind, description): &Row| Attribute::optional(name, kind, description);
     rows.iter().map(attribute).collect()
 }
 
