@@ -7,6 +7,7 @@ use keyhost_policy::kms::Service;
 use serde_json::Value;
 
 use super::component::KmsComponent;
+use super::fields::unquoted;
 use super::fixed::keys_in_body;
 use super::protocol::Protocol;
 use super::provider::block_error;
@@ -61,9 +62,7 @@ impl BlockAttributes {
     pub(super) fn has_variable_key(&self, protocol: &Protocol) -> bool {
         let keys = keys_in_body(&protocol.service);
         let is_in_key = |value: &Value| {
-            let value = value
-                .as_str()
-                .map_or_else(|| value.to_string(), str::to_owned);
+            let value = unquoted(value);
             let mut keys = keys.iter().filter_map(Value::as_str);
             keys.any(|key| key.contains(&value) || value.contains(key))
         };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{self, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
 use keyhost_config::components::run_token_command;
@@ -19,6 +19,7 @@ use super::error::Error;
 use super::login::Login;
 use super::scheme::Scheme;
 use super::signer::Signer;
+use crate::key_provider::cache::lock;
 
 type TokenCache = Arc<Mutex<Option<Token>>>;
 
@@ -113,7 +114,7 @@ impl Credentials {
             }
             Self::Renewable(source, cached) => (source, cached),
         };
-        let mut cached = cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = lock(cached);
         let is_stale = |token: &Token| {
             Some(&token.value) == rejected
                 || token.renew_at.is_some_and(|time| time <= SystemTime::now())
@@ -167,7 +168,7 @@ fn login_cache(settings: &Settings) -> TokenCache {
     ];
     let files = files.map(|path| path.map(|path| path::absolute(settings.path(path)).ok()));
     let identity = Secret::from(format!("{login} {files:?}"));
-    let mut caches = CACHES.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut caches = lock(&CACHES);
     caches
         .entry(Digest::of(identity.expose()).to_string())
         .or_default()

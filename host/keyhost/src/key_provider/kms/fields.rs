@@ -12,6 +12,14 @@ const MAX_NAME: usize = 64;
 /// The total size of a request's values. Google allows 64 KiB of associated data.
 const MAX_VALUES: usize = 256 << 10;
 
+/// A string without its quotes, or the JSON of any other value.
+pub(super) fn unquoted(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
 pub(super) fn check_size<'a>(values: impl Iterator<Item = &'a Value>) -> Result<(), Error> {
     if values
         .filter_map(Value::as_str)

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::endpoints::{Endpoints, check_version_text, opposite};
 use super::error::{Error, Rule};
-use super::fields::{names_algorithm, names_key, names_version, normalize};
+use super::fields::{names_algorithm, names_key, names_version, normalize, unquoted};
 use super::interface::Interface;
 
 /// Checks that a v2 component declares the unwrap fields that select the key or algorithm as fixed,
@@ -174,14 +174,9 @@ fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Erro
     let json = URL_SAFE_NO_PAD.decode(encoded).unwrap_or_default();
     let header: Map<String, Value> = serde_json::from_slice(&json)
         .map_err(|_| Error::Metadata("`protected` is not a JWE header".to_owned()))?;
-    let text = |value: Value| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned)
-    };
     Ok(header
         .into_iter()
-        .map(|(name, value)| (name, text(value)))
+        .map(|(name, value)| (name, unquoted(&value)))
         .collect())
 }
 

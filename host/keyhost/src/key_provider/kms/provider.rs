@@ -3,6 +3,7 @@
 use keyhost_config::reference::Address;
 use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Result, Settings};
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message::with_help;
 use keyhost_secrets::secret::Secret;
 
 use super::attributes;
@@ -54,10 +55,9 @@ pub(crate) fn block_error(address: &Address, error: Error) -> crate::Error {
 fn setup_error(error: Error) -> ProviderError {
     match error {
         Error::Component(CallError::Guest { message, .. }) => ProviderError::Configuration(message),
-        Error::Component(error) => ProviderError::Failed(match error.to_string() {
-            message if message.contains("\nhelp: ") => message,
-            message => format!("{message}\nhelp: {TRAP_HELP}"),
-        }),
+        Error::Component(error) => {
+            ProviderError::Failed(with_help(&error.to_string(), Some(TRAP_HELP)))
+        }
         error => ProviderError::Configuration(error.to_string()),
     }
 }
@@ -136,15 +136,13 @@ impl KmsProvider {
                 "restore the file if it was modified; otherwise report this to the component's author"
             }
         };
-        let cause = error.to_string();
-        let (cause, help) = cause.split_once("\nhelp: ").unwrap_or((&cause, help));
         let identity = self.transport.identity();
         let message = format!(
-            "cannot {operation} the data key with {url}\n  {cause}\n  identity: {identity}\nhelp: {help}"
+            "cannot {operation} the data key with {url}\n  {error}\n  identity: {identity}"
         );
         // Never `AccessDenied`, which permits encrypt-only use: the component wrote the
         // metadata, so only an unwrap shows that it holds the key.
-        ProviderError::Failed(message)
+        ProviderError::Failed(with_help(&message, Some(help)))
     }
 }
 

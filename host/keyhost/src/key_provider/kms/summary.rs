@@ -7,6 +7,7 @@ use keyhost_secrets::shown_text;
 use serde_json::Value;
 
 use super::component::KmsComponent;
+use super::fields::unquoted;
 use super::protocol::Protocol;
 
 const DELIMITERS: [char; 5] = ['/', ':', '?', '&', '='];
@@ -68,11 +69,6 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
             is_markable,
         });
     };
-    let plain = |value: &Value| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned)
-    };
     let (wrap, unwrap) = (&service.wrap_object, &service.unwrap_object);
 
     add("wrap", &service.wrap_url, true);
@@ -81,7 +77,7 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
         .iter()
         .for_each(|name| add("  Content-Type", name, false));
     for (name, value) in service.wrap_values() {
-        add(&field(wrap, &name), &plain(&value), true);
+        add(&field(wrap, &name), &unquoted(&value), true);
     }
     let key = format!("(the data key, in {})", service.encoding);
     add(&field(wrap, &service.key_field), &key, false);
@@ -92,7 +88,7 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
         .iter()
         .for_each(|name| add("  Content-Type", name, false));
     for (name, value) in &service.fixed_unwrap_fields {
-        add(&field(unwrap, name), &plain(value), true);
+        add(&field(unwrap, name), &unquoted(value), true);
     }
     let mut stored = Vec::new();
     for name in &service.unwrap_field_names {
