@@ -54,6 +54,17 @@ pub(crate) fn note(text: &str) {
     let _ = terminal::interact(|| writeln!(std::io::stderr(), "{text}"));
 }
 
+/// Whether a user can see and answer questions.
+pub(crate) fn is_interactive() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
+/// Asks a yes-or-no question. The default is no.
+pub(crate) fn confirm(question: &str) -> std::io::Result<bool> {
+    let reply = ask(&format!("{question} [y/N] "))?;
+    Ok(matches!(&*reply, "y" | "yes"))
+}
+
 /// Asks a question, and returns the reply in lower case.
 pub(crate) fn ask(question: &str) -> std::io::Result<String> {
     std::io::stderr().write_all(question.as_bytes())?;

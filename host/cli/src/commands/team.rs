@@ -5,7 +5,6 @@ mod list;
 mod retire;
 mod setup;
 
-use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use keyhost::KeyProviders;
@@ -210,12 +209,9 @@ fn identify(arguments: &[String]) -> anyhow::Result<Vec<String>> {
 }
 
 fn confirm(option: &Revoked, shared: &[String]) -> bool {
-    let ask = || {
-        stderr::ask(&format!(
-            "Have those who leave lost access to {}? [y/N] ",
-            shared.join(" and ")
-        ))
-    };
-    let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
-    option.revoked || is_interactive && ask().is_ok_and(|reply| matches!(&*reply, "y" | "yes"))
+    let question = format!(
+        "Have those who leave lost access to {}?",
+        shared.join(" and ")
+    );
+    option.revoked || stderr::is_interactive() && stderr::confirm(&question).unwrap_or(false)
 }

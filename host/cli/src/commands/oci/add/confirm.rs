@@ -1,21 +1,18 @@
 //! Asks the operator for the grants that were not given as flags.
 
-use std::io::{self, IsTerminal};
-
 use anyhow::ensure;
 use keyhost_oci::GrantPlan;
 
 use crate::error::UsageError;
 use crate::files;
-use crate::stderr::ask;
+use crate::stderr::{ask, confirm, is_interactive};
 
 /// Returns only if every grant in the plan is confirmed.
 pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
     let unconfirmed = plan.unconfirmed();
     let mut missing: Vec<_> = unconfirmed.iter().map(ToString::to_string).collect();
     missing.extend(plan.needs_host().then(|| "network=HOST".to_owned()));
-    let is_interactive = io::stdin().is_terminal() && io::stderr().is_terminal();
-    if !missing.is_empty() && !is_interactive {
+    if !missing.is_empty() && !is_interactive() {
         return Err(UsageError(format!(
             "the grants for \"{name}\" need confirmation\nhelp: run in a terminal, or pass --grant {}",
             missing.join(" --grant ")
@@ -23,9 +20,8 @@ pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
         .into());
     }
     for grant in unconfirmed {
-        let reply = ask(&format!("Grant {grant} to \"{name}\"? [y/N] "))?;
         ensure!(
-            matches!(&*reply, "y" | "yes"),
+            confirm(&format!("Grant {grant} to \"{name}\"?"))?,
             "the grant {grant} was declined, so nothing was added"
         );
         plan.confirm(&grant)?;
