@@ -87,16 +87,19 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
 
 /// The helper's links whose program has been moved or removed. Clients silently ignore them.
 pub(crate) fn broken_links() -> Vec<PathBuf> {
-    let directories = client_files::plugin_directories().unwrap_or_default();
-    let links = directories.iter().map(|path| path.join(HELPER_PROGRAM));
+    let mut links = possible_links().unwrap_or_default();
+    links.retain(|link| link.is_symlink() && !link.exists());
     links
-        .filter(|link| link.is_symlink() && !link.exists())
-        .collect()
+}
+
+/// Every path at which the helper may have been installed by default.
+fn possible_links() -> anyhow::Result<Vec<PathBuf>> {
+    let directories = client_files::plugin_directories()?.into_iter();
+    Ok(directories.map(|path| path.join(HELPER_PROGRAM)).collect())
 }
 
 fn uninstall_everywhere() -> anyhow::Result<()> {
-    let directories = client_files::plugin_directories()?;
-    let links = Vec::from_iter(directories.iter().map(|path| path.join(HELPER_PROGRAM)));
+    let links = possible_links()?;
     let present = Vec::from_iter(
         links
             .iter()
