@@ -11,6 +11,7 @@ use keyhost_policy::kind::PluginKind;
 use super::client_files;
 use crate::cli::{Global, Install};
 use crate::commands::init::quoted_literal;
+use crate::error::text;
 use crate::files;
 use crate::invocation::HELPER_PROGRAM;
 use crate::stderr;
@@ -47,7 +48,10 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     ))?;
     // The client would show another error, or none.
     match global.load_config() {
-        Err(error) => stderr::warning(&format!("the helper is not ready\n  {error:#}")),
+        Err(error) => stderr::warning(&format!(
+            "the helper is not ready\n  {}",
+            text::lines(&error)
+        )),
         Ok(config)
             if config
                 .addresses(PluginKind::CredentialsHelper)

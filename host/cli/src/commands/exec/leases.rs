@@ -15,7 +15,7 @@ use super::Event;
 use super::environment::Values;
 use super::supervisor::{LeaseState, Supervisor, Update};
 use crate::cli::{Exec, Global};
-use crate::error::CommandEnded;
+use crate::error::{CommandEnded, text};
 use crate::stderr;
 
 /// Manages the leases through the supervisor, or directly once the supervisor has exited.
@@ -128,7 +128,8 @@ impl<'a> LeaseManager<'a> {
         ));
         if let Err(error) = self.resume(&latest, &mut leases) {
             stderr::warning(&format!(
-                "cannot take over the leases of {names}, which stay open until they expire\n  {error:#}"
+                "cannot take over the leases of {names}, which stay open until they expire\n  {}",
+                text::lines(&error)
             ));
             self.has_lost_lease = true;
         }

@@ -5,6 +5,7 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
 use crate::cli::{Global, StateTextconv};
+use crate::error::text;
 use crate::{files, stderr};
 
 /// Prints a state for `git diff`. Git aborts if the converter fails, so neither the content nor
@@ -19,7 +20,7 @@ pub(crate) fn run(global: &Global, command: &StateTextconv) -> anyhow::Result<()
         Ok(plaintext) => print(plaintext.expose()),
         Err(error) => {
             let name = files::name(&command.file);
-            stderr::warning(&format!("cannot decrypt {name}\n  {error:#}"));
+            stderr::warning(&format!("cannot decrypt {name}\n  {}", text::lines(&error)));
             let digest = hex::encode(Digest::of(&bytes).as_bytes());
             files::print(format!("encrypted state, SHA-256 {digest}\n"))
         }
