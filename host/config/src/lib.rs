@@ -22,6 +22,8 @@ pub mod states;
 pub mod storage;
 pub mod syntax;
 pub mod target;
+#[doc(hidden)]
+pub mod template;
 pub mod workspace;
 
 mod assemble;

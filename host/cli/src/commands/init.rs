@@ -10,6 +10,7 @@ use keyhost::defaults;
 use keyhost::tofu::{self, Form};
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
+use keyhost_config::template;
 use keyhost_secrets::shown_text::is_harmless;
 
 use crate::cli::{Global, Init, Kdf};
@@ -196,7 +197,7 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
 
 /// Quotes a string for HCL, escaping template sequences.
 pub(super) fn quoted(text: &str) -> String {
-    quoted_literal(&text.replace("${", "$${").replace("%{", "%%{"))
+    quoted_literal(&template::escape(text))
 }
 
 /// Quotes a string for the CLI configuration of OpenTofu and Terraform, which has no templates.

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::source::{BYTE_ORDER_MARK, ConfigError};
 use crate::syntax::Syntax;
+use crate::template;
 
 /// The text of a configuration file in which one `component` block is being edited.
 ///
@@ -63,7 +64,7 @@ impl ComponentEditor {
             &self.name,
             block,
             attribute,
-            &escape(value),
+            &template::escape_value(value),
         ))
     }
 
@@ -95,19 +96,5 @@ impl ComponentEditor {
     fn error(&self, cause: &str) -> ConfigError {
         let name = shown_text::fit(&self.name);
         ConfigError::new(format!("cannot edit component \"{name}\": {cause}"))
-    }
-}
-
-/// Strings are templates in both syntaxes, so interpolations and directives must be escaped.
-fn escape(value: &Value) -> Value {
-    let text = |text: &str| text.replace("${", "$${").replace("%{", "%%{");
-    match value {
-        Value::String(string) => text(string).into(),
-        Value::Array(items) => items.iter().map(escape).collect(),
-        Value::Object(map) => map
-            .iter()
-            .map(|(key, item)| (text(key), escape(item)))
-            .collect(),
-        _ => value.clone(),
     }
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use keyhost_config::module::is_module_file;
+use keyhost_config::template;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
@@ -32,7 +33,8 @@ impl Scratch {
         fs::create_dir(&module)?;
         fs::create_dir(scratch.empty_directory())?;
         let Backend { kind, settings, .. } = &site.backend;
-        let settings = escape_templates(Value::Object(settings.clone()));
+        // Strings in a JSON module are templates.
+        let settings = template::escape_value(&Value::Object(settings.clone()));
         let text =
             Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
         fs::write(module.join(BACKEND_FILE), text)?;
@@ -81,21 +83,5 @@ pub(super) fn anchor(value: OsString, module: &Path) -> OsString {
     match Path::new(&value).starts_with("..") && module.join(&value).exists() {
         true => module.join(value).into(),
         false => value,
-    }
-}
-
-/// Escapes `${` and `%{`, because strings in a JSON module are templates.
-fn escape_templates(value: Value) -> Value {
-    let escape = |text: &str| text.replace("${", "$${").replace("%{", "%%{");
-    match value {
-        Value::String(text) => escape(&text).into(),
-        Value::Array(values) => values.into_iter().map(escape_templates).collect(),
-        Value::Object(fields) => {
-            let fields = fields.into_iter();
-            fields
-                .map(|(name, value)| (escape(&name), escape_templates(value)))
-                .collect()
-        }
-        other => other,
     }
 }

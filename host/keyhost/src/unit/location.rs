@@ -6,7 +6,7 @@ use std::path::Path;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::lookup::FILE_NAME;
 use keyhost_config::states::Declaration;
-use keyhost_config::workspace;
+use keyhost_config::{template, workspace};
 use keyhost_secrets::message;
 use keyhost_secrets::shown_text::fit;
 
@@ -244,11 +244,9 @@ impl Evidence<'_> {
             None => (Path::new(FILE_NAME), shown(self.module.source).into()),
         };
         let escape = |text: &str| {
-            fit(&text
+            fit(&template::escape(text)
                 .replace('\\', "\\\\")
-                .replace('"', "\\\"")
-                .replace("${", "$${")
-                .replace("%{", "%%{"))
+                .replace('"', "\\\""))
         };
         let label = escape(if path.is_empty() { "." } else { &path });
         let variables = self.module.backend(&Declaration::default());
