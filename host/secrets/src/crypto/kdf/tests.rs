@@ -1,3 +1,6 @@
+use std::env;
+use std::process::Command;
+
 use argon2::{AssociatedData, ParamsBuilder};
 
 use super::{Algorithm, HashFunction, Kdf, Secret, argon2id};
@@ -42,6 +45,17 @@ fn argon2id_matches_rfc_9106_section_5_3() {
         hex::encode(tag),
         "0d640df58d78766c08c037a34a8b53c9d01ef0452d75b65eb52520e96b01e659"
     );
+}
+
+/// No thread can be started with a stack of this size.
+#[test]
+fn argon2id_works_without_threads() {
+    let tests = Command::new(env::current_exe().expect("the test program"))
+        .args(["--test-threads=1", "argon2id_matches"])
+        .env("RUST_MIN_STACK", (1_u64 << 60).to_string())
+        .output();
+    let output = String::from_utf8(tests.expect("it starts").stdout).expect("UTF-8");
+    assert!(output.contains("test result: ok. 2 passed"), "{output}");
 }
 
 /// `printf password | argon2 somesalt -id -k 256 -t 3 -p 2 -r`
