@@ -11,11 +11,11 @@ use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr}
 use crate::{background, stderr};
 
 /// Cancels the timeout when dropped.
-pub(crate) struct Running(#[allow(dead_code)] Sender<()>);
+pub(crate) struct TimeoutGuard(#[allow(dead_code)] Sender<()>);
 
 /// Exits the process with an error once `limit` has elapsed. Stored data is written atomically, so
 /// exiting at any point loses nothing.
-pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<Running> {
+pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<TimeoutGuard> {
     start_with_message(
         limit,
         format!("{action} timed out after {limit:?}\nhelp: to wait longer, raise --time-limit"),
@@ -23,8 +23,8 @@ pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<Running> 
 }
 
 /// Like [`start`], with a custom error message.
-pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Result<Running> {
-    let (running, ended) = mpsc::channel();
+pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Result<TimeoutGuard> {
+    let (cancel, ended) = mpsc::channel();
     let terminal = Terminal::save();
     background::start(move || {
         if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
@@ -33,7 +33,7 @@ pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Re
             process::exit(1);
         }
     })?;
-    Ok(Running(running))
+    Ok(TimeoutGuard(cancel))
 }
 
 /// The terminal's settings before any prompt. A prompt cannot restore them after a timeout.

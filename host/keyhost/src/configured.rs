@@ -9,8 +9,8 @@ use keyhost_sandbox::plugins::error::CallError;
 
 use crate::ephemeral::outputs::Outputs;
 use crate::key_provider::block::Block;
-use crate::key_provider::keyring::Keyring;
-use crate::key_provider::texts::Texts;
+use crate::key_provider::graph::DerivationGraph;
+use crate::key_provider::secret_strings::SecretStrings;
 
 /// A component and the inputs for calling it.
 #[derive(Clone)]
@@ -18,7 +18,7 @@ pub(crate) struct Configured {
     pub(crate) address: Address,
     pub(crate) component: Component,
     pub(crate) descriptor: Descriptor,
-    pub(crate) keyring: Keyring,
+    pub(crate) graph: DerivationGraph,
     pub(crate) block: Block,
 }
 
@@ -29,20 +29,20 @@ impl Configured {
             address,
             component: component.clone(),
             descriptor: descriptor.clone(),
-            keyring: Keyring::default(),
+            graph: DerivationGraph::default(),
             block: Block::default(),
         }
     }
 
     /// The input for a call to the component.
     pub(crate) fn given(&self) -> Given {
-        self.block.given(&self.component, &self.keyring)
+        self.block.given(&self.component, &self.graph)
     }
 
     /// The secret strings that the component described during a call.
-    pub(crate) fn texts(&self, made: Made) -> Texts {
-        Texts::new(
-            self.keyring.clone(),
+    pub(crate) fn secret_strings(&self, made: Made) -> SecretStrings {
+        SecretStrings::new(
+            self.graph.clone(),
             self.block.keys.clone(),
             made,
             self.address.kind(),
@@ -57,8 +57,8 @@ impl Configured {
     pub(crate) fn open(&self, now: u64) -> Result<(Result<Outputs, CallError>, Lease), CallError> {
         let response = self.component.open(&self.given(), now)?;
         let lease = response.answer.lease.clone();
-        let texts = self.texts(response.made);
-        let outputs = Outputs::of(&self.descriptor, response.answer, &texts);
+        let strings = self.secret_strings(response.made);
+        let outputs = Outputs::of(&self.descriptor, response.answer, &strings);
         Ok((outputs.map_err(CallError::contract), lease))
     }
 }

@@ -131,7 +131,7 @@ impl<'a> Credentials<'a> {
                 tokens.get(host).map(CredentialsObject::from_token)
             }
             Answer::Fetched(text) => {
-                let token = helper.texts(response.made).compute(text);
+                let token = helper.secret_strings(response.made).compute(text);
                 let token = token.map_err(|cause| unusable(format!("computed\n  {cause}")))?;
                 Some(CredentialsObject::from_token(&token))
             }

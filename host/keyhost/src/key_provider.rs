@@ -11,7 +11,7 @@ pub(crate) mod block;
 pub(crate) mod cache;
 pub(crate) mod derived;
 pub(crate) mod external;
-pub(crate) mod keyring;
+pub(crate) mod graph;
 pub(crate) mod provider;
 pub(crate) mod registry;
 pub(crate) mod remote;
@@ -19,7 +19,7 @@ pub(crate) mod resolve;
 pub(crate) mod round_trip;
 pub(crate) mod secret_attribute;
 pub(crate) mod team;
-pub(crate) mod texts;
+pub(crate) mod secret_strings;
 pub(crate) mod weakness;
 
 mod chain;

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 use crate::configured::Configured;
 use crate::ephemeral::outputs::Outputs;
 use crate::key_provider::block::Block;
-use crate::key_provider::keyring::{Keyring, RingKey};
+use crate::key_provider::graph::{DerivationGraph, KeyHandle};
 use crate::key_provider::weakness::KeyError;
 use crate::key_provider::{metadata, secret_attribute};
 
@@ -38,8 +38,8 @@ pub struct LoneComponent<'a> {
 
 /// A key provider's response. The key is derived on demand.
 pub struct Provided {
-    keyring: Keyring,
-    key: RingKey,
+    graph: DerivationGraph,
+    key: KeyHandle,
     /// The metadata to store.
     pub metadata: Option<String>,
     /// The resources that the call used.
@@ -66,22 +66,22 @@ impl<'a> LoneComponent<'a> {
         settings: &Settings,
         stored: Option<&str>,
     ) -> Result<Provided, CallError> {
-        let mut keyring = Keyring::default();
+        let mut graph = DerivationGraph::default();
         let key = match stored {
             None => encryption_key,
             Some(_) => decryption_key,
         };
-        let block = self.block(settings, key, &mut keyring)?;
+        let block = self.block(settings, key, &mut graph)?;
         let stored = stored
             .map(|text| metadata::for_component("given", text, self.component.limits()))
             .transpose()
             .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.to_string()))?;
         let is_new = stored.is_none();
-        let response = block.provide(self.component, &keyring, is_new, stored.as_deref())?;
+        let response = block.provide(self.component, &graph, is_new, stored.as_deref())?;
         let chooses_keys = self.component.grants().choose_keys;
-        let key = keyring.add_result(&response.recipe, response.key, &block.keys, chooses_keys);
+        let key = graph.add_result(&response.recipe, response.key, &block.keys, chooses_keys);
         Ok(Provided {
-            keyring,
+            graph,
             key,
             metadata: response.metadata,
             usage: response.usage,
@@ -120,7 +120,7 @@ impl<'a> LoneComponent<'a> {
     fn configured(&self, settings: &Settings) -> Result<Configured, CallError> {
         let address = Address::new(self.component.kind(), &self.descriptor.id, "");
         let mut configured = Configured::new(address, self.component, self.descriptor);
-        configured.block = self.block(settings, encryption_key, &mut configured.keyring)?;
+        configured.block = self.block(settings, encryption_key, &mut configured.graph)?;
         Ok(configured)
     }
 
@@ -128,10 +128,10 @@ impl<'a> LoneComponent<'a> {
         &self,
         settings: &Settings,
         key_of: fn(&KeyPair) -> Option<&Secret>,
-        keyring: &mut Keyring,
+        graph: &mut DerivationGraph,
     ) -> Result<Block, CallError> {
         let secrets = &settings.secrets;
-        let keys = secret_attribute::read_all(keyring, self.descriptor, secrets, str::to_owned);
+        let keys = secret_attribute::read_all(graph, self.descriptor, secrets, str::to_owned);
         let mut keys = keys.map_err(|(name, problem)| {
             guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
         })?;
@@ -139,7 +139,7 @@ impl<'a> LoneComponent<'a> {
             let missing =
                 || guest_error(ErrorKind::Failure, format!("{name} has no decryption key"));
             let key = key_of(pair).ok_or_else(missing)?;
-            keys.push((name.clone(), keyring.add_key(key.clone(), name.clone())));
+            keys.push((name.clone(), graph.add_key(key.clone(), name.clone())));
         }
         Ok(Block {
             attributes: settings.attributes.clone(),
@@ -163,17 +163,17 @@ fn decryption_key(pair: &KeyPair) -> Option<&Secret> {
 impl Provided {
     /// The reason that the key may not encrypt new data, if there is one.
     pub fn weakness(&self) -> Option<String> {
-        let weakness = self.keyring.weakness(self.key)?;
+        let weakness = self.graph.weakness(self.key)?;
         Some(weakness.to_string())
     }
 
     /// A human-readable description of the key's derivation.
     pub fn explain(&self) -> String {
-        self.keyring.explain(self.key)
+        self.graph.explain(self.key)
     }
 
     /// Derives the key, reusing recent derivations from `derived`.
     pub fn key(&self, derived: &DerivedKeys) -> Result<Secret, KeyError> {
-        self.keyring.compute_key(self.key, derived)
+        self.graph.compute_key(self.key, derived)
     }
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::envelope::Envelope;
 use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::metadata::StoredMetadata;
-use crate::key_provider::team::metadata::Stamp;
+use crate::key_provider::team::metadata::GenerationRef;
 
 /// The metadata key under which the data key is wrapped to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
@@ -27,14 +27,14 @@ pub struct Readers {
     pub recovery: Vec<Recipient>,
     /// The generation of a team key. Its file decides who else can read.
     #[serde(skip)]
-    pub(crate) generation: Option<Stamp>,
+    pub(crate) generation: Option<GenerationRef>,
 }
 
 impl Readers {
     /// Collects the recipients from unwrapped metadata.
     pub fn of(metadata: &StoredMetadata) -> Self {
         let mut readers = Self {
-            generation: Stamp::of(metadata),
+            generation: GenerationRef::of(metadata),
             ..Self::default()
         };
         let entries = metadata

@@ -16,7 +16,7 @@ use crate::configured::Configured;
 use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::key_provider::block::{Block, InputReader};
-use crate::key_provider::keyring::Keyring;
+use crate::key_provider::graph::DerivationGraph;
 use crate::key_provider::provider::Request;
 use crate::loaded::Loaded;
 
@@ -77,13 +77,13 @@ impl<'a> Services<'a> {
             request: Request::New,
             is_nested: false,
         };
-        let mut keyring = Keyring::default();
-        let keys = reader.read(&decoded, &mut keyring, |provider, keyring| {
-            Ok(keyring.add_key(self.key(provider)?, provider.to_string()))
+        let mut graph = DerivationGraph::default();
+        let keys = reader.read(&decoded, &mut graph, |provider, graph| {
+            Ok(graph.add_key(self.key(provider)?, provider.to_string()))
         })?;
         let attributes = decoded.attributes;
         let configured = Configured {
-            keyring,
+            graph,
             block: Block { attributes, keys },
             ..Configured::new(address.clone(), component, descriptor)
         };

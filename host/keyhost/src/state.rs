@@ -24,7 +24,7 @@ use crate::readers::{RECOVERY_KEY, Readers};
 
 /// The prefix of a store's key in plaintext form. A store may use the same method as states, so an
 /// attacker who can write a state could replace it with the store's encrypted key.
-pub(crate) const STORAGE_KEY: &str = "{\"keyhost_storage_key\":\"";
+pub(crate) const STORAGE_KEY_PREFIX: &str = "{\"keyhost_storage_key\":\"";
 
 /// The plaintext of a state or plan, and how it was decrypted.
 #[derive(Debug)]
@@ -213,7 +213,7 @@ impl<'a> StateEncryption<'a> {
     /// A store may use the same method as states. Its key must not be revealed as a state, and a
     /// state must not become its key, which the state's author would then know.
     fn refuse_storage_key(&self, plaintext: &Secret, kind: Kind) -> Result<()> {
-        let is_storage_key = plaintext.expose().starts_with(STORAGE_KEY.as_bytes());
+        let is_storage_key = plaintext.expose().starts_with(STORAGE_KEY_PREFIX.as_bytes());
         match is_storage_key && self.target.name != TargetName::Storage {
             true => Err(EnvelopeError::Content(kind).into()),
             false => Ok(()),

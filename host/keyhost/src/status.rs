@@ -177,8 +177,8 @@ impl Module<'_> {
 impl Status {
     fn add_team(&mut self, team: &Team) {
         let contents = &team.file.contents;
-        let stamp = self.readers.generation;
-        let Some(stamp) = stamp.filter(|stamp| contents.position(stamp).is_some()) else {
+        let reference = self.readers.generation;
+        let Some(reference) = reference.filter(|reference| contents.position(reference).is_some()) else {
             return;
         };
         // Members who joined after the last write decrypt the state through the key file.
@@ -186,9 +186,9 @@ impl Status {
         self.readers.recipients.extend(joined);
         self.team = Some(TeamStatus {
             file: team.block.name(),
-            generation: stamp.number,
-            current: contents.current().stamp.number,
-            accepted: contents.accepted().map(|it| it.stamp.number).collect(),
+            generation: reference.number,
+            current: contents.current().reference.number,
+            accepted: contents.accepted().map(|it| it.reference.number).collect(),
             providers: (contents.providers().map(|it| it.address.to_string())).collect(),
         });
     }

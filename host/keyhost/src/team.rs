@@ -31,7 +31,7 @@ use crate::key_provider::team::TeamBlock;
 use crate::key_provider::team::contents::Contents;
 use crate::key_provider::team::file::KeyFile;
 use crate::key_provider::team::keys::PrivateKeys;
-use crate::key_provider::team::metadata::Stamp;
+use crate::key_provider::team::metadata::GenerationRef;
 
 pub use changes::Outcome;
 pub use cleanup::Cleanup;
@@ -110,7 +110,7 @@ fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
 /// Runs the parsers of the key file and the metadata, and returns the text that a user would see.
 pub fn describe_for_fuzzing(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes).into_owned();
-    Stamp::of(&[(String::new(), text)].into());
+    GenerationRef::of(&[(String::new(), text)].into());
     let file = match KeyFile::parse(bytes, "input") {
         Ok(file) => file,
         Err(error) => return error.to_string(),

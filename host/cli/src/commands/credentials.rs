@@ -102,7 +102,7 @@ fn limit(
     command: &cli::Credentials,
     verb: &str,
     host: &str,
-) -> anyhow::Result<time_limit::Running> {
+) -> anyhow::Result<time_limit::TimeoutGuard> {
     let action = format!("{verb} for {}", keyhost_secrets::shown_text::fit(host));
     time_limit::start(command.time_limit, action)
 }

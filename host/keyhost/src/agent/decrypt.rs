@@ -22,7 +22,7 @@ use super::sessions::Agent;
 use crate::error::{Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::DecryptionKey;
-use crate::key_provider::team::metadata::Stamp;
+use crate::key_provider::team::metadata::GenerationRef;
 use crate::method;
 use crate::unit::lookup::Origin;
 use crate::unit::resolver::Unit;
@@ -122,7 +122,7 @@ impl Agent {
             }
         }
         let mut message = explain(&subject, &config, call, &causes);
-        let has_team_key = candidates.iter().any(|it| Stamp::of(it).is_some());
+        let has_team_key = candidates.iter().any(|it| GenerationRef::of(it).is_some());
         if matches!(call.target, TargetName::Remote(_)) && (has_team_key || session.has_team()) {
             message += "\nhelp: if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`";
         }

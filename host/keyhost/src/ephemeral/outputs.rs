@@ -5,7 +5,7 @@ use keyhost_sandbox::plugins::ephemeral_resource::{Opened, Part};
 use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
-use crate::key_provider::texts::Texts;
+use crate::key_provider::secret_strings::SecretStrings;
 
 /// The outputs of an open resource.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +21,7 @@ impl Outputs {
     pub(crate) fn of(
         descriptor: &Descriptor,
         opened: Opened,
-        texts: &Texts,
+        strings: &SecretStrings,
     ) -> Result<Self, String> {
         let mut outputs = Self::default();
         let (mut values, secrets) = (opened.values, opened.secrets);
@@ -32,7 +32,7 @@ impl Outputs {
                 let (Some((_, parts)), None) = (given.next(), given.next()) else {
                     return Err(format!("expected exactly one secret string for {name}"));
                 };
-                let text = join(parts, texts).map_err(|error| format!("{name}: {error}"))?;
+                let text = join(parts, strings).map_err(|error| format!("{name}: {error}"))?;
                 outputs.secrets.push((name.clone(), text));
             } else {
                 let value = values.remove(name).unwrap_or(Value::Null);
@@ -55,7 +55,7 @@ const PUBLIC_PUNCTUATION: [char; 5] = ['-', '.', '_', '~', '='];
 
 /// Concatenates the parts of a secret output. At least one must be secret, because the component
 /// would otherwise know the whole value.
-fn join(parts: &[Part], texts: &Texts) -> Result<Secret, String> {
+fn join(parts: &[Part], strings: &SecretStrings) -> Result<Secret, String> {
     if !parts.iter().any(|part| matches!(part, Part::Secret(_))) {
         return Err("the output is declared secret, but has no secret part".to_owned());
     }
@@ -71,7 +71,7 @@ fn join(parts: &[Part], texts: &Texts) -> Result<Secret, String> {
                 );
             }
             Part::Public(text) => Secret::from(text.clone()),
-            Part::Secret(text) => texts.compute(*text).map_err(|error| error.to_string())?,
+            Part::Secret(text) => strings.compute(*text).map_err(|error| error.to_string())?,
         };
         joined.push(part);
     }

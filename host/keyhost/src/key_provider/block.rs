@@ -1,4 +1,4 @@
-//! A component's configuration block, with its secrets moved into a keyring.
+//! A component's configuration block, with its secrets moved into a derivation graph.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use keyhost_sandbox::recipe::RevealKey;
 use serde_json::{Map, Value};
 
 use super::derived::DerivedKeys;
-use super::keyring::{Input, Keyring, RingKey};
+use super::graph::{Input, DerivationGraph, KeyHandle};
 use super::provider::Request;
 use super::secret_attribute;
 use super::weakness::KeyError;
@@ -31,8 +31,8 @@ pub(crate) struct Block {
 
 impl Block {
     /// The arguments of a call to the component.
-    pub(crate) fn given(&self, component: &Component, keyring: &Keyring) -> Given {
-        let reveal = self.reveal_callback(component, keyring);
+    pub(crate) fn given(&self, component: &Component, graph: &DerivationGraph) -> Given {
+        let reveal = self.reveal_callback(component, graph);
         Given {
             attributes: self.attributes.clone(),
             keys: self.keys.iter().map(|(name, _)| name.clone()).collect(),
@@ -45,28 +45,28 @@ impl Block {
     pub(crate) fn provide(
         &self,
         component: &Component,
-        keyring: &Keyring,
+        graph: &DerivationGraph,
         is_new: bool,
         metadata: Option<&str>,
     ) -> std::result::Result<KeyResponse, CallError> {
-        let reveal = self.reveal_callback(component, keyring);
-        component.provide_recipe(&self.given(component, keyring), reveal, is_new, metadata)
+        let reveal = self.reveal_callback(component, graph);
+        component.provide_recipe(&self.given(component, graph), reveal, is_new, metadata)
     }
 
     /// A callback that computes keys during a call, if the component has the `secrets` grant.
-    fn reveal_callback(&self, component: &Component, keyring: &Keyring) -> Option<RevealKey> {
-        let keyring = component.grants().secrets.then(|| keyring.clone())?;
+    fn reveal_callback(&self, component: &Component, graph: &DerivationGraph) -> Option<RevealKey> {
+        let graph = component.grants().secrets.then(|| graph.clone())?;
         let inputs: Vec<_> = self.keys.iter().map(|(_, key)| *key).collect();
         let derived = DerivedKeys::default();
         Some(Arc::new(move |recipe, key| {
-            let mut keyring = keyring.clone();
-            let keys = keyring.add_recipe(recipe, &inputs);
-            Ok(keyring.reveal(keys[key.index()], &derived)?)
+            let mut graph = graph.clone();
+            let keys = graph.add_recipe(recipe, &inputs);
+            Ok(graph.reveal(keys[key.index()], &derived)?)
         }))
     }
 }
 
-/// Moves the secrets and keys of one block into a keyring.
+/// Moves the secrets and keys of one block into a derivation graph.
 pub(crate) struct InputReader<'a> {
     pub(crate) config: &'a Config,
     pub(crate) address: &'a Address,
@@ -81,22 +81,22 @@ impl InputReader<'_> {
     pub(crate) fn read(
         &self,
         decoded: &Decoded,
-        keyring: &mut Keyring,
-        resolve: impl Fn(&Address, &mut Keyring) -> Result<RingKey>,
+        graph: &mut DerivationGraph,
+        resolve: impl Fn(&Address, &mut DerivationGraph) -> Result<KeyHandle>,
     ) -> Result<Vec<Input>> {
         let describe = |name: &str| match self.is_nested {
             true => format!("`{name}` of {}", self.address),
             false => format!("`{name}`"),
         };
         let inputs =
-            secret_attribute::read_all(keyring, self.descriptor, &decoded.secrets, describe);
+            secret_attribute::read_all(graph, self.descriptor, &decoded.secrets, describe);
         let mut inputs = inputs.map_err(|(name, problem)| {
             let message = format!("the attribute \"{name}\" {problem}");
             self.config.attribute_error(self.address, &name, message)
         })?;
         for (name, source) in &decoded.keys {
             let key = match source {
-                KeySource::Provider(address) => resolve(address, keyring)?,
+                KeySource::Provider(address) => resolve(address, graph)?,
                 KeySource::Literal(pair) => {
                     let key = match self.request {
                         Request::New => Some(&pair.encryption_key),
@@ -106,7 +106,7 @@ impl InputReader<'_> {
                         address: self.address.clone(),
                         cause: KeyError::NoDecryptionKey,
                     })?;
-                    keyring.add_key(key.clone(), describe(name))
+                    graph.add_key(key.clone(), describe(name))
                 }
             };
             inputs.push((name.clone(), key));

@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::block::InputReader;
 use super::derived::DerivedKeys;
-use super::keyring::{Input, Keyring, RingKey};
+use super::graph::{Input, DerivationGraph, KeyHandle};
 use super::metadata::StoredMetadata;
 use super::provider::{Provider, Request, Response, Trust};
 use super::weakness::{KeyError, Weakness};
@@ -71,8 +71,8 @@ pub(super) enum Strength {
 /// The derivation graph of a chain's key.
 pub(super) struct Evaluation {
     root: Address,
-    pub(super) keyring: Keyring,
-    keys: BTreeMap<Address, RingKey>,
+    pub(super) graph: DerivationGraph,
+    keys: BTreeMap<Address, KeyHandle>,
     pub(super) responses: BTreeMap<Address, Arc<Response>>,
     /// The metadata from which the key can be derived again.
     pub(super) metadata: StoredMetadata,
@@ -157,7 +157,7 @@ impl<'a> Chain<'a> {
         &self,
         request: Request<'_>,
         strength: Strength,
-        call: impl Fn(&Node<'_>, &[Input], &Keyring) -> Result<Arc<Response>> + Sync,
+        call: impl Fn(&Node<'_>, &[Input], &DerivationGraph) -> Result<Arc<Response>> + Sync,
     ) -> Result<Evaluation> {
         let mut evaluation = Evaluation::new(self.root.clone(), request);
         for level in &self.levels {
@@ -169,13 +169,13 @@ impl<'a> Chain<'a> {
                 calls.push((node, self.inputs(node, request, &mut evaluation)?));
             }
             let responses = threads::map(&calls, MAXIMUM_THREADS, |(node, inputs)| {
-                call(node, inputs, &evaluation.keyring)
+                call(node, inputs, &evaluation.graph)
             });
             for ((node, inputs), response) in calls.into_iter().zip(responses) {
                 evaluation.add(node, request, &inputs, response?)?;
             }
         }
-        match (strength, evaluation.keyring.weakness(evaluation.key())) {
+        match (strength, evaluation.graph.weakness(evaluation.key())) {
             (Strength::Required, Some(weakness)) => Err(weak(&self.root, weakness)),
             _ => Ok(evaluation),
         }
@@ -194,8 +194,8 @@ impl<'a> Chain<'a> {
             request,
             is_nested: node.address != self.root,
         };
-        let Evaluation { keyring, keys, .. } = evaluation;
-        reader.read(&node.decoded, keyring, |address, _| Ok(keys[address]))
+        let Evaluation { graph, keys, .. } = evaluation;
+        reader.read(&node.decoded, graph, |address, _| Ok(keys[address]))
     }
 }
 
@@ -203,9 +203,9 @@ impl Evaluation {
     fn new(root: Address, request: Request<'_>) -> Self {
         Self {
             root,
-            keyring: match request {
-                Request::New => Keyring::default(),
-                Request::Stored(_) => Keyring::for_stored_data(),
+            graph: match request {
+                Request::New => DerivationGraph::default(),
+                Request::Stored(_) => DerivationGraph::for_stored_data(),
             },
             keys: BTreeMap::new(),
             responses: BTreeMap::new(),
@@ -214,13 +214,13 @@ impl Evaluation {
     }
 
     /// The key of the chain's root.
-    pub(super) fn key(&self) -> RingKey {
+    pub(super) fn key(&self) -> KeyHandle {
         self.keys[&self.root]
     }
 
     /// Derives the key of the chain's root.
     pub(super) fn compute(&self, derived: &DerivedKeys) -> Result<Secret> {
-        let key = self.keyring.compute_key(self.key(), derived);
+        let key = self.graph.compute_key(self.key(), derived);
         key.map_err(|cause| Error::Key {
             address: self.root.clone(),
             cause,
@@ -230,7 +230,7 @@ impl Evaluation {
     /// Refuses a weak key before `node` receives it, since a grant covers only its own component.
     fn check_inputs(&self, node: &Node<'_>) -> Result<()> {
         for address in node.references() {
-            match self.keyring.weakness(self.keys[address]) {
+            match self.graph.weakness(self.keys[address]) {
                 None => {}
                 // The host still checks how the receiving component stretches the passphrase.
                 Some(Weakness::Passphrase) if node.provider.trust() != Trust::AllKeys => {}
@@ -248,10 +248,10 @@ impl Evaluation {
         response: Arc<Response>,
     ) -> Result<()> {
         let (address, trust) = (node.address.clone(), node.provider.trust());
-        let key = response.key.add_to(&mut self.keyring, inputs, trust);
+        let key = response.key.add_to(&mut self.graph, inputs, trust);
         // Otherwise forged metadata could select the one input that an attacker knows.
         if let (Request::Stored(_), Trust::None) = (request, trust)
-            && let Some(name) = self.keyring.unused_input(key, inputs)
+            && let Some(name) = self.graph.unused_input(key, inputs)
         {
             let cause = KeyError::UnusedInput(name.to_owned());
             return Err(Error::Key { address, cause });

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::block::Block;
 use super::cache::Cache;
-use super::keyring::{Input, Keyring};
+use super::graph::{Input, DerivationGraph};
 use super::metadata::{self, MetadataError};
 use super::provider::{ProvidedKey, Provider, Request, Response, Trust};
 use crate::error::{Error, Result};
@@ -33,7 +33,7 @@ impl Provider for ComponentProvider {
         &self,
         request: Request<'_>,
         inputs: &[Input],
-        keyring: &Keyring,
+        graph: &DerivationGraph,
     ) -> Result<Response> {
         let (component, name) = (&self.loaded.component, &self.metadata_key);
         let stored = match request {
@@ -46,13 +46,13 @@ impl Provider for ComponentProvider {
             attributes: self.attributes.clone(),
             keys: inputs.to_vec(),
         };
-        let check = || component.check(&block.given(component, keyring));
+        let check = || component.check(&block.given(component, graph));
         let id = (self.address.clone(), self.attributes.clone());
         let checked = self.checked_blocks.get_or_try_insert(&id, check);
         checked.map_err(|cause| self.failed(cause))?;
 
         let is_new = matches!(request, Request::New);
-        let response = block.provide(component, keyring, is_new, stored.as_deref());
+        let response = block.provide(component, graph, is_new, stored.as_deref());
         let response = response.map_err(|cause| self.failed(cause))?;
         let metadata = match (request, response.metadata) {
             (_, None) => None,

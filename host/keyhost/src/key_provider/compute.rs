@@ -5,10 +5,10 @@ use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
 
 use super::derived::{DerivedKeys, Job};
-use super::keyring::{Keyring, Origin, RingKey};
+use super::graph::{DerivationGraph, Origin, KeyHandle};
 use super::weakness::{KeyError, MINIMUM_LENGTH, stretches};
 
-/// The keys computed so far, indexed by keyring entry.
+/// The keys computed so far, indexed by graph entry.
 struct Computed(Vec<Option<Secret>>);
 
 impl Computed {
@@ -18,9 +18,9 @@ impl Computed {
     }
 }
 
-impl Keyring {
+impl DerivationGraph {
     /// Computes a key, or returns a passphrase, for a component that has the `secrets` grant.
-    pub(crate) fn reveal(&self, key: RingKey, derived: &DerivedKeys) -> Result<Secret, KeyError> {
+    pub(crate) fn reveal(&self, key: KeyHandle, derived: &DerivedKeys) -> Result<Secret, KeyError> {
         match &self.entries[key.0].origin {
             Origin::Passphrase(text, _) => Ok(text.clone()),
             _ => self.compute_key(key, derived),
@@ -30,7 +30,7 @@ impl Keyring {
     /// Computes a key and its dependencies. Independent derivations run in parallel.
     pub(crate) fn compute_key(
         &self,
-        target: RingKey,
+        target: KeyHandle,
         derived: &DerivedKeys,
     ) -> Result<Secret, KeyError> {
         let mut computed = Computed(vec![None; self.entries.len()]);
@@ -59,7 +59,7 @@ impl Keyring {
 
     /// Groups a key's entry and its dependencies into levels, each in index order. A derivation
     /// depends only on earlier levels, but an XOR may also depend on its own level.
-    fn levels(&self, target: RingKey) -> Vec<Vec<usize>> {
+    fn levels(&self, target: KeyHandle) -> Vec<Vec<usize>> {
         let inputs = |entry: usize| match self.entries[entry].origin {
             Origin::Derived(password, _) => vec![password],
             Origin::Xor(a, b) => vec![a, b],

@@ -4,7 +4,7 @@ use keyhost_config::reference::Address;
 use keyhost_native::KeyProvider;
 use keyhost_secrets::secret::Secret;
 
-use super::keyring::{Input, Keyring};
+use super::graph::{Input, DerivationGraph};
 use super::metadata::{self, MetadataError};
 use super::provider::{ProvidedKey, Provider, Request, Response, Trust};
 use crate::error::{Error, Result};
@@ -16,7 +16,7 @@ pub(super) struct NativeProvider {
 }
 
 impl Provider for NativeProvider {
-    fn provide(&self, request: Request<'_>, _: &[Input], _: &Keyring) -> Result<Response> {
+    fn provide(&self, request: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
         let failed = |cause| Error::Native {
             address: self.address.clone(),
             cause,
@@ -37,7 +37,7 @@ impl Provider for NativeProvider {
     }
 
     /// Uses a placeholder key, so that no service is contacted.
-    fn explain(&self, _: Request<'_>, _: &[Input], _: &Keyring) -> Result<Response> {
+    fn explain(&self, _: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
         Ok(self.response(Secret::new(vec![0; 32]), None))
     }
 

@@ -87,12 +87,12 @@ impl KeyProviders<'_> {
     ) -> Result<(String, Option<String>)> {
         let chain = self.chain(address)?;
         let explain = |request| {
-            let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
+            let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
                 node.provider
-                    .explain(request, inputs, keyring)
+                    .explain(request, inputs, graph)
                     .map(Arc::new)
             })?;
-            Ok::<_, Error>(evaluation.keyring.explain(evaluation.key()))
+            Ok::<_, Error>(evaluation.graph.explain(evaluation.key()))
         };
         let stored = purpose.stored().map(Request::Stored);
         Ok((explain(Request::New)?, stored.map(explain).transpose()?))
@@ -107,9 +107,9 @@ impl KeyProviders<'_> {
         }
         let chain = self.chain(address)?;
         self.warn_about_passphrases(&chain);
-        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, keyring| {
+        let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
             node.provider
-                .provide(Request::New, inputs, keyring)
+                .provide(Request::New, inputs, graph)
                 .map(Arc::new)
         })?;
         let key = new.compute(&self.derived)?;
@@ -118,7 +118,7 @@ impl KeyProviders<'_> {
             lock(&self.encrypt_only).insert(address.clone(), cause.to_string());
         }
         // A conflict is ignored here, because no caller chooses the parameters of a new key.
-        let _ = self.disclosed.record(&new.keyring.derivations(new.key()));
+        let _ = self.disclosed.record(&new.graph.derivations(new.key()));
         let mut output = Output {
             keys: KeyPair {
                 encryption_key: key,

@@ -17,9 +17,9 @@ impl KeyProviders<'_> {
     /// No key is returned, so a later request still passes every check.
     pub(crate) fn prefetch(&self, address: &Address, guess: &StoredMetadata) -> Option<()> {
         let (chain, request) = (self.pure_chain(address)?, Request::Stored(guess));
-        let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
+        let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
             node.provider
-                .provide(request, inputs, keyring)
+                .provide(request, inputs, graph)
                 .map(Arc::new)
         });
         evaluation.ok()?.compute(&self.derived).ok().map(drop)

@@ -4,7 +4,7 @@ use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::Recipe;
 use keyhost_secrets::secret::Secret;
 
-use super::keyring::{Input, Keyring, RingKey};
+use super::graph::{Input, DerivationGraph, KeyHandle};
 use super::metadata::StoredMetadata;
 use crate::error::Result;
 
@@ -24,7 +24,7 @@ pub(super) trait Provider: Send + Sync {
         &self,
         request: Request<'_>,
         inputs: &[Input],
-        keyring: &Keyring,
+        graph: &DerivationGraph,
     ) -> Result<Response>;
 
     /// As [`Provider::provide`], but the key need only have the right description.
@@ -32,9 +32,9 @@ pub(super) trait Provider: Send + Sync {
         &self,
         request: Request<'_>,
         inputs: &[Input],
-        keyring: &Keyring,
+        graph: &DerivationGraph,
     ) -> Result<Response> {
-        self.provide(request, inputs, keyring)
+        self.provide(request, inputs, graph)
     }
 
     /// Which of the provider's keys are exempt from the host's rules.
@@ -84,11 +84,11 @@ pub(super) enum ProvidedKey {
 }
 
 impl ProvidedKey {
-    pub(super) fn add_to(&self, keyring: &mut Keyring, inputs: &[Input], trust: Trust) -> RingKey {
+    pub(super) fn add_to(&self, graph: &mut DerivationGraph, inputs: &[Input], trust: Trust) -> KeyHandle {
         match self {
-            Self::Bytes { key, description } => keyring.add_key(key.clone(), description.clone()),
+            Self::Bytes { key, description } => graph.add_key(key.clone(), description.clone()),
             Self::Recipe { recipe, key } => {
-                keyring.add_result(recipe, *key, inputs, trust == Trust::AllKeys)
+                graph.add_result(recipe, *key, inputs, trust == Trust::AllKeys)
             }
         }
     }

@@ -40,8 +40,8 @@ impl KeyProviders<'_> {
             chain.fingerprints(&new.metadata),
         );
         let denied = Mutex::new(None);
-        let stored = chain.evaluate(request, Strength::Any, |node, inputs, keyring| {
-            let provide = || node.provider.provide(request, inputs, keyring);
+        let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
+            let provide = || node.provider.provide(request, inputs, graph);
             // After a denial or a mirrored literal key, inputs are assumed rather than recovered,
             // so the response must not be cached.
             let response =

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The secrets that a key depends on, each identified by its entry in the keyring.
+/// The secrets that a key depends on, each identified by its entry in the derivation graph.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sources {
     /// Every secret that the computation uses.

@@ -107,7 +107,7 @@ impl KeyProviders<'_> {
         }
         let chain = self.chain(address)?;
         let evaluation = self.evaluate_stored(&chain, stored, Strength::Any)?;
-        let checked = disclosure::check_cost(&evaluation.keyring.derivations(evaluation.key()));
+        let checked = disclosure::check_cost(&evaluation.graph.derivations(evaluation.key()));
         checked.map_err(|cause| refused(address, cause))?;
         self.share(address, evaluation)
     }
@@ -120,8 +120,8 @@ impl KeyProviders<'_> {
     ) -> Result<Evaluation> {
         self.warn_about_passphrases(chain);
         let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
-        chain.evaluate(request, strength, |node, inputs, keyring| {
-            let provide = || node.provider.provide(request, inputs, keyring);
+        chain.evaluate(request, strength, |node, inputs, graph| {
+            let provide = || node.provider.provide(request, inputs, graph);
             self.cached_response(node, &fingerprints, provide)
         })
     }
@@ -129,7 +129,7 @@ impl KeyProviders<'_> {
     fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
         let recorded = self
             .disclosed
-            .record(&evaluation.keyring.derivations(evaluation.key()));
+            .record(&evaluation.graph.derivations(evaluation.key()));
         recorded.map_err(|cause| refused(address, cause))?;
         self.finish(evaluation)
     }

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use crate::envelope::{Contents, Kind};
 use crate::error::{Blame, Error, Result};
 use crate::key_provider::KeyProviders;
-use crate::state::{STORAGE_KEY, StateEncryption};
+use crate::state::{STORAGE_KEY_PREFIX, StateEncryption};
 
 /// The bucket and name of the encrypted key, which is stored without [`SealedStorage`].
 const LOCATION: (&str, &str) = ("storage", "key");
@@ -21,7 +21,7 @@ const LOCATION: (&str, &str) = ("storage", "key");
 /// configured.
 const PREVIOUS: &str = "key before";
 
-/// The end of the plaintext, which is [`STORAGE_KEY`], the key in hexadecimal, and this suffix.
+/// The plaintext is [`STORAGE_KEY_PREFIX`], the key in hexadecimal, and this suffix.
 const SUFFIX: &str = "\"}";
 
 /// Opens the store with the key that its own configuration file names, whatever `TF_ENCRYPTION`
@@ -105,7 +105,7 @@ fn unseal(encryption: &StateEncryption<'_>, sealed: Vec<u8>) -> Result<(Secret, 
     let opened = encryption.open(contents, Kind::State);
     let opened = opened.map_err(|cause| Error::StorageKey(Box::new(cause)))?;
     let encoded = opened.plaintext.expose();
-    let encoded = encoded.strip_prefix(STORAGE_KEY.as_bytes());
+    let encoded = encoded.strip_prefix(STORAGE_KEY_PREFIX.as_bytes());
     let encoded = encoded.and_then(|encoded| encoded.strip_suffix(SUFFIX.as_bytes()));
     let key = hex::decode(encoded.ok_or(Error::DamagedStorage)?);
     let key = key.map_err(|_| Error::DamagedStorage)?;
@@ -118,7 +118,7 @@ fn unseal(encryption: &StateEncryption<'_>, sealed: Vec<u8>) -> Result<(Secret, 
 
 fn seal(encryption: &StateEncryption<'_>, key: &Secret) -> Result<Vec<u8>> {
     let key = Zeroizing::new(hex::encode(key.expose()));
-    let plaintext = Secret::from([STORAGE_KEY, &key, SUFFIX].concat());
+    let plaintext = Secret::from([STORAGE_KEY_PREFIX, &key, SUFFIX].concat());
     let sealed = encryption.seal(plaintext, Kind::State)?;
     let mut bytes = Vec::new();
     sealed.write(&mut bytes).map_err(failed)?;

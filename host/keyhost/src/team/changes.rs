@@ -18,10 +18,10 @@ pub struct Outcome {
 
 impl Outcome {
     pub(super) fn new(old: &Contents, new: &Contents) -> Self {
-        let current = |contents: &Contents| contents.generations.last().map(|it| it.stamp);
+        let current = |contents: &Contents| contents.generations.last().map(|it| it.reference);
         Self {
             changes: describe(old, new),
-            needs_rekey: current(old).is_some_and(|stamp| Some(stamp) != current(new)),
+            needs_rekey: current(old).is_some_and(|reference| Some(reference) != current(new)),
             warnings: Vec::new(),
         }
     }
@@ -50,14 +50,14 @@ pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
         }
     }
     for generation in new.generations.iter().filter(|_| !old.members.is_empty()) {
-        let (stamp, is_retired) = (generation.stamp, generation.is_retired);
-        let verb = match old.position(&stamp).map(|it| &old.generations[it]) {
-            None if stamp == new.current().stamp => "started",
+        let (reference, is_retired) = (generation.reference, generation.is_retired);
+        let verb = match old.position(&reference).map(|it| &old.generations[it]) {
+            None if reference == new.current().reference => "started",
             None => "added",
             Some(known) if is_retired && !known.is_retired => "retired",
             Some(_) => continue,
         };
-        lines.push(format!("{verb} generation {}", stamp.number));
+        lines.push(format!("{verb} generation {}", reference.number));
     }
     lines
 }

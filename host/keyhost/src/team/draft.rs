@@ -14,7 +14,7 @@ use crate::key_provider::team::contents::{
 };
 use crate::key_provider::team::error::{TeamError, refused};
 use crate::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
-use crate::key_provider::team::metadata::Stamp;
+use crate::key_provider::team::metadata::GenerationRef;
 use crate::key_provider::team::secrets::{self, Secrets};
 use crate::key_provider::team::unlock::Effort;
 use crate::unit::caller::canonical;
@@ -75,9 +75,9 @@ impl TeamKey<'_> {
     /// Appends a generation, and encrypts its new secret for the draft's members.
     pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
         let (secret, last) = (secrets::generate()?, draft.contents.generations.last());
-        let number = last.map_or(Some(1), |it| it.stamp.number.checked_add(1));
+        let number = last.map_or(Some(1), |it| it.reference.number.checked_add(1));
         draft.contents.generations.push(Generation {
-            stamp: Stamp {
+            reference: GenerationRef {
                 number: number.ok_or_else(|| refused("there is no higher generation number"))?,
                 id: secrets::id(&secret)?,
             },

@@ -28,7 +28,7 @@ impl TeamKey<'_> {
         };
         let mut generations = theirs.contents.generations.iter();
         // Anyone can create a file that these members can unlock, so require a shared history.
-        if generations.all(|it| ours.contents.position(&it.stamp).is_none()) {
+        if generations.all(|it| ours.contents.position(&it.reference).is_none()) {
             return Err(refused(format!(
                 "{} and {} have no generation in common\nhelp: keep one; move the other's states to it with `keyhost rekey --recovery-identity`",
                 ours.name, theirs.name
@@ -73,7 +73,7 @@ impl TeamKey<'_> {
     /// Unlocks both versions. An ancestor of the other version is opened with that one's secrets.
     fn open_both(&self, ours: &KeyFile, theirs: &KeyFile) -> Result<(Draft, Draft)> {
         let ancestor_position =
-            |file: &KeyFile, of: &Contents| of.position(&file.contents.current().stamp);
+            |file: &KeyFile, of: &Contents| of.position(&file.contents.current().reference);
         let open = |file: &KeyFile, known: &Draft| match ancestor_position(file, &known.contents) {
             None => self.draft(file),
             Some(position) => Ok(Draft {
@@ -144,12 +144,12 @@ fn merge_generations(one: &Draft, two: &Draft) -> Draft {
     };
     let mut all = pairs(one);
     for (generation, secret) in pairs(two) {
-        match all.iter_mut().find(|(it, _)| it.stamp == generation.stamp) {
+        match all.iter_mut().find(|(it, _)| it.reference == generation.reference) {
             Some((known, _)) => known.is_retired |= generation.is_retired,
             None => all.push((generation, secret)),
         }
     }
-    all.sort_by_key(|(generation, _)| generation.stamp.number);
+    all.sort_by_key(|(generation, _)| generation.reference.number);
     let mut draft = Draft::default();
     (draft.contents.generations, draft.secrets) = all.into_iter().unzip();
     draft
@@ -160,7 +160,7 @@ fn merge_generations(one: &Draft, two: &Draft) -> Draft {
 fn is_removed(holder: &Holder, side: &Contents, other: &Contents) -> bool {
     let Removal { id, name } = holder.removal();
     let has_name = other.holders().any(|it| it.name() == name);
-    let unseen = (other.generations.iter()).filter(|it| side.position(&it.stamp).is_none());
+    let unseen = (other.generations.iter()).filter(|it| side.position(&it.reference).is_none());
     let mut removals = unseen.flat_map(|generation| &generation.removed);
     removals.any(|removal| removal.id == id || removal.name == name && !has_name)
 }

@@ -217,7 +217,7 @@ impl Retirement<'_> {
     /// generation, or possibly with a fallback that is being removed.
     fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
         let mut accepted = self.draft.contents.accepted();
-        if accepted.any(|it| Some(it.stamp) == status.readers.generation) {
+        if accepted.any(|it| Some(it.reference) == status.readers.generation) {
             return Ok(true);
         }
         let (config, is_edited) = (session.config(), self.edited.is_some());

@@ -84,8 +84,8 @@ impl Summary {
             },
         });
         let generations = contents.generations.iter().map(|it| GenerationSummary {
-            number: it.stamp.number,
-            id: hex::encode(it.stamp.id),
+            number: it.reference.number,
+            id: hex::encode(it.reference.id),
             status: contents.status(it),
             removed: it.removed.iter().map(|it| it.name.clone()).collect(),
         });

@@ -13,7 +13,7 @@ use super::draft::Draft;
 use super::{NewMember, TeamKey};
 use crate::key_provider::team::contents::{Generation, MAXIMUM_GENERATIONS};
 use crate::key_provider::team::file::{KeyFile, format};
-use crate::key_provider::team::metadata::Stamp;
+use crate::key_provider::team::metadata::GenerationRef;
 use crate::key_provider::team::secrets;
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
@@ -122,7 +122,7 @@ fn a_file_is_limited_to_a_thousand_generations() {
             let secret = secrets::generate().expect("secret");
             let id = secrets::id(&secret).expect("ID");
             let generation = Generation {
-                stamp: Stamp { number: 1, id },
+                reference: GenerationRef { number: 1, id },
                 is_retired: false,
                 removed: Vec::new(),
             };

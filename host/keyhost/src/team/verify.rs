@@ -42,8 +42,8 @@ impl TeamKey<'_> {
 fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for old in &base.generations {
-        let number = old.stamp.number;
-        match file.position(&old.stamp).map(|it| &file.generations[it]) {
+        let number = old.reference.number;
+        match file.position(&old.reference).map(|it| &file.generations[it]) {
             None => causes.push(format!("it lacks the secret of generation {number}")),
             Some(new) if old.is_retired && !new.is_retired => {
                 causes.push(format!("it accepts the retired generation {number}"));
@@ -54,7 +54,7 @@ fn violations(base: &Contents, file: &Contents) -> Vec<String> {
             Some(_) => {}
         }
     }
-    let newer = (file.generations.iter()).filter(|it| base.position(&it.stamp).is_none());
+    let newer = (file.generations.iter()).filter(|it| base.position(&it.reference).is_none());
     let removals = newer.flat_map(|generation| &generation.removed);
     let accounted: BTreeSet<_> = file.ids().chain(removals.map(|it| it.id.clone())).collect();
     let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
@@ -62,7 +62,7 @@ fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
         causes.push(format!("it lacks {label}, whom no new generation removes"));
     }
-    if base.position(&file.current().stamp).is_some() {
+    if base.position(&file.current().reference).is_some() {
         for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
             let (id, mut members) = (old.holder.id(), file.members.iter());
             if members.any(|new| new.holder.id() == id && new.secret != old.secret) {

@@ -7,7 +7,7 @@ use keyhost_secrets::secret::Secret;
 
 use super::error::refused;
 use super::keys::Key;
-use super::metadata::Stamp;
+use super::metadata::GenerationRef;
 use crate::error::Result;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::readers::Readers;
@@ -31,7 +31,7 @@ pub(crate) struct Contents {
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Generation {
-    pub(crate) stamp: Stamp,
+    pub(crate) reference: GenerationRef,
     pub(crate) is_retired: bool,
     /// The removals that started this generation.
     pub(crate) removed: Vec<Removal>,
@@ -76,15 +76,15 @@ impl Contents {
         &self.generations[self.generations.len() - 1]
     }
 
-    pub(crate) fn position(&self, stamp: &Stamp) -> Option<usize> {
-        self.generations.iter().position(|it| it.stamp == *stamp)
+    pub(crate) fn position(&self, reference: &GenerationRef) -> Option<usize> {
+        self.generations.iter().position(|it| it.reference == *reference)
     }
 
     /// The word for a generation's status in the file.
     pub(crate) fn status(&self, generation: &Generation) -> &'static str {
         match generation.is_retired {
             true => "retired",
-            false if generation.stamp == self.current().stamp => "current",
+            false if generation.reference == self.current().reference => "current",
             false => "accepted",
         }
     }
@@ -127,7 +127,7 @@ impl Contents {
         Readers {
             recipients: self.member_keys().map(describe).collect(),
             recovery: self.recovery.iter().map(describe).collect(),
-            generation: Some(self.current().stamp),
+            generation: Some(self.current().reference),
         }
     }
 

@@ -50,7 +50,7 @@ impl KeyFile {
         // An attacker who lacks an earlier secret cannot create a file that lists its generation.
         let ids = all.iter().map(secrets::id).collect::<Result<Vec<_>>>()?;
         let generations = self.contents.generations.iter();
-        match generations.map(|it| it.stamp.id).eq(ids) {
+        match generations.map(|it| it.reference.id).eq(ids) {
             true => Ok(all),
             false => Err(modified().into()),
         }
@@ -74,7 +74,7 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
     let (current, earlier) = secrets.split_last().ok_or_else(|| failure("no secret"))?;
     let mut text = format!("{HEADER}\n{COMMENT}\n\n");
     for generation in &contents.generations {
-        let (number, id) = (generation.stamp.number, hex::encode(generation.stamp.id));
+        let (number, id) = (generation.reference.number, hex::encode(generation.reference.id));
         text += &format!("generation {number} {id} {}\n", contents.status(generation));
         for removal in &generation.removed {
             text += &format!("  removed {} {}\n", removal.id, removal.name);

@@ -19,17 +19,17 @@ pub(crate) type Id = [u8; 16];
 
 /// Identifies a generation. Two branches can have the same number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stamp {
+pub(crate) struct GenerationRef {
     pub(crate) number: u32,
     pub(crate) id: Id,
 }
 
-impl Stamp {
+impl GenerationRef {
     /// The generation that unauthenticated metadata names, if it has a team key entry. An injected
     /// entry must not make data look newer than it is, so the lowest number wins.
     pub(crate) fn of(metadata: &StoredMetadata) -> Option<Self> {
         let entries = metadata.values().filter_map(|text| Entry::parse(text).ok());
-        entries.map(|it| it.stamp).min_by_key(|stamp| stamp.number)
+        entries.map(|it| it.reference).min_by_key(|reference| reference.number)
     }
 }
 
@@ -44,15 +44,15 @@ struct Fields {
 
 /// The provider's metadata entry.
 pub(super) struct Entry {
-    pub(super) stamp: Stamp,
+    pub(super) reference: GenerationRef,
     salt: Vec<u8>,
     mac: Vec<u8>,
 }
 
 impl Entry {
-    pub(super) fn generate(stamp: Stamp) -> Result<Self> {
+    pub(super) fn generate(reference: GenerationRef) -> Result<Self> {
         Ok(Self {
-            stamp,
+            reference,
             salt: secrets::generate()?.expose().to_vec(),
             mac: Vec::new(),
         })
@@ -63,7 +63,7 @@ impl Entry {
             let text = (text.len() <= MAXIMUM_SIZE).then_some(text)?;
             let fields: Fields = serde_json::from_str(text).ok()?;
             Some(Self {
-                stamp: Stamp {
+                reference: GenerationRef {
                     number: fields.generation,
                     id: hex::decode(fields.generation_id).ok()?.try_into().ok()?,
                 },
@@ -77,8 +77,8 @@ impl Entry {
     /// The entry to store, which also authenticates the recovery entry.
     pub(super) fn serialize(&self, secret: &Secret, recovery: Option<&str>) -> Result<String> {
         let fields = Fields {
-            generation: self.stamp.number,
-            generation_id: hex::encode(self.stamp.id),
+            generation: self.reference.number,
+            generation_id: hex::encode(self.reference.id),
             salt: STANDARD.encode(&self.salt),
             mac: STANDARD.encode(Label::Metadata.mac(secret, &self.message(recovery))?),
         };
@@ -98,8 +98,8 @@ impl Entry {
     }
 
     fn message(&self, recovery: Option<&str>) -> String {
-        let (id, salt) = (hex::encode(self.stamp.id), STANDARD.encode(&self.salt));
+        let (id, salt) = (hex::encode(self.reference.id), STANDARD.encode(&self.salt));
         let recovery = recovery.unwrap_or_default();
-        format!("{}\n{id}\n{salt}\n{recovery}", self.stamp.number)
+        format!("{}\n{id}\n{salt}\n{recovery}", self.reference.number)
     }
 }

@@ -15,7 +15,7 @@ use super::contents::{
 use super::error::TeamError;
 use super::file::{HEADER, KeyFile, MAXIMUM_SIZE, authenticated, lines, trim};
 use super::keys::Key;
-use super::metadata::Stamp;
+use super::metadata::GenerationRef;
 
 /// The maximum number of blocks in the chain of a provider member.
 const MAXIMUM_SERVICES: usize = 64;
@@ -117,19 +117,19 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
     /// Returns whether another generation must follow.
     fn generation(&mut self, all: &mut Vec<Generation>) -> Parsed<bool> {
         let fields: Vec<_> = self.require("generation")?.splitn(3, ' ').collect();
-        let stamp = || {
-            Some(Stamp {
+        let reference = || {
+            Some(GenerationRef {
                 number: fields.first().filter(|it| is_number(it))?.parse().ok()?,
                 id: hex::decode(fields.get(1)?).ok()?.try_into().ok()?,
             })
         };
-        let (Some(stamp), Some(&status @ ("current" | "accepted" | "retired"))) =
-            (stamp(), fields.get(2))
+        let (Some(reference), Some(&status @ ("current" | "accepted" | "retired"))) =
+            (reference(), fields.get(2))
         else {
             return Err(self.invalid("expected a number, an ID and a status"));
         };
-        let (previous, is_current) = (all.last().map(|it| it.stamp.number), status == "current");
-        if previous > Some(stamp.number) || is_current && previous == Some(stamp.number) {
+        let (previous, is_current) = (all.last().map(|it| it.reference.number), status == "current");
+        if previous > Some(reference.number) || is_current && previous == Some(reference.number) {
             return Err(self.invalid("the generations are out of order"));
         }
         let mut removed = Vec::new();
@@ -144,7 +144,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             removed.push(Removal { id, name });
         }
         all.push(Generation {
-            stamp,
+            reference,
             is_retired: status == "retired",
             removed,
         });
@@ -235,7 +235,7 @@ fn is_number(text: &str) -> bool {
 
 fn check_unique(contents: &Contents) -> Parsed<()> {
     let (mut generations, mut keys) = (BTreeSet::new(), BTreeSet::new());
-    if !(contents.generations.iter()).all(|it| generations.insert(it.stamp.id)) {
+    if !(contents.generations.iter()).all(|it| generations.insert(it.reference.id)) {
         return Err("it lists a generation twice".to_owned());
     }
     match contents.ids().all(|id| keys.insert(id)) {

@@ -12,7 +12,7 @@ use super::metadata::Entry;
 use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::key_provider::chain::Chain;
-use crate::key_provider::keyring::{Input, Keyring};
+use crate::key_provider::graph::{Input, DerivationGraph};
 use crate::key_provider::metadata::{self, StoredMetadata};
 use crate::key_provider::output::Output;
 use crate::key_provider::provider::{ProvidedKey, Provider, Request, Response, Trust};
@@ -42,9 +42,9 @@ impl<'a> TeamProvider<'a> {
             Error::Metadata { address, cause }
         })?;
         let (entry, contents) = (Entry::parse(text)?, &self.team.file.contents);
-        let (number, current) = (entry.stamp.number, contents.current().stamp.number);
+        let (number, current) = (entry.reference.number, contents.current().reference.number);
         let file = self.team.block.name();
-        let error = match contents.position(&entry.stamp) {
+        let error = match contents.position(&entry.reference) {
             Some(it) if !contents.generations[it].is_retired || self.providers.allows_retired => {
                 return Ok((entry, it));
             }
@@ -77,12 +77,12 @@ impl<'a> TeamProvider<'a> {
 }
 
 impl Provider for TeamProvider<'_> {
-    fn provide(&self, request: Request<'_>, _: &[Input], _: &Keyring) -> Result<Response> {
+    fn provide(&self, request: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
         let Request::Stored(stored) = request else {
             self.providers.check_recovery_block(&self.team)?;
             let contents = &self.team.file.contents;
             let secret = self.secret(contents.generations.len() - 1)?;
-            let entry = Entry::generate(contents.current().stamp)?;
+            let entry = Entry::generate(contents.current().reference)?;
             let metadata = entry.serialize(&secret, None)?;
             return Ok(self.response(entry.data_key(&secret)?, Some(metadata)));
         };
@@ -94,7 +94,7 @@ impl Provider for TeamProvider<'_> {
     }
 
     /// Uses a placeholder key, so that nothing is unlocked.
-    fn explain(&self, _: Request<'_>, _: &[Input], _: &Keyring) -> Result<Response> {
+    fn explain(&self, _: Request<'_>, _: &[Input], _: &DerivationGraph) -> Result<Response> {
         Ok(self.response(Secret::new(vec![0; 32]), None))
     }
 
@@ -124,10 +124,10 @@ impl KeyProviders<'_> {
             return Ok(());
         };
         let provider = TeamProvider::new(self, &team)?;
-        let stamp = provider.entry(stored)?.0.stamp;
-        match stamp == provider.team.file.contents.current().stamp {
+        let reference = provider.entry(stored)?.0.reference;
+        match reference == provider.team.file.contents.current().reference {
             true => Ok(()),
-            false => Err(TeamError::OldPlan(stamp.number).into()),
+            false => Err(TeamError::OldPlan(reference.number).into()),
         }
     }
 

@@ -54,7 +54,7 @@ impl KeyProviders<'_> {
         file: &KeyFile,
         max_effort: Effort,
     ) -> Result<Secrets> {
-        let id = file.contents.current().stamp.id;
+        let id = file.contents.current().reference.id;
         let mut attempts = lock(&self.unlocked.0);
         if let Some(secret) = attempts.secrets.get(&id) {
             return file.open(secret);

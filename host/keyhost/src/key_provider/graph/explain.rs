@@ -4,14 +4,14 @@ use keyhost_policy::limits::with_commas;
 use keyhost_secrets::crypto::kdf::Algorithm;
 use keyhost_secrets::shown_text;
 
-use super::{Keyring, Origin, RingKey};
+use super::{DerivationGraph, Origin, KeyHandle};
 
 /// The maximum number of entries in a description, since a component can nest operations deeply.
 const MAXIMUM_ENTRIES: u32 = 200;
 
-impl Keyring {
+impl DerivationGraph {
     /// Describes a key's derivation for the user.
-    pub(crate) fn explain(&self, key: RingKey) -> String {
+    pub(crate) fn explain(&self, key: KeyHandle) -> String {
         self.explain_entry(key.0, &mut { MAXIMUM_ENTRIES })
     }
 

@@ -13,16 +13,16 @@ use keyhost_secrets::secret::Secret;
 use super::sources::Sources;
 use super::weakness::{MINIMUM_LENGTH, Weakness, stretches};
 
-/// A handle to a key: the index of its entry in a [`Keyring`].
+/// A handle to a key: the index of its entry in a [`DerivationGraph`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RingKey(pub(super) usize);
+pub(crate) struct KeyHandle(pub(super) usize);
 
 /// A key that a component receives, and the name of its attribute.
-pub(crate) type Input = (String, RingKey);
+pub(crate) type Input = (String, KeyHandle);
 
 /// A chain's secrets and the keys derived from them. Entries refer only to earlier entries.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Keyring {
+pub(crate) struct DerivationGraph {
     pub(super) entries: Vec<Entry>,
     /// Whether the salts come from stored metadata.
     is_stored: bool,
@@ -48,8 +48,8 @@ pub(super) enum Origin {
     Xor(usize, usize),
 }
 
-impl Keyring {
-    /// A keyring for the keys of stored data, whose salts need not be freshly generated.
+impl DerivationGraph {
+    /// A derivation graph for the keys of stored data, whose salts need not be freshly generated.
     pub(crate) fn for_stored_data() -> Self {
         Self {
             is_stored: true,
@@ -58,14 +58,14 @@ impl Keyring {
     }
 
     /// Adds a key from the configuration or a native provider.
-    pub(crate) fn add_key(&mut self, key: Secret, name: String) -> RingKey {
+    pub(crate) fn add_key(&mut self, key: Secret, name: String) -> KeyHandle {
         let weakness = (key.len() < MINIMUM_LENGTH).then(|| Weakness::Length(key.len()));
         let sources = self.source(&key);
         self.add(Origin::Given(key, name), weakness, sources)
     }
 
     /// Adds a passphrase from the configuration.
-    pub(crate) fn add_passphrase(&mut self, text: Secret, name: String) -> RingKey {
+    pub(crate) fn add_passphrase(&mut self, text: Secret, name: String) -> KeyHandle {
         let sources = self.source(&text);
         let weakness = Some(Weakness::Passphrase);
         self.add(Origin::Passphrase(text, name), weakness, sources)
@@ -88,18 +88,18 @@ impl Keyring {
         Sources::one(same.unwrap_or(self.entries.len()))
     }
 
-    fn add(&mut self, origin: Origin, weakness: Option<Weakness>, sources: Sources) -> RingKey {
+    fn add(&mut self, origin: Origin, weakness: Option<Weakness>, sources: Sources) -> KeyHandle {
         self.entries.push(Entry {
             origin,
             weakness,
             sources,
         });
-        RingKey(self.entries.len() - 1)
+        KeyHandle(self.entries.len() - 1)
     }
 
     /// Adds a component's operations on its inputs, and returns the key of each.
-    pub(crate) fn add_recipe(&mut self, recipe: &Recipe, input_keys: &[RingKey]) -> Vec<RingKey> {
-        let mut keys: Vec<RingKey> = Vec::with_capacity(recipe.operations.len());
+    pub(crate) fn add_recipe(&mut self, recipe: &Recipe, input_keys: &[KeyHandle]) -> Vec<KeyHandle> {
+        let mut keys: Vec<KeyHandle> = Vec::with_capacity(recipe.operations.len());
         for operation in &recipe.operations {
             let entry_of = |key: &Key| keys[key.index()].0;
             let key = match operation {
@@ -128,7 +128,7 @@ impl Keyring {
         key: Key,
         inputs: &[Input],
         chooses_keys: bool,
-    ) -> RingKey {
+    ) -> KeyHandle {
         let input_keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
         let key = self.add_recipe(recipe, &input_keys)[key.index()];
         let mut entry = self.entries[key.0].clone();
@@ -145,7 +145,7 @@ impl Keyring {
         }
     }
 
-    fn add_xor(&mut self, a: usize, b: usize) -> RingKey {
+    fn add_xor(&mut self, a: usize, b: usize) -> KeyHandle {
         let (one, other) = (&self.entries[a], &self.entries[b]);
         let overlaps = one.sources.overlaps(&other.sources);
         let weakness = one.weakness.clone().or_else(|| other.weakness.clone());
@@ -154,7 +154,7 @@ impl Keyring {
         self.add(Origin::Xor(a, b), weakness, sources)
     }
 
-    fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> RingKey {
+    fn add_derived(&mut self, input: usize, kdf: &Kdf, salt_is_random: bool) -> KeyHandle {
         let entry = &self.entries[input];
         let inherited = match (&entry.origin, &entry.weakness) {
             (Origin::Passphrase(..), Some(Weakness::Passphrase)) if stretches(kdf) => None,
@@ -168,21 +168,21 @@ impl Keyring {
     }
 
     /// Why a key may not encrypt new data, if it may not.
-    pub(crate) fn weakness(&self, key: RingKey) -> Option<Weakness> {
+    pub(crate) fn weakness(&self, key: KeyHandle) -> Option<Weakness> {
         self.entries[key.0].weakness.clone()
     }
 
     /// Returns a copy of a key that may encrypt new data, regardless of its weakness.
-    pub(crate) fn allow(&mut self, key: RingKey) -> RingKey {
+    pub(crate) fn allow(&mut self, key: KeyHandle) -> KeyHandle {
         self.with_weakness(key, None)
     }
 
     /// Returns the key, marked as weak unless it depends on every secret of `inputs`.
     pub(crate) fn require_all_inputs(
         &mut self,
-        key: RingKey,
-        inputs: &[(String, RingKey)],
-    ) -> RingKey {
+        key: KeyHandle,
+        inputs: &[(String, KeyHandle)],
+    ) -> KeyHandle {
         match (self.missing_input_weakness(key, inputs), self.weakness(key)) {
             // A KDF clears `Weakness::Passphrase`, so replace it with this weakness, which stays.
             (Some(weakness), None | Some(Weakness::Passphrase)) => {
@@ -195,7 +195,7 @@ impl Keyring {
     /// The weakness of a key that does not depend on every input.
     pub(crate) fn missing_input_weakness(
         &self,
-        key: RingKey,
+        key: KeyHandle,
         inputs: &[Input],
     ) -> Option<Weakness> {
         let name = self.unused_input(key, inputs)?;
@@ -203,8 +203,8 @@ impl Keyring {
     }
 
     /// The name of an input that `key` omits or may cancel.
-    pub(super) fn unused_input<'a>(&self, key: RingKey, inputs: &'a [Input]) -> Option<&'a str> {
-        let sources = |key: RingKey| &self.entries[key.0].sources;
+    pub(super) fn unused_input<'a>(&self, key: KeyHandle, inputs: &'a [Input]) -> Option<&'a str> {
+        let sources = |key: KeyHandle| &self.entries[key.0].sources;
         let unused = inputs
             .iter()
             .find(|(_, input)| !sources(key).covers(sources(*input)));
@@ -212,7 +212,7 @@ impl Keyring {
     }
 
     /// Every derivation that a key depends on.
-    pub(super) fn derivations(&self, key: RingKey) -> Vec<&Kdf> {
+    pub(super) fn derivations(&self, key: KeyHandle) -> Vec<&Kdf> {
         let (mut seen, mut pending) = (BTreeSet::new(), vec![key.0]);
         let mut derivations = Vec::new();
         while let Some(entry) = pending.pop() {
@@ -229,7 +229,7 @@ impl Keyring {
         derivations
     }
 
-    fn with_weakness(&mut self, key: RingKey, weakness: Option<Weakness>) -> RingKey {
+    fn with_weakness(&mut self, key: KeyHandle, weakness: Option<Weakness>) -> KeyHandle {
         let Entry {
             origin, sources, ..
         } = self.entries[key.0].clone();

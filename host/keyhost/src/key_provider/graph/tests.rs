@@ -3,19 +3,19 @@ use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 use keyhost_secrets::secret::Secret;
 
-use super::{Keyring, RingKey, Weakness};
+use super::{DerivationGraph, KeyHandle, Weakness};
 use crate::key_provider::derived::DerivedKeys;
 use crate::key_provider::disclosure::check_cost;
 use crate::key_provider::metadata::MetadataError;
 use crate::key_provider::weakness::KeyError;
 
-impl Keyring {
+impl DerivationGraph {
     fn add_steps(
         &mut self,
         steps: &[Step],
-        given: &[RingKey],
+        given: &[KeyHandle],
         concealed: &[Secret],
-    ) -> Vec<RingKey> {
+    ) -> Vec<KeyHandle> {
         let made = Made {
             steps: steps.to_vec(),
             texts: Vec::new(),
@@ -26,21 +26,21 @@ impl Keyring {
 }
 
 /// Runs `steps` on one input and one concealed secret, and returns the key of the last step.
-fn run_steps(given: impl FnOnce(&mut Keyring) -> RingKey, steps: Vec<Step>) -> (Keyring, RingKey) {
-    let mut keyring = Keyring::default();
-    let given = [given(&mut keyring)];
+fn run_steps(given: impl FnOnce(&mut DerivationGraph) -> KeyHandle, steps: Vec<Step>) -> (DerivationGraph, KeyHandle) {
+    let mut graph = DerivationGraph::default();
+    let given = [given(&mut graph)];
     let concealed = [Secret::new(vec![7; 32])];
-    let keys = keyring.add_steps(&steps, &given, &concealed);
+    let keys = graph.add_steps(&steps, &given, &concealed);
     let last = *keys.last().expect("a step");
-    (keyring, last)
+    (graph, last)
 }
 
-fn key(length: usize) -> impl FnOnce(&mut Keyring) -> RingKey {
-    move |keyring| keyring.add_key(Secret::new(vec![1; length]), "`key`".to_owned())
+fn key(length: usize) -> impl FnOnce(&mut DerivationGraph) -> KeyHandle {
+    move |graph| graph.add_key(Secret::new(vec![1; length]), "`key`".to_owned())
 }
 
-fn passphrase(keyring: &mut Keyring) -> RingKey {
-    keyring.add_passphrase(Secret::new(vec![b'p'; 16]), "`passphrase`".to_owned())
+fn passphrase(graph: &mut DerivationGraph) -> KeyHandle {
+    graph.add_passphrase(Secret::new(vec![b'p'; 16]), "`passphrase`".to_owned())
 }
 
 /// Steps that derive a strong key from the input, with `change` applied to the parameters.
@@ -77,7 +77,7 @@ fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
 #[test]
 fn only_strong_keys_may_encrypt() {
     let given = || vec![Step::Given(0)];
-    type Given = Box<dyn FnOnce(&mut Keyring) -> RingKey>;
+    type Given = Box<dyn FnOnce(&mut DerivationGraph) -> KeyHandle>;
     let cases: Vec<(&str, Given, Vec<Step>, Option<Weakness>)> = vec![
         ("a key of 16 bytes", Box::new(key(16)), given(), None),
         (
@@ -156,34 +156,34 @@ fn only_strong_keys_may_encrypt() {
         ),
     ];
     for (name, given, steps, expected) in cases {
-        let (mut keyring, key) = run_steps(given, steps);
-        assert_eq!(keyring.weakness(key), expected, "{name}");
+        let (mut graph, key) = run_steps(given, steps);
+        assert_eq!(graph.weakness(key), expected, "{name}");
         // A weakness propagates along a chain, and the `choose_keys` grant clears it.
-        let mut next = keyring.clone();
+        let mut next = graph.clone();
         let further = next.add_steps(&derivation(|_| {}), &[key], &[]);
         let inherited = expected.filter(|weakness| *weakness != Weakness::Passphrase);
         assert_eq!(next.weakness(further[1]), inherited, "{name}, in a chain");
-        let allowed = keyring.allow(key);
-        assert_eq!(keyring.weakness(allowed), None, "{name}, allowed");
+        let allowed = graph.allow(key);
+        assert_eq!(graph.weakness(allowed), None, "{name}, allowed");
     }
 }
 
 /// A component that cancels or omits a secret could encrypt with a public value.
 #[test]
 fn a_key_that_encrypts_depends_on_every_secret() {
-    let mut keyring = Keyring::default();
+    let mut graph = DerivationGraph::default();
     let key = |byte, length| Secret::new([vec![byte; 16], vec![0; length]].concat());
-    let one = keyring.add_key(key(1, 0), "`one`".to_owned());
-    let other = keyring.add_key(key(2, 0), "`other`".to_owned());
+    let one = graph.add_key(key(1, 0), "`one`".to_owned());
+    let other = graph.add_key(key(2, 0), "`other`".to_owned());
     // HMAC pads keys with zeros, so this key is equivalent to the first.
-    let padded = keyring.add_key(key(1, 8), "`padded`".to_owned());
+    let padded = graph.add_key(key(1, 8), "`padded`".to_owned());
     let given = [one, other, padded];
     let mut steps = Made::default();
     let [a, b, c] = [0, 1, 2].map(|number| steps.add(Step::Given(number)));
     let both = steps.add(Step::Xor(a, b));
     let twice = steps.add(Step::Xor(both, a));
     let padded = steps.add(Step::Xor(both, c));
-    let keys = keyring.add_steps(&steps.steps, &given, &[]);
+    let keys = graph.add_steps(&steps.steps, &given, &[]);
     let given = [("one".to_owned(), one), ("other".to_owned(), other)];
     for (key, expected) in [
         (both, None),
@@ -191,22 +191,22 @@ fn a_key_that_encrypts_depends_on_every_secret() {
         (twice, Some(Weakness::Twice)),
         (padded, Some(Weakness::Twice)),
     ] {
-        let key = keyring.require_all_inputs(keys[key.index()], &given);
-        assert_eq!(keyring.weakness(key), expected);
+        let key = graph.require_all_inputs(keys[key.index()], &given);
+        assert_eq!(graph.weakness(key), expected);
     }
 }
 
 /// A derivation clears only `Weakness::Passphrase`.
 #[test]
 fn a_missing_input_stays_a_weakness_after_a_passphrase_is_stretched() {
-    let mut keyring = Keyring::default();
-    let public = keyring.add_passphrase(Secret::new(vec![b'p'; 16]), "`public`".to_owned());
-    let secret = keyring.add_key(Secret::new(vec![1; 32]), "`secret`".to_owned());
+    let mut graph = DerivationGraph::default();
+    let public = graph.add_passphrase(Secret::new(vec![b'p'; 16]), "`public`".to_owned());
+    let secret = graph.add_key(Secret::new(vec![1; 32]), "`secret`".to_owned());
     let given = [("public".to_owned(), public), ("secret".to_owned(), secret)];
-    let returned = keyring.require_all_inputs(public, &given);
-    let next = keyring.add_steps(&derivation(|_| {}), &[returned], &[]);
+    let returned = graph.require_all_inputs(public, &given);
+    let next = graph.add_steps(&derivation(|_| {}), &[returned], &[]);
     let missing = Weakness::Without("secret".to_owned());
-    assert_eq!(keyring.weakness(next[1]), Some(missing));
+    assert_eq!(graph.weakness(next[1]), Some(missing));
 }
 
 /// The low cost is reported even if the key has other weaknesses.
@@ -216,19 +216,19 @@ fn a_low_iteration_count_is_found_in_a_nested_derivation() {
         derivation.iterations = 1;
         derivation.salt = vec![2];
     });
-    let (keyring, last) = run_steps(passphrase, xored(cheap, Step::Concealed(0)));
+    let (graph, last) = run_steps(passphrase, xored(cheap, Step::Concealed(0)));
     assert_eq!(
-        check_cost(&keyring.derivations(last)),
+        check_cost(&graph.derivations(last)),
         Err(MetadataError::Cheap(1))
     );
-    let (keyring, last) = run_steps(key(16), vec![Step::Given(0)]);
-    assert_eq!(check_cost(&keyring.derivations(last)), Ok(()));
+    let (graph, last) = run_steps(key(16), vec![Step::Given(0)]);
+    assert_eq!(check_cost(&graph.derivations(last)), Ok(()));
 }
 
 #[test]
 fn a_key_that_cannot_be_computed_reports_the_cause() {
     let derived = DerivedKeys::default();
-    for (name, keyring, expected) in [
+    for (name, graph, expected) in [
         (
             "equal keys",
             run_steps(key(16), xored(vec![Step::Given(0)], Step::Given(0))),
@@ -250,8 +250,8 @@ fn a_key_that_cannot_be_computed_reports_the_cause() {
             KeyError::Password(15),
         ),
     ] {
-        let (keyring, key) = keyring;
-        let computed = keyring.compute_key(key, &derived);
+        let (graph, key) = graph;
+        let computed = graph.compute_key(key, &derived);
         assert_eq!(computed, Err(expected), "{name}");
     }
 }
@@ -263,15 +263,15 @@ fn a_recipe_yields_the_expected_key_and_description() {
         derivation(|derivation| derivation.iterations = 1000),
         Step::Given(0),
     );
-    let (keyring, last) = run_steps(key(16), steps);
-    let key = keyring.compute_key(last, &DerivedKeys::default());
+    let (graph, last) = run_steps(key(16), steps);
+    let key = graph.compute_key(last, &DerivedKeys::default());
     let key = key.expect("a key");
     assert_eq!(
         hex::encode(key.expose()),
         "b8a25aa4541ce7942b25e63869002da9"
     );
     assert_eq!(
-        keyring.explain(last),
+        graph.explain(last),
         "the XOR of PBKDF2-SHA256, 1,000 iterations, of `key` and `key`"
     );
 }
@@ -284,25 +284,25 @@ fn many_steps_are_bounded() {
     for _ in 0..30_000 {
         last = steps.add(Step::Xor(last, last));
     }
-    let (keyring, key) = run_steps(key(16), steps.steps);
-    assert!(keyring.explain(key).len() < 10_000);
-    let computed = keyring.compute_key(key, &DerivedKeys::default());
+    let (graph, key) = run_steps(key(16), steps.steps);
+    assert!(graph.explain(key).len() < 10_000);
+    let computed = graph.compute_key(key, &DerivedKeys::default());
     assert_eq!(computed, Err(KeyError::Zeros));
 }
 
 fn derived(
-    input: impl FnOnce(&mut Keyring) -> RingKey,
+    input: impl FnOnce(&mut DerivationGraph) -> KeyHandle,
     algorithm: Algorithm,
     salt_is_random: bool,
-) -> (Keyring, RingKey) {
-    let mut keyring = Keyring::default();
-    let input = input(&mut keyring);
-    let key = keyring.add_derived(
+) -> (DerivationGraph, KeyHandle) {
+    let mut graph = DerivationGraph::default();
+    let input = input(&mut graph);
+    let key = graph.add_derived(
         input.0,
         &Kdf::new(algorithm, vec![2; 16], 16),
         salt_is_random,
     );
-    (keyring, key)
+    (graph, key)
 }
 
 #[test]
@@ -319,10 +319,10 @@ fn argon2id_needs_the_owasp_minimum_and_a_random_salt() {
                 iterations,
                 parallelism: 1,
             };
-            let (keyring, key) = derived(passphrase, algorithm, salt_is_random);
-            assert_eq!(keyring.weakness(key), expected);
+            let (graph, key) = derived(passphrase, algorithm, salt_is_random);
+            assert_eq!(graph.weakness(key), expected);
             assert_eq!(
-                check_cost(&keyring.derivations(key)).is_ok(),
+                check_cost(&graph.derivations(key)).is_ok(),
                 memory_kib == needed
             );
         }
@@ -335,7 +335,7 @@ fn hkdf_needs_a_strong_key_and_a_random_salt() {
         info: Vec::new(),
         hash: HashFunction::Sha256,
     };
-    for ((keyring, key), weakness, error) in [
+    for ((graph, key), weakness, error) in [
         (derived(key(16), hkdf(), true), None, None),
         (derived(key(16), hkdf(), false), Some(Weakness::Salt), None),
         (
@@ -349,9 +349,9 @@ fn hkdf_needs_a_strong_key_and_a_random_salt() {
             Some(KeyError::Passphrase),
         ),
     ] {
-        assert_eq!(keyring.weakness(key), weakness);
+        assert_eq!(graph.weakness(key), weakness);
         assert_eq!(
-            keyring.compute_key(key, &DerivedKeys::default()).err(),
+            graph.compute_key(key, &DerivedKeys::default()).err(),
             error
         );
     }

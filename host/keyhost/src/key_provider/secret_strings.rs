@@ -1,4 +1,4 @@
-//! Computes a component's secret output strings from the keys in its keyring.
+//! Computes a component's secret output strings from the keys in its derivation graph.
 
 use keyhost_sandbox::derivation::{Key, Made, Text, TextStep};
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
@@ -6,16 +6,16 @@ use keyhost_secrets::crypto::{mac, random};
 use keyhost_secrets::secret::Secret;
 
 use super::derived::DerivedKeys;
-use super::keyring::{Keyring, RingKey};
+use super::graph::{DerivationGraph, KeyHandle};
 use super::weakness::KeyError;
 
 /// The secret strings of one call. Each is computed on demand.
-pub(crate) struct Texts {
-    keyring: Keyring,
+pub(crate) struct SecretStrings {
+    graph: DerivationGraph,
     /// The secrets of the block, by attribute.
-    inputs: Vec<(String, RingKey)>,
+    inputs: Vec<(String, KeyHandle)>,
     /// The key of each step.
-    keys: Vec<RingKey>,
+    keys: Vec<KeyHandle>,
     made: Made,
     /// The type of the block, which separates subkeys.
     kind: String,
@@ -23,19 +23,19 @@ pub(crate) struct Texts {
     chooses_keys: bool,
 }
 
-impl Texts {
-    /// Adds the steps that a component recorded in `made` to the keyring that holds its `inputs`.
+impl SecretStrings {
+    /// Adds the steps that a component recorded in `made` to the graph that holds its `inputs`.
     pub(crate) fn new(
-        mut keyring: Keyring,
-        inputs: Vec<(String, RingKey)>,
+        mut graph: DerivationGraph,
+        inputs: Vec<(String, KeyHandle)>,
         made: Made,
         kind: &str,
         chooses_keys: bool,
     ) -> Self {
         let keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
         Self {
-            keys: keyring.add_recipe(&(&made).into(), &keys),
-            keyring,
+            keys: graph.add_recipe(&(&made).into(), &keys),
+            graph,
             inputs,
             made,
             kind: kind.to_owned(),
@@ -83,10 +83,10 @@ impl Texts {
     /// Computes a key. Without `choose_keys`, it must be strong and depend on every input.
     fn key(&self, key: Key) -> Result<Secret, KeyError> {
         let key = self.keys[key.index()];
-        let weakness = self.keyring.weakness(key);
-        match weakness.or_else(|| self.keyring.missing_input_weakness(key, &self.inputs)) {
+        let weakness = self.graph.weakness(key);
+        match weakness.or_else(|| self.graph.missing_input_weakness(key, &self.inputs)) {
             Some(weakness) if !self.chooses_keys => Err(KeyError::Weak(weakness)),
-            _ => self.keyring.compute_key(key, &DerivedKeys::default()),
+            _ => self.graph.compute_key(key, &DerivedKeys::default()),
         }
     }
 }
@@ -96,30 +96,30 @@ mod tests {
     use keyhost_sandbox::derivation::{Made, Step};
     use keyhost_secrets::secret::Secret;
 
-    use super::{KeyError, Keyring, Texts};
+    use super::{KeyError, DerivationGraph, SecretStrings};
     use crate::key_provider::weakness::Weakness;
 
     /// Otherwise a component could use only an input whose value is public.
     #[test]
     fn a_secret_string_depends_on_every_secret_of_its_block() {
-        let mut keyring = Keyring::default();
+        let mut graph = DerivationGraph::default();
         let key = |byte| Secret::new(vec![byte; 32]);
         let inputs = [
             (
                 "one".to_owned(),
-                keyring.add_key(key(1), "`one`".to_owned()),
+                graph.add_key(key(1), "`one`".to_owned()),
             ),
             (
                 "other".to_owned(),
-                keyring.add_key(key(2), "`other`".to_owned()),
+                graph.add_key(key(2), "`other`".to_owned()),
             ),
         ];
         let mut made = Made::default();
         let [one, other] = [0, 1].map(|number| made.add(Step::Given(number)));
         let both = made.add(Step::Xor(one, other));
-        let texts = Texts::new(keyring, inputs.to_vec(), made, "session", false);
+        let strings = SecretStrings::new(graph, inputs.to_vec(), made, "session", false);
         let missing = KeyError::Weak(Weakness::Without("other".to_owned()));
-        assert_eq!(texts.key(one), Err(missing));
-        assert_eq!(texts.key(both).map(|key| key.len()), Ok(32));
+        assert_eq!(strings.key(one), Err(missing));
+        assert_eq!(strings.key(both).map(|key| key.len()), Ok(32));
     }
 }
