@@ -104,7 +104,7 @@ impl<'a> EphemeralResources<'a> {
     }
 
     fn component(&self, configured: &ComponentConfig) -> Result<Arc<Loaded>> {
-        let components = &self.services.providers.components;
+        let components = &self.services.providers.blocks.components;
         components.load(configured, PluginKind::EphemeralResource)
     }
 

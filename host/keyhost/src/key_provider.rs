@@ -9,30 +9,32 @@ pub mod output;
 
 pub(crate) mod block;
 pub(crate) mod cache;
+pub(crate) mod confirm;
 pub(crate) mod derived;
 pub(crate) mod external;
 pub(crate) mod graph;
+pub(crate) mod prefetch;
 pub(crate) mod provider;
 pub(crate) mod registry;
 pub(crate) mod remote;
 pub(crate) mod resolve;
 pub(crate) mod round_trip;
 pub(crate) mod secret_attribute;
-pub(crate) mod team;
 pub(crate) mod secret_strings;
+pub(crate) mod team;
 pub(crate) mod weakness;
 
 mod chain;
 mod component;
 mod compute;
-mod confirm;
 mod disclosure;
+mod key_cache;
 mod native;
 mod new_key;
-mod prefetch;
 mod providers;
 mod sources;
 mod stored_key;
+mod user;
 
 #[doc(hidden)]
 pub use external::response::is_external_response;

@@ -16,6 +16,7 @@ use keyhost_secrets::crypto::random;
 use crate::agent::checks::check_own_block;
 use crate::error::{Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::team::Team;
 use crate::readers::Readers;
 use crate::state::fallbacks;
 use crate::tofu::messages::NO_MATCH;
@@ -163,8 +164,10 @@ impl Module<'_> {
         };
         let session = self.runner.agent().session(&self.unit(workspace)?.loaded);
         let providers = session.providers();
-        let team = (providers.team_of(&TargetName::State)).filter(|_| migrated_to.is_none());
-        let team = team.map(|address| providers.team(&address)).transpose()?;
+        let team = (providers.blocks.team_of(&TargetName::State)).filter(|_| migrated_to.is_none());
+        let team = team
+            .map(|address| Team::load(providers, &address))
+            .transpose()?;
         Ok(Rekeyed {
             has_forgeable_fallback: team.is_some()
                 && fallbacks::forgeable(providers).is_ok_and(|found| !found.is_empty()),

@@ -44,8 +44,8 @@ impl<'a> Services<'a> {
 
     /// Returns a key provider's stable key, which is the same on every call.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
-        self.providers.refuse_team(address)?;
-        if self.providers.registered(address).is_none() {
+        self.providers.blocks.refuse_team(address)?;
+        if self.providers.blocks.registered(address).is_none() {
             self.config().component(address)?;
         }
         stable_key::get(
@@ -57,7 +57,7 @@ impl<'a> Services<'a> {
 
     /// Loads a block's component and decodes the block.
     pub(crate) fn load(&self, address: &Address) -> Result<Configured> {
-        let loaded = self.providers.load(address)?;
+        let loaded = self.providers.blocks.load(address)?;
         let decoded = self.config().decode(address, &loaded.descriptor)?;
         self.configure(address, &loaded, decoded)
     }

@@ -160,7 +160,10 @@ impl<'a> StateEncryption<'a> {
         };
         let mut data = std::mem::take(&mut envelope.encrypted_data);
         let (mut metadata, wrapping) = unwrap(std::mem::take(&mut envelope.metadata));
-        wrapping.restore(&mut metadata, &self.providers.external_metadata_keys());
+        wrapping.restore(
+            &mut metadata,
+            &self.providers.blocks.external_metadata_keys(),
+        );
         let find = |address: &Address| match self.target.name {
             // A store's key also protects new data.
             TargetName::Storage => self.providers.lasting_key(address, &metadata),
@@ -213,7 +216,9 @@ impl<'a> StateEncryption<'a> {
     /// A store may use the same method as states. Its key must not be revealed as a state, and a
     /// state must not become its key, which the state's author would then know.
     fn refuse_storage_key(&self, plaintext: &Secret, kind: Kind) -> Result<()> {
-        let is_storage_key = plaintext.expose().starts_with(STORAGE_KEY_PREFIX.as_bytes());
+        let is_storage_key = plaintext
+            .expose()
+            .starts_with(STORAGE_KEY_PREFIX.as_bytes());
         match is_storage_key && self.target.name != TargetName::Storage {
             true => Err(EnvelopeError::Content(kind).into()),
             false => Ok(()),
@@ -276,7 +281,7 @@ impl<'a> StateEncryption<'a> {
             && method.key_provider().is_some()
             && self.target.name != TargetName::Storage;
         let agent_key = is_for_agent.then(|| names::metadata_key(address));
-        let mut external = self.providers.external_metadata_keys();
+        let mut external = self.providers.blocks.external_metadata_keys();
         external.retain(|key| new_key.metadata.contains_key(key));
         Ok(Sealed::Envelope(Envelope {
             identity,

@@ -128,12 +128,10 @@ impl Module<'_> {
             status.problems.extend(skipped.map(|reason| {
                 format!("a configured key cannot read it; replace or remove that key\n  {reason}")
             }));
-            if let Some(team) = providers.team_behind(address) {
-                let team = providers.team(&team)?;
+            if let Some(team) = providers.blocks.team_behind(address) {
+                let team = Team::load(providers, &team)?;
                 status.add_team(&team);
-                status
-                    .problems
-                    .extend(providers.changed_age_members(&team)?);
+                status.problems.extend(team.changed_age_members(providers)?);
             }
         }
         Ok(status)
@@ -178,7 +176,8 @@ impl Status {
     fn add_team(&mut self, team: &Team) {
         let contents = &team.file.contents;
         let reference = self.readers.generation;
-        let Some(reference) = reference.filter(|reference| contents.position(reference).is_some()) else {
+        let Some(reference) = reference.filter(|reference| contents.position(reference).is_some())
+        else {
             return;
         };
         // Members who joined after the last write decrypt the state through the key file.

@@ -57,7 +57,9 @@ impl<'a> TeamKey<'a> {
     /// [`Error::Config`](crate::Error::Config) if there is no such block.
     pub fn find(providers: &'a KeyProviders<'a>, named: Option<&Address>) -> Result<Self> {
         let all = blocks(providers);
-        let chosen = named.cloned().or(providers.team_of(&TargetName::State));
+        let chosen = named
+            .cloned()
+            .or(providers.blocks.team_of(&TargetName::State));
         let message = match (chosen, &all[..]) {
             (Some(address), _) if all.contains(&address) => return Self::new(providers, &address),
             (Some(address), _) => format!("the configuration has no team key {address}"),
@@ -81,7 +83,7 @@ impl<'a> TeamKey<'a> {
     }
 
     fn new(providers: &'a KeyProviders<'a>, address: &Address) -> Result<Self> {
-        let block = providers.team_block(address)?;
+        let block = TeamBlock::evaluate(&providers.blocks, address)?;
         Ok(Self { providers, block })
     }
 
@@ -104,7 +106,9 @@ impl<'a> TeamKey<'a> {
 
 fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
     let all = providers.config.addresses(PluginKind::KeyProvider);
-    all.filter(|it| providers.is_team(it)).cloned().collect()
+    all.filter(|it| providers.blocks.is_team(it))
+        .cloned()
+        .collect()
 }
 
 /// Runs the parsers of the key file and the metadata, and returns the text that a user would see.

@@ -13,6 +13,7 @@ use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
 use crate::key_provider::cache::lock;
+use crate::key_provider::confirm::given_secrets;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::readers::Readers;
 use crate::unit::UnitError;
@@ -112,7 +113,7 @@ impl Agent {
     /// different sources for the variable, it is right for at most one of them.
     pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
         let mut results = lock(&session.given_secrets);
-        for secret in session.providers().given_secrets(address)? {
+        for secret in given_secrets(session.providers(), address)? {
             let check = || {
                 let source = |loaded: &Loaded| loaded.config.variable_source(&secret.variable);
                 let (own, all) = (source(session.loaded()), self.resolver.all());

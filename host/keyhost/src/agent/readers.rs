@@ -57,7 +57,9 @@ impl Agent {
         match call.is_rekey {
             true if session.has_team() => check_rekey(stored, &new()?),
             true => Ok(()),
-            false => (session.providers()).check_readers(&address, resolved.caller, stored, new),
+            false => {
+                refuse_reader_changes(session.providers(), &address, resolved.caller, stored, new)
+            }
         }
     }
 }
@@ -75,11 +77,6 @@ fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
 }
 
 impl KeyProviders<'_> {
-    /// Whether a block in the provider's chain has the setting, with any value.
-    pub(crate) fn may_refuse_reader_changes(&self, address: &Address) -> bool {
-        !self.blocks_with_setting(address).is_empty()
-    }
-
     /// Applies `refuse_reader_changes` for the `tofu` that started this process.
     ///
     /// # Errors
@@ -92,37 +89,42 @@ impl KeyProviders<'_> {
         new: &StoredMetadata,
     ) -> Result<()> {
         let caller = Caller::started_by_tofu(&Environment::current());
-        self.check_readers(address, &caller, stored, || Ok(new.clone()))
+        refuse_reader_changes(self, address, &caller, stored, || Ok(new.clone()))
     }
+}
 
-    fn check_readers(
-        &self,
-        address: &Address,
-        caller: &Caller,
-        stored: &StoredMetadata,
-        new: impl FnOnce() -> Result<StoredMetadata>,
-    ) -> Result<()> {
-        if stored.is_empty() || caller.command.only_reads_state() {
-            return Ok(());
-        }
-        let mut is_on = false;
-        for block in self.blocks_with_setting(address) {
-            is_on |= self.plain_attributes(&block)?.get(SETTING) == Some(&true.into());
-        }
-        if !is_on {
-            return Ok(());
-        }
-        match Readers::of(stored).changes(&Readers::of(&new()?)) {
-            changes if changes.is_empty() => Ok(()),
-            changes => Err(UnitError::ReaderChange(changes).into()),
-        }
-    }
+/// Whether a block in the provider's chain has the setting, with any value.
+pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    !blocks_with_setting(providers, address).is_empty()
+}
 
-    fn blocks_with_setting(&self, address: &Address) -> Vec<Address> {
-        let chain = self.config.providers_behind(address).into_iter();
-        let blocks = chain.filter(|it| self.is_age(it));
-        blocks
-            .filter(|it| self.config.has_attribute(it, SETTING))
-            .collect()
+fn refuse_reader_changes(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    caller: &Caller,
+    stored: &StoredMetadata,
+    new: impl FnOnce() -> Result<StoredMetadata>,
+) -> Result<()> {
+    if stored.is_empty() || caller.command.only_reads_state() {
+        return Ok(());
     }
+    let mut is_on = false;
+    for block in blocks_with_setting(providers, address) {
+        is_on |= providers.blocks.plain_attributes(&block)?.get(SETTING) == Some(&true.into());
+    }
+    if !is_on {
+        return Ok(());
+    }
+    match Readers::of(stored).changes(&Readers::of(&new()?)) {
+        changes if changes.is_empty() => Ok(()),
+        changes => Err(UnitError::ReaderChange(changes).into()),
+    }
+}
+
+fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<Address> {
+    let chain = providers.config.providers_behind(address).into_iter();
+    let blocks = chain.filter(|it| providers.blocks.is_age(it));
+    blocks
+        .filter(|it| providers.config.has_attribute(it, SETTING))
+        .collect()
 }

@@ -74,7 +74,10 @@ impl Session {
 
     /// Whether a team key encrypts its states.
     pub(crate) fn has_team(&self) -> bool {
-        self.providers().team_of(&TargetName::State).is_some()
+        self.providers()
+            .blocks
+            .team_of(&TargetName::State)
+            .is_some()
     }
 
     /// The target to use when `tofu` asks for `name`. A missing one defaults to `state`.

@@ -67,11 +67,9 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
         .filter_map(|name| config.target(&name).ok())
         .flat_map(|target| target.methods)
     {
-        if let Some(address) = named
-            .method
-            .key_provider()
-            .filter(|address| address.kind() == "age" || session.providers().is_team(address))
-        {
+        if let Some(address) = named.method.key_provider().filter(|address| {
+            address.kind() == "age" || session.providers().blocks.is_team(address)
+        }) {
             // The method may never be needed. If it is, `tofu` reports the error.
             let _ = session.providers().session_key(address);
         }

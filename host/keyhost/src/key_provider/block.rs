@@ -14,7 +14,7 @@ use keyhost_sandbox::recipe::RevealKey;
 use serde_json::{Map, Value};
 
 use super::derived::DerivedKeys;
-use super::graph::{Input, DerivationGraph, KeyHandle};
+use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::provider::Request;
 use super::secret_attribute;
 use super::weakness::KeyError;
@@ -88,8 +88,7 @@ impl InputReader<'_> {
             true => format!("`{name}` of {}", self.address),
             false => format!("`{name}`"),
         };
-        let inputs =
-            secret_attribute::read_all(graph, self.descriptor, &decoded.secrets, describe);
+        let inputs = secret_attribute::read_all(graph, self.descriptor, &decoded.secrets, describe);
         let mut inputs = inputs.map_err(|(name, problem)| {
             let message = format!("the attribute \"{name}\" {problem}");
             self.config.attribute_error(self.address, &name, message)

@@ -16,7 +16,7 @@ use serde_json::json;
 
 use super::block::InputReader;
 use super::derived::DerivedKeys;
-use super::graph::{Input, DerivationGraph, KeyHandle};
+use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::metadata::StoredMetadata;
 use super::provider::{Provider, Request, Response, Trust};
 use super::weakness::{KeyError, Weakness};

@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use super::block::Block;
 use super::cache::Cache;
-use super::graph::{Input, DerivationGraph};
+use super::graph::{DerivationGraph, Input};
 use super::metadata::{self, MetadataError};
 use super::provider::{ProvidedKey, Provider, Request, Response, Trust};
 use crate::error::{Error, Result};

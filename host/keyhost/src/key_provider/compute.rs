@@ -5,7 +5,7 @@ use keyhost_secrets::crypto::kdf::Kdf;
 use keyhost_secrets::secret::Secret;
 
 use super::derived::{DerivedKeys, Job};
-use super::graph::{DerivationGraph, Origin, KeyHandle};
+use super::graph::{DerivationGraph, KeyHandle, Origin};
 use super::weakness::{KeyError, MINIMUM_LENGTH, stretches};
 
 /// The keys computed so far, indexed by graph entry.

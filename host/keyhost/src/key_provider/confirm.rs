@@ -4,7 +4,7 @@
 //! A command may prompt, so it is not run again if the secret is the one confirmed last time, or if
 //! the secret came from the environment and prompting is impossible.
 
-mod passphrase;
+pub(super) mod passphrase;
 mod verifier;
 
 use std::collections::BTreeSet;
@@ -14,11 +14,10 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::threads::side_by_side;
 
-use super::cache::lock;
 use super::chain::Chain;
 use super::providers::KeyProviders;
-use super::resolve::Implementation;
 use crate::error::Result;
+use verifier::Verifier;
 
 impl KeyProviders<'_> {
     /// Runs `generate`, and returns its key only if the key's secrets may encrypt new data.
@@ -35,9 +34,11 @@ impl KeyProviders<'_> {
             return generate(address);
         }
         let chain = self.chain(address)?;
-        self.refuse_references(&chain)?;
-        let (key, confirmed) =
-            side_by_side(|| generate(address), || self.confirm_chain(address, &chain));
+        passphrase::refuse_references(self.config, &chain)?;
+        let (key, confirmed) = side_by_side(
+            || generate(address),
+            || confirm_chain(self, address, &chain),
+        );
         key.and_then(|key| confirmed.map(|()| key))
     }
 
@@ -64,91 +65,85 @@ impl KeyProviders<'_> {
                 if position > 0 || matches!(target.name, TargetName::Remote(_)) {
                     decrypt_only.insert(address.clone());
                 } else if let Ok(chain) = self.chain(address) {
-                    self.confirm_chain(address, &chain)?;
+                    confirm_chain(self, address, &chain)?;
                 }
             }
         }
         let others = self.config.key_secrets_of(|address| {
-            !decrypt_only.contains(address) && self.derives_keys(address)
+            !decrypt_only.contains(address) && self.blocks.derives_keys(address)
         })?;
-        self.confirm_secrets(&others, None)
+        confirm_secrets(self, &others, None)
     }
+}
 
-    /// The secrets of a provider's chain whose value came from the environment or the command line
-    /// instead of their `command` or `file`.
-    pub(crate) fn given_secrets(&self, address: &Address) -> Result<Vec<KeySecret>> {
-        // Such a secret is known without reading its source, so this shortcut misses none.
-        if !self
-            .config
-            .key_secrets()?
-            .iter()
-            .any(|secret| secret.is_given)
-        {
-            return Ok(Vec::new());
+/// The secrets of a provider's chain whose value came from the environment or the command line
+/// instead of their `command` or `file`.
+pub(crate) fn given_secrets(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+) -> Result<Vec<KeySecret>> {
+    // Such a secret is known without reading its source, so this shortcut misses none.
+    if !providers
+        .config
+        .key_secrets()?
+        .iter()
+        .any(|secret| secret.is_given)
+    {
+        return Ok(Vec::new());
+    }
+    let mut secrets = secrets_of(providers, &providers.chain(address)?)?;
+    secrets.retain(|secret| secret.is_given);
+    Ok(secrets)
+}
+
+fn secrets_of(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Vec<KeySecret>> {
+    Ok(providers.config.key_secrets_of(|address| {
+        chain.nodes().any(|node| node.address == *address) && providers.blocks.derives_keys(address)
+    })?)
+}
+
+fn confirm_chain(providers: &KeyProviders<'_>, address: &Address, chain: &Chain<'_>) -> Result<()> {
+    let secrets = secrets_of(providers, chain)?;
+    // Checking a verifier must not cost a request to a service.
+    let verifier = chain
+        .nodes()
+        .all(|node| providers.blocks.is_offline(&node.address))
+        .then_some(address);
+    confirm_secrets(providers, &secrets, verifier)
+}
+
+fn confirm_secrets(
+    providers: &KeyProviders<'_>,
+    secrets: &[KeySecret],
+    provider: Option<&Address>,
+) -> Result<()> {
+    secrets
+        .iter()
+        .try_for_each(|secret| confirm_secret(providers, secret, provider))?;
+    // A method's own secrets, such as its `aad`, are not inputs of the provider's key.
+    providers
+        .config
+        .method_secrets()?
+        .iter()
+        .try_for_each(|secret| confirm_secret(providers, secret, None))
+}
+
+/// `provider` derives the key for the secret's verifier.
+fn confirm_secret(
+    providers: &KeyProviders<'_>,
+    secret: &KeySecret,
+    provider: Option<&Address>,
+) -> Result<()> {
+    Ok(providers.user.confirm_once(secret, || {
+        if !secret.is_asked {
+            return providers.config.confirm(secret);
         }
-        let mut secrets = self.secrets_of(&self.chain(address)?)?;
-        secrets.retain(|secret| secret.is_given);
-        Ok(secrets)
-    }
-
-    fn secrets_of(&self, chain: &Chain<'_>) -> Result<Vec<KeySecret>> {
-        Ok(self.config.key_secrets_of(|address| {
-            chain.nodes().any(|node| node.address == *address) && self.derives_keys(address)
-        })?)
-    }
-
-    fn confirm_chain(&self, address: &Address, chain: &Chain<'_>) -> Result<()> {
-        let secrets = self.secrets_of(chain)?;
-        // Checking a verifier must not cost a request to a service.
-        let verifier = chain
-            .nodes()
-            .all(|node| self.is_offline(&node.address))
-            .then_some(address);
-        self.confirm_secrets(&secrets, verifier)
-    }
-
-    fn confirm_secrets(&self, secrets: &[KeySecret], provider: Option<&Address>) -> Result<()> {
-        secrets
-            .iter()
-            .try_for_each(|secret| self.confirm_secret(secret, provider))?;
-        // A method's own secrets, such as its `aad`, are not inputs of the provider's key.
-        self.config
-            .method_secrets()?
-            .iter()
-            .try_for_each(|secret| self.confirm_secret(secret, None))
-    }
-
-    /// `provider` derives the key for the secret's verifier.
-    fn confirm_secret(&self, secret: &KeySecret, provider: Option<&Address>) -> Result<()> {
-        // The lock is held during a prompt, and a mismatch stays an error.
-        let mut results = lock(&self.confirmations);
-        let result = results.entry(secret.variable.clone()).or_insert_with(|| {
-            if !secret.is_asked {
-                return self.config.confirm(secret);
-            }
-            let verifier = self.read_verifier(secret, provider);
-            let is_unattended = secret.is_given && !self.callbacks.can_prompt();
-            if !(is_unattended || verifier.is_some_and(|verifier| self.matches(&verifier))) {
-                self.config.confirm(secret)?;
-                provider.and_then(|provider| self.write_verifier(secret, provider));
-            }
-            Ok(())
-        });
-        Ok(result.clone()?)
-    }
-
-    /// Whether a block derives its key locally, without any request.
-    pub(super) fn is_offline(&self, address: &Address) -> bool {
-        let component = || self.config.component(address);
-        self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
-    }
-
-    /// Whether a block is a derivation component. The secrets of other providers are credentials,
-    /// which may differ each time they are read.
-    fn derives_keys(&self, address: &Address) -> bool {
-        matches!(
-            self.provider_type(address),
-            Ok(Implementation::Component(_))
-        )
-    }
+        let verifier = Verifier::read(providers, secret, provider);
+        let is_unattended = secret.is_given && !providers.user.callbacks.can_prompt();
+        if !(is_unattended || verifier.is_some_and(|verifier| verifier.matches(providers))) {
+            providers.config.confirm(secret)?;
+            provider.and_then(|provider| Verifier::write(providers, secret, provider));
+        }
+        Ok(())
+    })?)
 }

@@ -98,7 +98,11 @@ impl DerivationGraph {
     }
 
     /// Adds a component's operations on its inputs, and returns the key of each.
-    pub(crate) fn add_recipe(&mut self, recipe: &Recipe, input_keys: &[KeyHandle]) -> Vec<KeyHandle> {
+    pub(crate) fn add_recipe(
+        &mut self,
+        recipe: &Recipe,
+        input_keys: &[KeyHandle],
+    ) -> Vec<KeyHandle> {
         let mut keys: Vec<KeyHandle> = Vec::with_capacity(recipe.operations.len());
         for operation in &recipe.operations {
             let entry_of = |key: &Key| keys[key.index()].0;

@@ -4,7 +4,7 @@ use keyhost_config::reference::Address;
 use keyhost_native::KeyProvider;
 use keyhost_secrets::secret::Secret;
 
-use super::graph::{Input, DerivationGraph};
+use super::graph::{DerivationGraph, Input};
 use super::metadata::{self, MetadataError};
 use super::provider::{ProvidedKey, Provider, Request, Response, Trust};
 use crate::error::{Error, Result};

@@ -6,13 +6,14 @@ use keyhost_config::reference::Address;
 use keyhost_secrets::secret::KeyPair;
 use keyhost_secrets::threads::side_by_side;
 
-use super::cache::lock;
 use super::chain::Strength;
+use super::confirm::passphrase;
 use super::metadata::Purpose;
 use super::output::Output;
 use super::provider::Request;
 use super::providers::KeyProviders;
-use super::round_trip::Recovery;
+use super::round_trip::{self, Recovery};
+use super::team;
 use crate::error::{Error, Result};
 
 impl KeyProviders<'_> {
@@ -35,8 +36,7 @@ impl KeyProviders<'_> {
     /// # Errors
     /// As for [`KeyProviders::new_key`].
     pub fn session_key(&self, address: &Address) -> Result<Output> {
-        self.session_keys
-            .get_or_try_insert(address, || self.new_key(address))
+        self.keys.session_key(address, || self.new_key(address))
     }
 
     /// A new key as from [`KeyProviders::new_key`], and the key of existing data if `purpose`
@@ -59,7 +59,7 @@ impl KeyProviders<'_> {
 
     /// Why this user cannot recover a key that was generated for `address`, if that is the case.
     pub fn encrypt_only(&self, address: &Address) -> Option<String> {
-        lock(&self.encrypt_only).get(address).cloned()
+        self.keys.encrypt_only(address)
     }
 
     /// Why some configured recipients of a chain get no copy of new keys.
@@ -88,9 +88,7 @@ impl KeyProviders<'_> {
         let chain = self.chain(address)?;
         let explain = |request| {
             let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
-                node.provider
-                    .explain(request, inputs, graph)
-                    .map(Arc::new)
+                node.provider.explain(request, inputs, graph).map(Arc::new)
             })?;
             Ok::<_, Error>(evaluation.graph.explain(evaluation.key()))
         };
@@ -106,19 +104,22 @@ impl KeyProviders<'_> {
             return Ok((output, Recovery::Verified));
         }
         let chain = self.chain(address)?;
-        self.warn_about_passphrases(&chain);
+        passphrase::warn_about_stray_bytes(self, &chain);
         let new = chain.evaluate(Request::New, Strength::Required, |node, inputs, graph| {
             node.provider
                 .provide(Request::New, inputs, graph)
                 .map(Arc::new)
         })?;
-        let key = new.compute(&self.derived)?;
-        let recovery = self.round_trip(address, &new, &key)?;
+        let key = new.compute(&self.keys.derived)?;
+        let recovery = round_trip::check(self, address, &new, &key)?;
         if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
-            lock(&self.encrypt_only).insert(address.clone(), cause.to_string());
+            self.keys.mark_encrypt_only(address, cause);
         }
         // A conflict is ignored here, because no caller chooses the parameters of a new key.
-        let _ = self.disclosed.record(&new.graph.derivations(new.key()));
+        let _ = self
+            .keys
+            .disclosed
+            .record(&new.graph.derivations(new.key()));
         let mut output = Output {
             keys: KeyPair {
                 encryption_key: key,
@@ -126,7 +127,7 @@ impl KeyProviders<'_> {
             },
             metadata: new.metadata,
         };
-        self.add_recovery_entry(&chain, &mut output)?;
+        team::recovery::add_entry(self, &chain, &mut output)?;
         Ok((output, recovery))
     }
 

@@ -11,52 +11,50 @@ use super::provider::Request;
 use super::providers::KeyProviders;
 use super::resolve::Implementation;
 
-impl KeyProviders<'_> {
-    /// Puts the derivations for `guess` into the cache, if they are pure computation.
-    ///
-    /// No key is returned, so a later request still passes every check.
-    pub(crate) fn prefetch(&self, address: &Address, guess: &StoredMetadata) -> Option<()> {
-        let (chain, request) = (self.pure_chain(address)?, Request::Stored(guess));
-        let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
-            node.provider
-                .provide(request, inputs, graph)
-                .map(Arc::new)
-        });
-        evaluation.ok()?.compute(&self.derived).ok().map(drop)
-    }
+/// Puts the derivations for `guess` into the cache, if they are pure computation.
+///
+/// No key is returned, so a later request still passes every check.
+pub(crate) fn prefetch(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    guess: &StoredMetadata,
+) -> Option<()> {
+    let (chain, request) = (pure_chain(providers, address)?, Request::Stored(guess));
+    let evaluation = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
+        node.provider.provide(request, inputs, graph).map(Arc::new)
+    });
+    evaluation
+        .ok()?
+        .compute(&providers.keys.derived)
+        .ok()
+        .map(drop)
+}
 
-    /// The part of `stored` that [`KeyProviders::prefetch`] would use, if any.
-    pub(crate) fn prefetchable(
-        &self,
-        address: &Address,
-        mut stored: StoredMetadata,
-    ) -> Option<StoredMetadata> {
-        let chain = self.pure_chain(address)?;
-        stored.retain(|key, _| chain.nodes().any(|node| node.metadata_key == *key));
-        (!stored.is_empty()).then_some(stored)
-    }
+/// The part of `stored` that [`prefetch`] would use, if any.
+pub(crate) fn prefetchable(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    mut stored: StoredMetadata,
+) -> Option<StoredMetadata> {
+    let chain = pure_chain(providers, address)?;
+    stored.retain(|key, _| chain.nodes().any(|node| node.metadata_key == *key));
+    (!stored.is_empty()).then_some(stored)
+}
 
-    /// The metadata of [`KeyProviders::session_key`], if that key was generated.
-    pub(crate) fn session_metadata(&self, address: &Address) -> Option<StoredMetadata> {
-        let cached = self.session_keys.get_or_try_insert(address, || Err(()));
-        Some(cached.ok()?.metadata)
-    }
-
-    /// A chain of bundled derivations. Any other provider may prompt or send a request, and a
-    /// native one may do so as soon as it is configured.
-    fn pure_chain(&self, address: &Address) -> Option<Chain<'_>> {
-        let chain = Chain::new(self.config, address, |address| {
-            match self.provider_type(address)? {
-                Implementation::Component(_)
-                    if self.config.component(address)?.official.is_some() =>
-                {
-                    self.node(address)
-                }
-                _ => Err(ConfigError::new(format!("{address} may have side effects")).into()),
+/// A chain of bundled derivations. Any other provider may prompt or send a request, and a
+/// native one may do so as soon as it is configured.
+fn pure_chain<'a>(providers: &'a KeyProviders<'_>, address: &Address) -> Option<Chain<'a>> {
+    let chain = Chain::new(providers.config, address, |address| {
+        match providers.blocks.provider_type(address)? {
+            Implementation::Component(_)
+                if providers.config.component(address)?.official.is_some() =>
+            {
+                providers.node(address)
             }
-        });
-        chain.ok()
-    }
+            _ => Err(ConfigError::new(format!("{address} may have side effects")).into()),
+        }
+    });
+    chain.ok()
 }
 
 #[cfg(test)]
@@ -68,7 +66,7 @@ mod tests {
     use keyhost_secrets::crypto::HashFunction;
     use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
 
-    use super::{Arc, KeyProviders, StoredMetadata};
+    use super::{Arc, KeyProviders, StoredMetadata, prefetch, prefetchable};
     use crate::key_provider::registry::Registry;
     use crate::{Cache, Config, Inputs, NoLog};
 
@@ -93,8 +91,8 @@ mod tests {
         let names = ["key_provider.pbkdf2.pure", "key_provider.pbkdf2.chained"];
         let stored = StoredMetadata::from(names.map(|name| (name.to_owned(), METADATA.to_owned())));
         let [pure, chained] = names.map(|name| name.parse().expect("address"));
-        assert_eq!(providers.prefetch(&chained, &stored), None);
-        assert_eq!(providers.prefetchable(&chained, stored.clone()), None);
+        assert_eq!(prefetch(&providers, &chained, &stored), None);
+        assert_eq!(prefetchable(&providers, &chained, stored.clone()), None);
 
         let algorithm = Algorithm::Pbkdf2 {
             iterations: 9,
@@ -104,9 +102,9 @@ mod tests {
             Kdf::new(algorithm, b"salt".to_vec(), 32),
             "correct horse battery".to_owned().into(),
         );
-        assert!(!providers.derived.contains(&job));
-        providers.prefetch(&pure, &stored);
-        assert!(providers.derived.contains(&job));
+        assert!(!providers.keys.derived.contains(&job));
+        prefetch(&providers, &pure, &stored);
+        assert!(providers.keys.derived.contains(&job));
         // Nine iterations are too few for a key that another program receives.
         assert!(providers.shared_decryption_key(&pure, &stored).is_err());
     }

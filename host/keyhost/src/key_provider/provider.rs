@@ -4,7 +4,7 @@ use keyhost_sandbox::derivation::Key;
 use keyhost_sandbox::recipe::Recipe;
 use keyhost_secrets::secret::Secret;
 
-use super::graph::{Input, DerivationGraph, KeyHandle};
+use super::graph::{DerivationGraph, Input, KeyHandle};
 use super::metadata::StoredMetadata;
 use crate::error::Result;
 
@@ -84,7 +84,12 @@ pub(super) enum ProvidedKey {
 }
 
 impl ProvidedKey {
-    pub(super) fn add_to(&self, graph: &mut DerivationGraph, inputs: &[Input], trust: Trust) -> KeyHandle {
+    pub(super) fn add_to(
+        &self,
+        graph: &mut DerivationGraph,
+        inputs: &[Input],
+        trust: Trust,
+    ) -> KeyHandle {
         match self {
             Self::Bytes { key, description } => graph.add_key(key.clone(), description.clone()),
             Self::Recipe { recipe, key } => {

@@ -1,25 +1,27 @@
-//! Resolves the blocks of a configuration into a chain of providers.
+//! Resolves the blocks of a configuration into providers.
 
 use std::sync::Arc;
 
+use keyhost_config::Config;
 use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
+use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_native::{KeyProvider, Settings};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
 use serde_json::{Map, Value};
 
-use super::chain::{Chain, Node};
-use super::component::ComponentProvider;
+use super::cache::Cache;
+use super::chain::Node;
+use super::component::{CheckedBlocks, ComponentProvider};
 use super::kms::grants::BlockGrants;
 use super::kms::{self, KmsComponent};
 use super::native::NativeProvider;
 use super::provider::Provider;
-use super::providers::KeyProviders;
-use super::registry::ProviderType;
-use super::team::TeamProvider;
+use super::registry::{ProviderType, Registry};
+use super::team::error::TeamError;
 use crate::error::{Error, Result};
-use crate::loaded::Loaded;
+use crate::loaded::{Components, Loaded};
 
 /// The implementation of a block's type.
 pub(crate) enum Implementation {
@@ -27,7 +29,32 @@ pub(crate) enum Implementation {
     Component(Arc<Loaded>),
 }
 
-impl KeyProviders<'_> {
+/// The blocks of one configuration: the type of each, and the providers that are loaded so far.
+pub(crate) struct ProviderBlocks<'a> {
+    pub(super) config: &'a Config,
+    pub(crate) components: Components<'a>,
+    pub(super) registry: Registry,
+    natives: Cache<Address, Arc<NativeProvider>>,
+    checked: Arc<CheckedBlocks>,
+}
+
+impl<'a> ProviderBlocks<'a> {
+    pub(super) fn new(config: &'a Config, components: Components<'a>) -> Self {
+        Self {
+            config,
+            components,
+            registry: Registry::default(),
+            natives: Cache::default(),
+            checked: Arc::default(),
+        }
+    }
+
+    /// Loads the component of a block.
+    pub(crate) fn load(&self, address: &Address) -> Result<Arc<Loaded>> {
+        let configured = self.config.component(address)?;
+        self.components.load(configured, address.plugin())
+    }
+
     /// Finds and loads the implementation of a block.
     pub(crate) fn provider_type(&self, address: &Address) -> Result<Implementation> {
         if let Some(registered) = self.registered(address) {
@@ -61,6 +88,50 @@ impl KeyProviders<'_> {
         address.kind() == "age" && self.registered(address).is_some()
     }
 
+    /// Whether a block derives its key locally, without any request.
+    pub(super) fn is_offline(&self, address: &Address) -> bool {
+        let component = || self.config.component(address);
+        self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
+    }
+
+    /// Whether a block is a derivation component. The secrets of other providers are credentials,
+    /// which may differ each time they are read.
+    pub(super) fn derives_keys(&self, address: &Address) -> bool {
+        matches!(
+            self.provider_type(address),
+            Ok(Implementation::Component(_))
+        )
+    }
+
+    /// Whether a block is a team key, rather than a component or registered type of that name.
+    pub(crate) fn is_team(&self, address: &Address) -> bool {
+        self.registered(address).is_some_and(ProviderType::is_team)
+    }
+
+    /// The team key in a provider's chain. Nothing is evaluated.
+    pub(crate) fn team_behind(&self, address: &Address) -> Option<Address> {
+        let mut chain = self.config.providers_behind(address).into_iter();
+        chain.find(|address| self.is_team(address))
+    }
+
+    /// The team key from which a method's keys come.
+    pub(crate) fn team_of_method(&self, named: &NamedMethod) -> Option<Address> {
+        self.team_behind(named.method.key_provider()?)
+    }
+
+    /// The team key that encrypts a target.
+    pub(crate) fn team_of(&self, target: &TargetName) -> Option<Address> {
+        self.team_of_method(self.config.target(target).ok()?.methods.first()?)
+    }
+
+    /// Refuses a team key for data that `rekey` does not reach.
+    pub(crate) fn refuse_team(&self, address: &Address) -> Result<()> {
+        match self.team_behind(address) {
+            Some(team) => Err(TeamError::NotRekeyed(team).into()),
+            None => Ok(()),
+        }
+    }
+
     /// The metadata keys of the `key_provider "external"` blocks. OpenTofu stores their
     /// metadata inside an `external_data` field.
     pub(crate) fn external_metadata_keys(&self) -> Vec<String> {
@@ -71,17 +142,17 @@ impl KeyProviders<'_> {
             .collect()
     }
 
-    /// A provider and every provider that it refers to.
-    pub(super) fn chain(&self, address: &Address) -> Result<Chain<'_>> {
-        Chain::new(self.config, address, |address| self.node(address))
-    }
-
-    pub(super) fn node(&self, address: &Address) -> Result<Node<'_>> {
+    /// Configures a block's provider. `team` supplies that of a team key, which needs the others.
+    pub(super) fn node<'p>(
+        &self,
+        address: &Address,
+        team: impl FnOnce() -> Result<Arc<dyn Provider + 'p>>,
+    ) -> Result<Node<'p>> {
         let metadata_key = self.config.metadata_key(address)?.to_owned();
         let (provider, descriptor, decoded) = match self.provider_type(address)? {
             Implementation::Native(native) => {
                 let provider: Arc<dyn Provider> = match &native.configure {
-                    None => Arc::new(TeamProvider::new(self, address)?),
+                    None => team()?,
                     Some(configure) => self.natives.get_or_try_insert(address, || {
                         let inner = configure(self.settings(address, &native)?);
                         self.native(address, &metadata_key, inner)
@@ -99,7 +170,7 @@ impl KeyProviders<'_> {
                     loaded,
                     is_bundled: self.config.component(address)?.official.is_some(),
                     attributes: decoded.attributes.clone(),
-                    checked_blocks: Arc::clone(&self.checked_blocks),
+                    checked_blocks: Arc::clone(&self.checked),
                 });
                 (provider as Arc<dyn Provider>, descriptor, decoded)
             }

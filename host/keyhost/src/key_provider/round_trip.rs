@@ -24,68 +24,65 @@ pub(crate) enum Recovery {
     OneWay(Error),
 }
 
-impl KeyProviders<'_> {
-    /// Recovers `key` as a later process would. The caches hold only keys that were really
-    /// unwrapped or derived, so they cannot hide a failure.
-    pub(super) fn round_trip(
-        &self,
-        address: &Address,
-        new: &Evaluation,
-        key: &Secret,
-    ) -> Result<Recovery> {
-        let mut chain = self.chain(address)?;
-        let one_way = mirror_literal_keys(&mut chain);
-        let (request, fingerprints) = (
-            Request::Stored(&new.metadata),
-            chain.fingerprints(&new.metadata),
-        );
-        let denied = Mutex::new(None);
-        let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
-            let provide = || node.provider.provide(request, inputs, graph);
-            // After a denial or a mirrored literal key, inputs are assumed rather than recovered,
-            // so the response must not be cached.
-            let response =
-                match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
-                    true => provide().map(Arc::new),
-                    false => self.cached_response(node, &fingerprints, provide),
-                };
-            match (response, new.responses.get(&node.address)) {
-                // Continue with the new key, so that a denial hides no other provider's fault.
-                (
-                    Err(
-                        error @ Error::Native {
-                            cause: AccessDenied(_),
-                            ..
-                        },
-                    ),
-                    Some(original),
-                ) => {
-                    *lock(&denied) = Some(error);
-                    Ok(Arc::clone(original))
-                }
-                (Ok(response), Some(original)) if differ(&response.key, &original.key) => {
-                    Err(Error::Native {
-                        address: node.address.clone(),
-                        cause: Failed("the provider returned a different key".to_owned()),
-                    })
-                }
-                (response, _) => response,
-            }
-        });
-        let cause = match stored.and_then(|stored| stored.compute(&self.derived)) {
-            Ok(recovered) if recovered == *key => {
-                let denied = lock(&denied).take().map(Recovery::Denied);
-                return Ok(one_way.or(denied).unwrap_or(Recovery::Verified));
-            }
-            Err(cause @ Error::Native { .. }) => return Err(Error::Unrecoverable(Box::new(cause))),
-            Ok(_) => "the provider returned a different key".to_owned(),
-            Err(cause) => cause.to_string(),
+/// Recovers `key` as a later process would. The caches hold only keys that were really
+/// unwrapped or derived, so they cannot hide a failure.
+pub(super) fn check(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    new: &Evaluation,
+    key: &Secret,
+) -> Result<Recovery> {
+    let mut chain = providers.chain(address)?;
+    let one_way = mirror_literal_keys(&mut chain);
+    let (request, fingerprints) = (
+        Request::Stored(&new.metadata),
+        chain.fingerprints(&new.metadata),
+    );
+    let denied = Mutex::new(None);
+    let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
+        let provide = || node.provider.provide(request, inputs, graph);
+        // After a denial or a mirrored literal key, inputs are assumed rather than recovered,
+        // so the response must not be cached.
+        let response = match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
+            true => provide().map(Arc::new),
+            false => providers.keys.response(node, &fingerprints, provide),
         };
-        Err(Error::Contract {
-            address: address.clone(),
-            breach: format!("the new key cannot be re-derived from its metadata\n  {cause}"),
-        })
-    }
+        match (response, new.responses.get(&node.address)) {
+            // Continue with the new key, so that a denial hides no other provider's fault.
+            (
+                Err(
+                    error @ Error::Native {
+                        cause: AccessDenied(_),
+                        ..
+                    },
+                ),
+                Some(original),
+            ) => {
+                *lock(&denied) = Some(error);
+                Ok(Arc::clone(original))
+            }
+            (Ok(response), Some(original)) if differ(&response.key, &original.key) => {
+                Err(Error::Native {
+                    address: node.address.clone(),
+                    cause: Failed("the provider returned a different key".to_owned()),
+                })
+            }
+            (response, _) => response,
+        }
+    });
+    let cause = match stored.and_then(|stored| stored.compute(&providers.keys.derived)) {
+        Ok(recovered) if recovered == *key => {
+            let denied = lock(&denied).take().map(Recovery::Denied);
+            return Ok(one_way.or(denied).unwrap_or(Recovery::Verified));
+        }
+        Err(cause @ Error::Native { .. }) => return Err(Error::Unrecoverable(Box::new(cause))),
+        Ok(_) => "the provider returned a different key".to_owned(),
+        Err(cause) => cause.to_string(),
+    };
+    Err(Error::Contract {
+        address: address.clone(),
+        breach: format!("the new key cannot be re-derived from its metadata\n  {cause}"),
+    })
 }
 
 /// Sets the decryption key of every literal key pair to its encryption key. Returns

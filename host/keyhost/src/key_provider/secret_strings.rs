@@ -96,7 +96,7 @@ mod tests {
     use keyhost_sandbox::derivation::{Made, Step};
     use keyhost_secrets::secret::Secret;
 
-    use super::{KeyError, DerivationGraph, SecretStrings};
+    use super::{DerivationGraph, KeyError, SecretStrings};
     use crate::key_provider::weakness::Weakness;
 
     /// Otherwise a component could use only an input whose value is public.
@@ -105,10 +105,7 @@ mod tests {
         let mut graph = DerivationGraph::default();
         let key = |byte| Secret::new(vec![byte; 32]);
         let inputs = [
-            (
-                "one".to_owned(),
-                graph.add_key(key(1), "`one`".to_owned()),
-            ),
+            ("one".to_owned(), graph.add_key(key(1), "`one`".to_owned())),
             (
                 "other".to_owned(),
                 graph.add_key(key(2), "`other`".to_owned()),

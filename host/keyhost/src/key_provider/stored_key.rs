@@ -2,13 +2,14 @@
 
 use keyhost_config::reference::Address;
 
-use super::cache::lock;
 use super::chain::{Chain, Evaluation, Strength};
+use super::confirm::passphrase;
 use super::disclosure;
 use super::metadata::{MetadataError, StoredMetadata};
 use super::output::DecryptionKey;
 use super::provider::Request;
 use super::providers::KeyProviders;
+use super::team::TeamProvider;
 use crate::error::{Error, Result};
 
 impl KeyProviders<'_> {
@@ -47,7 +48,7 @@ impl KeyProviders<'_> {
     /// # Errors
     /// [`Error::Weak`] and [`Error::PublicKeys`] for such a key.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
-        self.refuse_team(address)?;
+        self.blocks.refuse_team(address)?;
         if let Some(remote) = &self.remote
             && let Some(key) = remote.lasting_key(address, stored)?
         {
@@ -80,14 +81,28 @@ impl KeyProviders<'_> {
         identity.unwrap_key(stored).or_else(|reason| {
             let key = self.shared_provider_key(address, stored);
             let key = key.map_err(|_| Error::Recovery(reason.clone()))?;
-            let is_own = self.session_metadata(address).as_ref() == Some(stored);
-            if !is_own && lock(&self.warned).insert(reason.clone()) {
-                self.callbacks.warn(&format!(
+            let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
+            if !is_own && self.user.is_new_warning(reason.clone()) {
+                self.user.callbacks.warn(&format!(
                     "the recovery identity does not decrypt the data, so keyhost used the configured key\n  {reason}\nhelp: test a recovery key with `keyhost status --recovery-identity FILE`"
                 ));
             }
             Ok(key)
         })
+    }
+
+    /// Refuses the metadata of a plan unless it has the current generation. A former member could
+    /// forge any other, and a plan is easy to create again.
+    ///
+    /// # Errors
+    /// [`TeamError`](crate::TeamError) for such metadata.
+    #[doc(hidden)]
+    pub fn check_plan(&self, address: &Address, stored: &StoredMetadata) -> Result<()> {
+        let is_explicit = self.teams.allows_retired || self.has_recovery_identity();
+        match self.blocks.team_behind(address).filter(|_| !is_explicit) {
+            Some(team) => TeamProvider::new(self, &team)?.check_plan(stored),
+            None => Ok(()),
+        }
     }
 
     /// Whether public data suffices to forge data for a provider.
@@ -118,16 +133,17 @@ impl KeyProviders<'_> {
         stored: &StoredMetadata,
         strength: Strength,
     ) -> Result<Evaluation> {
-        self.warn_about_passphrases(chain);
+        passphrase::warn_about_stray_bytes(self, chain);
         let (request, fingerprints) = (Request::Stored(stored), chain.fingerprints(stored));
         chain.evaluate(request, strength, |node, inputs, graph| {
             let provide = || node.provider.provide(request, inputs, graph);
-            self.cached_response(node, &fingerprints, provide)
+            self.keys.response(node, &fingerprints, provide)
         })
     }
 
     fn share(&self, address: &Address, evaluation: Evaluation) -> Result<DecryptionKey> {
         let recorded = self
+            .keys
             .disclosed
             .record(&evaluation.graph.derivations(evaluation.key()));
         recorded.map_err(|cause| refused(address, cause))?;
@@ -136,7 +152,7 @@ impl KeyProviders<'_> {
 
     fn finish(&self, evaluation: Evaluation) -> Result<DecryptionKey> {
         Ok(DecryptionKey {
-            key: evaluation.compute(&self.derived)?,
+            key: evaluation.compute(&self.keys.derived)?,
             metadata_keys: evaluation.metadata.into_keys().collect(),
         })
     }

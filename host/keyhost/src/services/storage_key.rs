@@ -47,7 +47,7 @@ pub(super) fn open(
 fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result<SealedStorage> {
     let target = providers.config.target(&TargetName::Storage)?;
     if let Some(address) = target.methods[0].method.key_provider() {
-        providers.refuse_team(address)?;
+        providers.blocks.refuse_team(address)?;
     }
     let has_fallback = target.methods.len() > 1;
     let encryption = StateEncryption::new(target, providers);

@@ -8,6 +8,7 @@ use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::key_provider::team::error::TeamError;
+use crate::key_provider::team::{self, Team};
 use crate::readers::Readers;
 use crate::recovery;
 
@@ -55,7 +56,7 @@ impl Drift {
         stored: Readers,
         old: &[(String, Value)],
     ) -> Result<Self> {
-        let team = providers.team_behind(address);
+        let team = providers.blocks.team_behind(address);
         // A KMS has nothing to compare, and this user may not be allowed to create keys with it.
         let new = match (stored.recipients.is_empty() || team.is_some()) && old.is_empty() {
             true => StoredMetadata::new(),
@@ -63,8 +64,8 @@ impl Drift {
         };
         let configured = match team {
             Some(team) => {
-                let team = providers.team(&team)?;
-                providers.check_recovery_block(&team)?;
+                let team = Team::load(providers, &team)?;
+                team::recovery::check_block(providers.config, &team)?;
                 team.file.contents.readers()
             }
             None => Readers {

@@ -15,14 +15,14 @@ use crate::key_provider::KeyProviders;
 pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName, String)>> {
     let mut found = Vec::new();
     for name in providers.config.targets() {
-        let Some(team) = providers.team_of(&name) else {
+        let Some(team) = providers.blocks.team_of(&name) else {
             continue;
         };
         for named in providers.config.target(&name)?.methods.into_iter().skip(1) {
             let is_foreign = match name {
                 // Other teams' states are what a remote state's fallbacks are for.
                 TargetName::Remote(_) => is_public(providers, &named)?,
-                _ => providers.team_of_method(&named).as_ref() != Some(&team),
+                _ => providers.blocks.team_of_method(&named).as_ref() != Some(&team),
             };
             if is_foreign {
                 found.push((name.clone(), named.address));
@@ -34,7 +34,7 @@ pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName,
 
 fn is_public(providers: &KeyProviders<'_>, named: &NamedMethod) -> Result<bool> {
     match named.method.key_provider() {
-        Some(address) if providers.team_behind(address).is_some() => Ok(false),
+        Some(address) if providers.blocks.team_behind(address).is_some() => Ok(false),
         Some(address) => providers.is_forgeable(address),
         None => Ok(matches!(named.method, Method::Unencrypted)),
     }
@@ -52,7 +52,7 @@ pub(crate) fn describe((target, method): &(TargetName, String)) -> String {
 
 /// Describes how a module's own `encryption` block undermines the team key of its state, if it does.
 pub(crate) fn of_module(providers: &KeyProviders<'_>, directory: &Path) -> Option<String> {
-    providers.team_of(&TargetName::State)?;
+    providers.blocks.team_of(&TargetName::State)?;
     let outline = Outline::read(directory, &Inputs::default());
     let state = providers.config.target(&TargetName::State).ok()?;
     let configured = state.methods[0].method.key_provider()?.to_string();

@@ -64,11 +64,11 @@ impl TeamKey<'_> {
         let mut other_members = BTreeSet::new();
         let providers = unused.iter().filter_map(|it| it.method.key_provider());
         for address in providers.collect::<BTreeSet<&Address>>() {
-            if self.providers.is_age(address)
+            if self.providers.blocks.is_age(address)
                 && (config.users_of(address).iter()).all(|user| deleted.contains(user))
                 && file.contents.providers().all(|it| it.address != *address)
             {
-                let attributes = self.providers.plain_attributes(address)?;
+                let attributes = self.providers.blocks.plain_attributes(address)?;
                 let path = attributes.get("recipients_file").and_then(|it| it.as_str());
                 recipients_files.extend(path.map(fit));
                 deleted.push(address.to_string());

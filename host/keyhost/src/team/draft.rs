@@ -14,6 +14,7 @@ use crate::key_provider::team::contents::{
 };
 use crate::key_provider::team::error::{TeamError, refused};
 use crate::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
+use crate::key_provider::team::member::describe_services;
 use crate::key_provider::team::metadata::GenerationRef;
 use crate::key_provider::team::secrets::{self, Secrets};
 use crate::key_provider::team::unlock::Effort;
@@ -67,7 +68,7 @@ impl TeamKey<'_> {
     /// Unlocks and authenticates a file.
     pub(super) fn draft(&self, file: &KeyFile) -> Result<Draft> {
         Ok(Draft {
-            secrets: self.providers.unlock(&self.block, file, Effort::Any)?,
+            secrets: self.block.unlock(self.providers, file, Effort::Any)?,
             contents: file.contents.clone(),
         })
     }
@@ -90,7 +91,7 @@ impl TeamKey<'_> {
                 Holder::Key(key) => wrap_for_key(key.clone(), &secret)?,
                 Holder::Provider(key) => {
                     self.check_unchanged(member, &draft.secrets)?;
-                    let wrapped = self.providers.wrap_for_provider(&key.address, &secret);
+                    let wrapped = Member::for_provider(self.providers, &key.address, &secret);
                     wrapped.map_err(|error| unusable(member, &error.to_string()))?
                 }
             };
@@ -106,13 +107,13 @@ impl TeamKey<'_> {
             return Ok(());
         };
         let failed = |error: Error| unusable(member, &error.to_string());
-        let services = self.providers.services(&key.address).map_err(failed)?;
+        let services = describe_services(self.providers, &key.address).map_err(failed)?;
         if services != key.services {
             let (old, new) = (key.services.join(", "), services.join(", "));
             let cause = format!("it was added as {old}\n  it is now {new}");
             return Err(unusable(member, &cause));
         }
-        let secret = self.providers.unwrap_with_provider(key, &member.secret);
+        let secret = key.unwrap_secret(self.providers, &member.secret);
         match secrets.contains(&secret.map_err(failed)?) {
             true => Ok(()),
             false => Err(unusable(member, "it decrypts another secret")),
@@ -138,7 +139,7 @@ impl TeamKey<'_> {
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
         // Every later state write needs a recovery entry, so check that one can be created.
         file.contents.recovery_entry(&secrets::generate()?, true)?;
-        match self.providers.unlock(&self.block, &file, Effort::Any) {
+        match self.block.unlock(self.providers, &file, Effort::Any) {
             Err(Error::Team(TeamError::Locked { reasons, .. })) => {
                 return Err(refused(format!(
                     "refusing to write a {name} that you could not unlock\n  {}\nhelp: include your own public key as a member",

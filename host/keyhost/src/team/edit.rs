@@ -9,8 +9,9 @@ use super::changes::Outcome;
 use super::draft::{Draft, wrap_for_key};
 use super::new_member::{Candidate, NewMember};
 use crate::error::Result;
-use crate::key_provider::team::contents::{Contents, Holder, NamedKey};
+use crate::key_provider::team::contents::{Contents, Holder, Member, NamedKey};
 use crate::key_provider::team::error::refused;
+use crate::key_provider::team::recovery;
 
 impl TeamKey<'_> {
     /// Creates the file, with the keys of the `recovery` block as further recovery keys. An existing
@@ -20,7 +21,7 @@ impl TeamKey<'_> {
     /// If a member is unusable, this user could not unlock the file, or another file exists.
     pub fn create(&self, members: &[NewMember], recovery: &[NewMember]) -> Result<Outcome> {
         let lock = self.lock()?;
-        let configured = self.providers.recovery_block()?.into_iter();
+        let configured = recovery::block_keys(self.providers.config)?.into_iter();
         let configured = configured.map(|key| NewMember::of_key(key, "recovery"));
         let is_member = |key: &NewMember| members.iter().any(|it| it.id() == key.id());
         let mut recovery = recovery.to_vec();
@@ -104,7 +105,7 @@ impl TeamKey<'_> {
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
-                    let member = self.providers.wrap_for_provider(address, secret)?;
+                    let member = Member::for_provider(self.providers, address, secret)?;
                     has_replaced |= existing.is_some();
                     match existing {
                         Some(position) => contents.members[position] = member,
@@ -121,7 +122,7 @@ impl TeamKey<'_> {
     }
 
     fn refuse_team_member(&self, address: &Address) -> Result<()> {
-        match self.providers.team_behind(address) {
+        match self.providers.blocks.team_behind(address) {
             None => Ok(()),
             Some(team) => Err(refused(format!(
                 "{team} is a team key, so it cannot be a member of one\nhelp: add its members instead"

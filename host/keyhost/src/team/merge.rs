@@ -144,7 +144,10 @@ fn merge_generations(one: &Draft, two: &Draft) -> Draft {
     };
     let mut all = pairs(one);
     for (generation, secret) in pairs(two) {
-        match all.iter_mut().find(|(it, _)| it.reference == generation.reference) {
+        match all
+            .iter_mut()
+            .find(|(it, _)| it.reference == generation.reference)
+        {
             Some((known, _)) => known.is_retired |= generation.is_retired,
             None => all.push((generation, secret)),
         }

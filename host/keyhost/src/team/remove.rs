@@ -9,6 +9,7 @@ use super::new_member::NewMember;
 use crate::error::Result;
 use crate::key_provider::team::contents::{Contents, Holder, Member, Removal};
 use crate::key_provider::team::error::{TeamError, refused};
+use crate::key_provider::team::recovery;
 use crate::key_provider::team::unlock::{Effort, has_private_key};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
@@ -33,7 +34,7 @@ impl TeamKey<'_> {
         self.check_departure(&leaving, &staying, confirm)?;
         // A departing member may be unreachable, and this user must not unlock the file through
         // one.
-        let secret = (self.providers).try_members(&self.block, &file.name, &staying, Effort::Any);
+        let secret = (self.block).try_members(self.providers, &file.name, &staying, Effort::Any);
         let secret = secret.map_err(|error| match error {
             TeamError::Locked { reasons, .. } => refused(format!(
                 "cannot unlock {} as a member that stays\n  {}\nhelp: {ASK_ANOTHER}",
@@ -88,7 +89,7 @@ impl TeamKey<'_> {
 
     /// Refuses to remove a key that the `recovery` block lists, since every later write would fail.
     fn check_not_in_recovery_block(&self, removed: &[Removal]) -> Result<()> {
-        for key in self.providers.recovery_block()? {
+        for key in recovery::block_keys(self.providers.config)? {
             let id = NewMember::of_key(key, "").id();
             if let Some(removal) = removed.iter().find(|it| it.id == id) {
                 return Err(refused(format!(

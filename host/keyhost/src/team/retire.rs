@@ -15,6 +15,7 @@ use super::{TeamKey, git};
 use crate::agent::{Agent, Session};
 use crate::error::Result;
 use crate::inventory::{Entry, Inventory, Location, Verdict};
+use crate::key_provider::team::TeamBlock;
 use crate::key_provider::team::error::refused;
 use crate::state::fallbacks;
 use crate::tofu::{Module, Status};
@@ -189,8 +190,10 @@ impl Retirement<'_> {
         }
         let session = agent.session(&unit.loaded);
         let (status, providers) = (module.compare(workspace, &session)?, session.providers());
-        let team = providers.team_of(&TargetName::State);
-        let team = team.map(|it| providers.team_block(&it)).transpose()?;
+        let team = providers.blocks.team_of(&TargetName::State);
+        let team = team
+            .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
+            .transpose()?;
         if !team.is_some_and(|block| self.key.has_path(&block.path)) {
             if self.needs_retiring_key(&status, &session)? {
                 self.blockers.push(format!(

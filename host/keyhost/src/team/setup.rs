@@ -52,7 +52,7 @@ impl Setup {
             let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
             lines.map(|line| format!("  {line}\n")).collect()
         };
-        let age = provider.filter(|address| providers.is_age(address));
+        let age = provider.filter(|address| providers.blocks.is_age(address));
         let identity = copy(age.map(Address::to_string), &IDENTITY_ATTRIBUTES);
         let aad = copy(old.map(|named| named.address.clone()), &["aad"]);
         let name = unused_method_name(providers, old);
@@ -88,7 +88,7 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
     let target = providers.config.target(&TargetName::State);
     target.is_ok_and(|target| {
         let address = target.methods[0].method.key_provider();
-        address.is_some_and(|address| providers.is_age(address))
+        address.is_some_and(|address| providers.blocks.is_age(address))
     })
 }
 
@@ -118,7 +118,7 @@ fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMem
     for block in providers.config.providers_behind(address) {
         refuse_varying(providers, &block)?;
     }
-    if !providers.is_age(address) {
+    if !providers.blocks.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
     }
     let keys = recipients(providers, address)?.into_iter();
@@ -128,7 +128,7 @@ fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMem
 /// The keys of an `age` block.
 pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<Key>> {
     let settings = Settings {
-        attributes: providers.plain_attributes(address)?,
+        attributes: providers.blocks.plain_attributes(address)?,
         directory: providers.config.directory().to_owned(),
         ..Settings::default()
     };
@@ -153,7 +153,7 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
 /// Refuses a block that varies by environment. With a single key file, the readers of one
 /// environment could read the others.
 fn refuse_varying(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
-    let descriptor = providers.descriptor(address)?;
+    let descriptor = providers.blocks.descriptor(address)?;
     let is_secret = |name: &str| {
         let mut attributes = descriptor.attributes.iter();
         attributes.any(|it| it.name == name && it.kind.is_hidden())

@@ -62,7 +62,7 @@ impl TeamKey<'_> {
     /// If it is malformed, or known not to be authentic.
     pub fn summary(&self) -> Result<Summary> {
         let file = KeyFile::read(self.path())?;
-        match self.providers.unlock(&self.block, &file, Effort::Silent) {
+        match self.block.unlock(self.providers, &file, Effort::Silent) {
             Ok(_) => Ok(Summary::of(&file, true)),
             Err(Error::Team(TeamError::Locked { .. })) => Ok(Summary::of(&file, false)),
             Err(error) => Err(error),

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use super::draft::Draft;
 use super::{NewMember, TeamKey};
-use crate::key_provider::team::contents::{Generation, MAXIMUM_GENERATIONS};
+use crate::key_provider::team::contents::{Generation, MAXIMUM_GENERATIONS, Member};
 use crate::key_provider::team::file::{KeyFile, format};
 use crate::key_provider::team::metadata::GenerationRef;
 use crate::key_provider::team::secrets;
@@ -84,7 +84,7 @@ fn a_recovery_key_needs_a_new_generation() {
 fn another_key_for_a_provider_needs_a_new_generation() {
     with_team(|key, mut draft| {
         let address = "key_provider.static.ci".parse().expect("address");
-        let member = key.providers.wrap_for_provider(&address, &draft.secrets[1]);
+        let member = Member::for_provider(key.providers, &address, &draft.secrets[1]);
         draft.contents.members[0] = member.expect("wrapped");
         let base = overwrite(key.path(), &draft);
         assert!(verification_error(key, &base).contains("changes the key of"));

@@ -6,6 +6,7 @@ use keyhost_config::target::TargetName;
 
 use super::TeamKey;
 use crate::agent::{Agent, Session};
+use crate::key_provider::team::TeamBlock;
 use crate::unit::caller::{canonical, directory_of};
 use crate::unit::resolver::Unit;
 
@@ -51,10 +52,12 @@ impl TeamKey<'_> {
         let Ok(target) = config.target(&TargetName::State) else {
             return config.has_target(&TargetName::State);
         };
-        let mut teams = (target.methods.iter()).filter_map(|named| providers.team_of_method(named));
+        let mut teams =
+            (target.methods.iter()).filter_map(|named| providers.blocks.team_of_method(named));
         teams.any(|team| {
             in_any_variant && config.varying_attributes(&team).contains(&"file")
-                || (providers.team_block(&team)).map_or(true, |it| self.has_path(&it.path))
+                || TeamBlock::evaluate(&providers.blocks, &team)
+                    .map_or(true, |it| self.has_path(&it.path))
         })
     }
 }

@@ -43,7 +43,10 @@ fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for old in &base.generations {
         let number = old.reference.number;
-        match file.position(&old.reference).map(|it| &file.generations[it]) {
+        match file
+            .position(&old.reference)
+            .map(|it| &file.generations[it])
+        {
             None => causes.push(format!("it lacks the secret of generation {number}")),
             Some(new) if old.is_retired && !new.is_retired => {
                 causes.push(format!("it accepts the retired generation {number}"));

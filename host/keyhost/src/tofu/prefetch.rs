@@ -17,6 +17,7 @@ use crate::agent::session::Session;
 use crate::agent::sessions::Agent;
 use crate::key_provider::cache::lock;
 use crate::key_provider::metadata::StoredMetadata;
+use crate::key_provider::prefetch::{prefetch, prefetchable};
 use crate::unit::caller::Caller;
 
 /// Larger metadata is not remembered. That of one derivation has under 200 bytes.
@@ -39,7 +40,7 @@ impl Agent {
             && let Some(guess) = state.remembered()
             && cores() > 1
         {
-            let derive = move || state.session.providers().prefetch(&state.provider, &guess);
+            let derive = move || prefetch(state.session.providers(), &state.provider, &guess);
             // Without a thread, the key is derived when `tofu` asks for it.
             let _ = thread::Builder::new().spawn(derive);
         }
@@ -50,10 +51,7 @@ impl Agent {
     pub fn remember_metadata(&self, invocation: &Invocation) {
         if let Some(state) = self.remote_state(invocation)
             && let Some(latest) = self.latest_metadata(&state, invocation)
-            && let Some(latest) = state
-                .session
-                .providers()
-                .prefetchable(&state.provider, latest)
+            && let Some(latest) = prefetchable(state.session.providers(), &state.provider, latest)
             && state.remembered().as_ref() != Some(&latest)
             && let Ok(bytes) = serde_json::to_vec(&latest)
             && bytes.len() <= MAXIMUM_SIZE
@@ -61,6 +59,7 @@ impl Agent {
             state
                 .session
                 .providers()
+                .blocks
                 .components
                 .cache
                 .set_note(state.name(), &bytes);
@@ -91,7 +90,11 @@ impl Agent {
         invocation: &Invocation,
     ) -> Option<StoredMetadata> {
         if invocation.changes_state {
-            return state.session.providers().session_metadata(&state.provider);
+            return state
+                .session
+                .providers()
+                .keys
+                .session_metadata(&state.provider);
         }
         let key = (
             state.caller.directory().to_owned(),
@@ -121,6 +124,7 @@ impl RemoteState {
         let bytes = self
             .session
             .providers()
+            .blocks
             .components
             .cache
             .note(self.name())?;

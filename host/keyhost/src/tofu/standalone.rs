@@ -13,6 +13,7 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 use super::blocks::{self, Blocks};
 use super::targets::{AesGcm, Target, targets};
 use super::{guard, names};
+use crate::agent::readers::may_refuse_reader_changes;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::unit::environment::Environment;
@@ -103,9 +104,11 @@ fn purpose(
     target: &TargetName,
     address: &Address,
 ) -> Option<&'static str> {
-    let may_refuse = providers.may_refuse_reader_changes(address);
+    let may_refuse = may_refuse_reader_changes(providers, address);
     match target {
-        TargetName::Plan if may_refuse || providers.team_behind(address).is_some() => Some("plan"),
+        TargetName::Plan if may_refuse || providers.blocks.team_behind(address).is_some() => {
+            Some("plan")
+        }
         TargetName::Remote(_) if may_refuse => Some("remote"),
         _ => None,
     }
@@ -119,10 +122,10 @@ fn candidate_methods<'a>(
     target: &Target,
     method: &'a AesGcm,
 ) -> Vec<&'a str> {
-    let team = providers.team_behind(&method.provider);
+    let team = providers.blocks.team_behind(&method.provider);
     let is_foreign = matches!(target.name, TargetName::Remote(_))
         && team.is_some()
-        && team != providers.team_of(&TargetName::State)
+        && team != providers.blocks.team_of(&TargetName::State)
         && target.methods.len() == 1;
     let is_other =
         |name: &&str| names::provider_name(name) != names::provider_name(&method.address);

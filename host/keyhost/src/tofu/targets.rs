@@ -58,7 +58,7 @@ pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<V
     // Without a default, `tofu` reads unencrypted remote states, and that has to keep working.
     // It warns about any `unencrypted` method, so only modules that need the default get it.
     // With a team key, the default is there to refuse them.
-    let is_team = providers.team_of(&TargetName::State).is_some();
+    let is_team = providers.blocks.team_of(&TargetName::State).is_some();
     let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
     let name = TargetName::Remote(String::new());
     // Every committed block for a team key has a default, which must not stop other modules from

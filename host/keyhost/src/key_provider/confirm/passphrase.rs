@@ -1,11 +1,11 @@
 //! Recognizes passphrases that are probably not what the user meant.
 
+use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::AttributeType;
 use keyhost_secrets::shown_text::is_invisible;
 
 use crate::error::Result;
-use crate::key_provider::cache::lock;
 use crate::key_provider::chain::Chain;
 use crate::key_provider::providers::KeyProviders;
 
@@ -18,37 +18,42 @@ const REFERENCES: [(&str, &str); 5] = [
     ("${{", "GitHub Actions"),
 ];
 
-impl KeyProviders<'_> {
-    /// Warns once about stray bytes. They are not trimmed, because existing keys depend on them.
-    pub(in crate::key_provider) fn warn_about_passphrases(&self, chain: &Chain<'_>) {
-        for (address, name, value) in passphrases(chain) {
-            if let Some(problem) = stray_bytes(value)
-                && lock(&self.warned).insert(format!("{address}.{name}"))
-            {
-                let message = format!(
-                    "`{name}` {problem}, which becomes part of the key\nhelp: supply only the passphrase itself; data that is already encrypted still needs the exact old value, as a fallback"
-                );
-                self.components.log.warn(&address.to_string(), &message);
-            }
+/// Warns once about stray bytes. They are not trimmed, because existing keys depend on them.
+pub(in crate::key_provider) fn warn_about_stray_bytes(
+    providers: &KeyProviders<'_>,
+    chain: &Chain<'_>,
+) {
+    for (address, name, value) in passphrases(chain) {
+        if let Some(problem) = stray_bytes(value)
+            && providers.user.is_new_warning(format!("{address}.{name}"))
+        {
+            let message = format!(
+                "`{name}` {problem}, which becomes part of the key\nhelp: supply only the passphrase itself; data that is already encrypted still needs the exact old value, as a fallback"
+            );
+            providers
+                .blocks
+                .components
+                .log
+                .warn(&address.to_string(), &message);
         }
     }
+}
 
-    pub(super) fn refuse_references(&self, chain: &Chain<'_>) -> Result<()> {
-        for (address, name, value) in passphrases(chain) {
-            // `docker run --env-file` keeps the quotes around a value.
-            let value = value.trim_start().trim_start_matches(['"', '\'']);
-            if let Some((prefix, tool)) = REFERENCES
-                .iter()
-                .find(|(prefix, _)| value.starts_with(prefix))
-            {
-                let message = format!(
-                    "`{name}` is an unresolved {prefix}… reference, which cannot encrypt new data\nhelp: resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
-                );
-                return Err(self.config.attribute_error(address, name, message).into());
-            }
+pub(super) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()> {
+    for (address, name, value) in passphrases(chain) {
+        // `docker run --env-file` keeps the quotes around a value.
+        let value = value.trim_start().trim_start_matches(['"', '\'']);
+        if let Some((prefix, tool)) = REFERENCES
+            .iter()
+            .find(|(prefix, _)| value.starts_with(prefix))
+        {
+            let message = format!(
+                "`{name}` is an unresolved {prefix}… reference, which cannot encrypt new data\nhelp: resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
+            );
+            return Err(config.attribute_error(address, name, message).into());
         }
-        Ok(())
     }
+    Ok(())
 }
 
 /// The block, name and value of every passphrase attribute.

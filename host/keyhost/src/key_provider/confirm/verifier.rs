@@ -5,8 +5,8 @@
 
 use std::path;
 
-use keyhost_config::KeySecret;
 use keyhost_config::reference::Address;
+use keyhost_config::{Config, KeySecret};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use serde::{Deserialize, Serialize};
@@ -24,17 +24,20 @@ pub(super) struct Verifier {
     check: [u8; 2],
 }
 
-impl KeyProviders<'_> {
+impl Verifier {
     /// Erases a verifier of another derivation or an older format, which may be cheaper to attack.
-    pub(super) fn read_verifier(
-        &self,
+    pub(super) fn read(
+        providers: &KeyProviders<'_>,
         secret: &KeySecret,
         provider: Option<&Address>,
-    ) -> Option<Verifier> {
-        let (cache, name) = (&self.components.cache, self.verifier_name(secret));
+    ) -> Option<Self> {
+        let (cache, name) = (
+            &providers.blocks.components.cache,
+            note_name(providers.config, secret),
+        );
         let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
-        let derivation = provider.and_then(|provider| self.derivation(provider));
-        let verifier = serde_json::from_slice::<Verifier>(&bytes).ok();
+        let derivation = provider.and_then(|provider| derivation(providers, provider));
+        let verifier = serde_json::from_slice::<Self>(&bytes).ok();
         let verifier =
             verifier.filter(|verifier| Some(&verifier.derivation) == derivation.as_ref());
         if verifier.is_none() {
@@ -43,41 +46,47 @@ impl KeyProviders<'_> {
         verifier
     }
 
-    pub(super) fn matches(&self, verifier: &Verifier) -> bool {
-        let address = verifier.provider.parse::<Address>().ok();
+    pub(super) fn matches(&self, providers: &KeyProviders<'_>) -> bool {
+        let address = self.provider.parse::<Address>().ok();
         let found =
-            address.and_then(|address| self.decryption_key(&address, &verifier.metadata).ok());
-        found.is_some_and(|found| check(&found.key) == verifier.check)
+            address.and_then(|address| providers.decryption_key(&address, &self.metadata).ok());
+        found.is_some_and(|found| check(&found.key) == self.check)
     }
 
     /// If this fails, the next command reads the secret twice again.
-    pub(super) fn write_verifier(&self, secret: &KeySecret, provider: &Address) -> Option<()> {
-        let output = self.session_key(provider).ok()?;
-        let verifier = Verifier {
+    pub(super) fn write(
+        providers: &KeyProviders<'_>,
+        secret: &KeySecret,
+        provider: &Address,
+    ) -> Option<()> {
+        let output = providers.session_key(provider).ok()?;
+        let verifier = Self {
             provider: provider.to_string(),
-            derivation: self.derivation(provider)?,
+            derivation: derivation(providers, provider)?,
             check: check(&output.keys.encryption_key),
             metadata: output.metadata,
         };
         let bytes = serde_json::to_vec(&verifier).ok()?;
-        self.components
+        providers
+            .blocks
+            .components
             .cache
-            .set_note(self.verifier_name(secret), &bytes);
+            .set_note(note_name(providers.config, secret), &bytes);
         Some(())
     }
+}
 
-    fn derivation(&self, provider: &Address) -> Option<String> {
-        Some(self.explain(provider, &Purpose::Encrypt).ok()?.0)
-    }
+fn derivation(providers: &KeyProviders<'_>, provider: &Address) -> Option<String> {
+    Some(providers.explain(provider, &Purpose::Encrypt).ok()?.0)
+}
 
-    fn verifier_name(&self, secret: &KeySecret) -> Digest {
-        let directory = self.config.directory().join(".");
-        let directory = directory
-            .canonicalize()
-            .or_else(|_| path::absolute(directory))
-            .unwrap_or_default();
-        Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
-    }
+fn note_name(config: &Config, secret: &KeySecret) -> Digest {
+    let directory = config.directory().join(".");
+    let directory = directory
+        .canonicalize()
+        .or_else(|_| path::absolute(directory))
+        .unwrap_or_default();
+    Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
 }
 
 /// Depends only on the key, so a process that already has the key learns nothing from it.

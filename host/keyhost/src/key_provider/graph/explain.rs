@@ -4,7 +4,7 @@ use keyhost_policy::limits::with_commas;
 use keyhost_secrets::crypto::kdf::Algorithm;
 use keyhost_secrets::shown_text;
 
-use super::{DerivationGraph, Origin, KeyHandle};
+use super::{DerivationGraph, KeyHandle, Origin};
 
 /// The maximum number of entries in a description, since a component can nest operations deeply.
 const MAXIMUM_ENTRIES: u32 = 200;

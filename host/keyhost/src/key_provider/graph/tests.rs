@@ -26,7 +26,10 @@ impl DerivationGraph {
 }
 
 /// Runs `steps` on one input and one concealed secret, and returns the key of the last step.
-fn run_steps(given: impl FnOnce(&mut DerivationGraph) -> KeyHandle, steps: Vec<Step>) -> (DerivationGraph, KeyHandle) {
+fn run_steps(
+    given: impl FnOnce(&mut DerivationGraph) -> KeyHandle,
+    steps: Vec<Step>,
+) -> (DerivationGraph, KeyHandle) {
     let mut graph = DerivationGraph::default();
     let given = [given(&mut graph)];
     let concealed = [Secret::new(vec![7; 32])];
@@ -350,9 +353,6 @@ fn hkdf_needs_a_strong_key_and_a_random_salt() {
         ),
     ] {
         assert_eq!(graph.weakness(key), weakness);
-        assert_eq!(
-            graph.compute_key(key, &DerivedKeys::default()).err(),
-            error
-        );
+        assert_eq!(graph.compute_key(key, &DerivedKeys::default()).err(), error);
     }
 }

@@ -77,7 +77,9 @@ impl Contents {
     }
 
     pub(crate) fn position(&self, reference: &GenerationRef) -> Option<usize> {
-        self.generations.iter().position(|it| it.reference == *reference)
+        self.generations
+            .iter()
+            .position(|it| it.reference == *reference)
     }
 
     /// The word for a generation's status in the file.

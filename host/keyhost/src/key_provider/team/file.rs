@@ -74,7 +74,10 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
     let (current, earlier) = secrets.split_last().ok_or_else(|| failure("no secret"))?;
     let mut text = format!("{HEADER}\n{COMMENT}\n\n");
     for generation in &contents.generations {
-        let (number, id) = (generation.reference.number, hex::encode(generation.reference.id));
+        let (number, id) = (
+            generation.reference.number,
+            hex::encode(generation.reference.id),
+        );
         text += &format!("generation {number} {id} {}\n", contents.status(generation));
         for removal in &generation.removed {
             text += &format!("  removed {} {}\n", removal.id, removal.name);

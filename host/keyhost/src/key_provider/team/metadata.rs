@@ -29,7 +29,9 @@ impl GenerationRef {
     /// entry must not make data look newer than it is, so the lowest number wins.
     pub(crate) fn of(metadata: &StoredMetadata) -> Option<Self> {
         let entries = metadata.values().filter_map(|text| Entry::parse(text).ok());
-        entries.map(|it| it.reference).min_by_key(|reference| reference.number)
+        entries
+            .map(|it| it.reference)
+            .min_by_key(|reference| reference.number)
     }
 }
 

@@ -128,7 +128,10 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         else {
             return Err(self.invalid("expected a number, an ID and a status"));
         };
-        let (previous, is_current) = (all.last().map(|it| it.reference.number), status == "current");
+        let (previous, is_current) = (
+            all.last().map(|it| it.reference.number),
+            status == "current",
+        );
         if previous > Some(reference.number) || is_current && previous == Some(reference.number) {
             return Err(self.invalid("the generations are out of order"));
         }

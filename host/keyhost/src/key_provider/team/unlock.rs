@@ -17,6 +17,7 @@ use super::secrets::Secrets;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 use crate::key_provider::cache::lock;
+use crate::key_provider::resolve::ProviderBlocks;
 
 /// The team secrets that one user has unlocked. Clones share them. The mutex is held during an
 /// unlock, so that concurrent requests cause one prompt.
@@ -46,26 +47,39 @@ pub(crate) enum Effort {
     Any,
 }
 
-impl KeyProviders<'_> {
+impl Effort {
+    fn of(blocks: &ProviderBlocks<'_>, key: &ProviderKey) -> Self {
+        let chain = blocks.config.providers_behind(&key.address);
+        if !chain.iter().all(|address| blocks.is_offline(address)) {
+            Self::Any
+        } else if chain.iter().any(|it| blocks.config.runs_command(it)) {
+            Self::Prompt
+        } else {
+            Self::Silent
+        }
+    }
+}
+
+impl TeamBlock {
     /// Authenticates a key file and returns its secrets. A generation is unlocked only once.
     pub(crate) fn unlock(
         &self,
-        block: &TeamBlock,
+        providers: &KeyProviders<'_>,
         file: &KeyFile,
         max_effort: Effort,
     ) -> Result<Secrets> {
         let id = file.contents.current().reference.id;
-        let mut attempts = lock(&self.unlocked.0);
+        let mut attempts = lock(&providers.teams.unlocked.0);
         if let Some(secret) = attempts.secrets.get(&id) {
             return file.open(secret);
         }
-        let directory = self.config.directory().to_owned();
-        let attempt = (id, directory, block.address.to_string());
+        let directory = providers.config.directory().to_owned();
+        let attempt = (id, directory, self.address.to_string());
         if let Some(error) = attempts.failures.get(&attempt) {
             return Err(error.clone().into());
         }
         let members: Vec<_> = file.contents.members.iter().collect();
-        let secret = self.try_members(block, &file.name, &members, max_effort);
+        let secret = self.try_members(providers, &file.name, &members, max_effort);
         let secret = secret.inspect_err(|error| {
             if max_effort == Effort::Any {
                 attempts.failures.insert(attempt, error.clone());
@@ -79,7 +93,7 @@ impl KeyProviders<'_> {
     /// Decrypts the secret of one of the members. It is not authenticated yet.
     pub(crate) fn try_members(
         &self,
-        block: &TeamBlock,
+        providers: &KeyProviders<'_>,
         file: &str,
         members: &[&Member],
         max_effort: Effort,
@@ -90,7 +104,7 @@ impl KeyProviders<'_> {
         for effort in efforts.filter(|effort| *effort <= max_effort) {
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
-                match private_keys(block).unwrap_secret(&files, may_prompt) {
+                match private_keys(self).unwrap_secret(&files, may_prompt) {
                     Ok(secret) => return Ok(secret),
                     Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
                     Err(error) if may_prompt => reasons.insert(0, error.to_string()),
@@ -99,9 +113,9 @@ impl KeyProviders<'_> {
             }
             for member in members {
                 if let Holder::Provider(key) = &member.holder
-                    && self.effort(key) == effort
+                    && Effort::of(&providers.blocks, key) == effort
                 {
-                    match self.unwrap_with_provider(key, &member.secret) {
+                    match key.unwrap_secret(providers, &member.secret) {
                         Ok(secret) => return Ok(secret),
                         Err(error) => reasons.push(with_address(key, error.to_string())),
                     }
@@ -110,17 +124,6 @@ impl KeyProviders<'_> {
         }
         let file = file.to_owned();
         Err(TeamError::Locked { file, reasons })
-    }
-
-    fn effort(&self, key: &ProviderKey) -> Effort {
-        let chain = self.config.providers_behind(&key.address);
-        if !chain.iter().all(|address| self.is_offline(address)) {
-            Effort::Any
-        } else if chain.iter().any(|it| self.config.runs_command(it)) {
-            Effort::Prompt
-        } else {
-            Effort::Silent
-        }
     }
 }
 

@@ -1,0 +1,48 @@
+//! The user interface, and what it has already asked or shown.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use keyhost_config::KeySecret;
+use keyhost_config::source::ConfigError;
+
+use super::cache::lock;
+use crate::callbacks::{Callbacks, Unattended};
+
+/// Keeps confirmations and warnings from repeating.
+pub(crate) struct User {
+    pub(super) callbacks: Arc<dyn Callbacks>,
+    /// For each variable, whether its secret matches its source.
+    confirmations: Mutex<BTreeMap<String, Result<(), ConfigError>>>,
+    /// Identifies the warnings that were already shown.
+    warned: Mutex<BTreeSet<String>>,
+}
+
+impl Default for User {
+    fn default() -> Self {
+        Self {
+            callbacks: Arc::new(Unattended),
+            confirmations: Mutex::default(),
+            warned: Mutex::default(),
+        }
+    }
+}
+
+impl User {
+    /// Runs `confirm` once per variable. The lock is held during a prompt, and a mismatch stays an
+    /// error.
+    pub(super) fn confirm_once(
+        &self,
+        secret: &KeySecret,
+        confirm: impl FnOnce() -> Result<(), ConfigError>,
+    ) -> Result<(), ConfigError> {
+        let mut results = lock(&self.confirmations);
+        let result = results.entry(secret.variable.clone());
+        result.or_insert_with(confirm).clone()
+    }
+
+    /// Records a warning, and returns whether it has yet to be shown.
+    pub(super) fn is_new_warning(&self, id: String) -> bool {
+        lock(&self.warned).insert(id)
+    }
+}
