@@ -1,6 +1,16 @@
 //! Callbacks through which the library interacts with the user.
 
-/// The user interface of a program that embeds keyhost. The defaults suit an unattended service.
+use std::sync::Arc;
+
+use keyhost_native::{Prompter, Reply};
+use keyhost_secrets::secret::Secret;
+
+/// The user interface of a program that embeds keyhost.
+///
+/// The methods that return a [`Reply`] are the prompts of age and SSH private keys and of age
+/// plugins. By default keyhost shows these itself, through pinentry or on the terminal, so a
+/// service should return [`Reply::Refuse`]. They may be called from any thread, and must not
+/// request a key: the caller holds locks. A plugin's text is not sanitized.
 pub trait Callbacks: Send + Sync {
     /// Shows a warning. It contains no secret.
     fn warn(&self, _message: &str) {}
@@ -10,9 +20,58 @@ pub trait Callbacks: Send + Sync {
     fn can_prompt(&self) -> bool {
         false
     }
+
+    /// Requests the passphrase of a private key, or a plugin's PIN. It must be UTF-8.
+    ///
+    /// A private key gets three attempts. Once unlocked, it stays so for the whole process. After a
+    /// refusal or three wrong passphrases, the process does not ask for it again for up to a minute.
+    fn request_passphrase(&self, _description: &str) -> Reply<Secret> {
+        Reply::Default
+    }
+
+    /// Requests input that is not secret, for a plugin.
+    fn request_public_string(&self, _description: &str) -> Reply<String> {
+        Reply::Default
+    }
+
+    /// Asks a plugin's question. `yes` and `no` label the answers `true` and `false`.
+    fn confirm(&self, _message: &str, _yes: &str, _no: Option<&str>) -> Reply<bool> {
+        Reply::Default
+    }
+
+    /// Shows a plugin's message, such as a request to touch a hardware key. keyhost prints it only
+    /// for [`Reply::Default`].
+    fn display_message(&self, _message: &str) -> Reply<()> {
+        Reply::Default
+    }
 }
 
 /// The default callbacks.
 pub(crate) struct Unattended;
 
 impl Callbacks for Unattended {}
+
+/// Adapts callbacks for `keyhost-native`, which cannot depend on this crate.
+pub(crate) fn prompter(callbacks: Arc<dyn Callbacks>) -> Arc<dyn Prompter> {
+    Arc::new(Adapter(callbacks))
+}
+
+struct Adapter(Arc<dyn Callbacks>);
+
+impl Prompter for Adapter {
+    fn request_passphrase(&self, description: &str) -> Reply<Secret> {
+        self.0.request_passphrase(description)
+    }
+
+    fn request_public_string(&self, description: &str) -> Reply<String> {
+        self.0.request_public_string(description)
+    }
+
+    fn confirm(&self, message: &str, yes: &str, no: Option<&str>) -> Reply<bool> {
+        self.0.confirm(message, yes, no)
+    }
+
+    fn display_message(&self, message: &str) -> Reply<()> {
+        self.0.display_message(message)
+    }
+}

@@ -59,6 +59,7 @@ pub use key_provider::team::error::TeamError;
 pub use keyhost_config::Config;
 pub use keyhost_config::inputs::Inputs;
 pub use keyhost_config::target::TargetName;
+pub use keyhost_native::Reply;
 pub use keyhost_policy::log::{LogSink, NoLog};
 pub use keyhost_sandbox::component::cache::Cache;
 pub use keyhost_secrets::secret::Secret;

@@ -12,11 +12,13 @@ use std::sync::Arc;
 
 use keyhost_config::Config;
 use keyhost_config::source::ConfigError;
+use keyhost_native::Prompter;
 #[cfg(feature = "age")]
 use keyhost_native::age::{Identities, Recipients};
 #[cfg(not(feature = "age"))]
 use unavailable::{Identities, Recipients};
 
+use crate::callbacks::{Callbacks, Unattended, prompter};
 use crate::error::{Error, Result};
 use crate::key_provider::cache::Cache;
 use crate::key_provider::metadata::StoredMetadata;
@@ -47,14 +49,24 @@ impl RecoveryIdentity {
     /// # Errors
     /// [`Error::Recovery`] if it has no usable key.
     pub fn load(&self) -> Result<()> {
+        self.load_with(Arc::new(Unattended))
+    }
+
+    /// Like [`RecoveryIdentity::load`], but `callbacks` get the prompts of this identity, now and
+    /// later. An identity that is not loaded in advance uses the callbacks of the key providers.
+    ///
+    /// # Errors
+    /// [`Error::Recovery`] if it has no usable key.
+    pub fn load_with(&self, callbacks: Arc<dyn Callbacks>) -> Result<()> {
         self.identities
-            .load()
+            .load_with(&prompter(callbacks))
             .map_err(|error| Error::Recovery(error.to_string()))
     }
 
     pub(crate) fn unwrap_key(
         &self,
         stored: &StoredMetadata,
+        prompter: &Arc<dyn Prompter>,
     ) -> std::result::Result<DecryptionKey, String> {
         let entry = stored
             .get(RECOVERY_KEY)
@@ -63,7 +75,7 @@ impl RecoveryIdentity {
         self.keys.get_or_try_insert(entry, || {
             let key = self
                 .identities
-                .unwrap_key(entry)
+                .unwrap_key_with(entry, prompter)
                 .map_err(|error| error.to_string())?;
             Ok(DecryptionKey {
                 key,
@@ -84,12 +96,16 @@ pub fn recipients(config: &Config) -> Result<Vec<Recipient>> {
 }
 
 /// Adds a copy of a new key for the recovery recipients to its metadata.
-pub(crate) fn wrap(config: &Config, output: &mut Output) -> Result<()> {
+pub(crate) fn wrap(
+    config: &Config,
+    output: &mut Output,
+    prompter: &Arc<dyn Prompter>,
+) -> Result<()> {
     let Some(recipients) = load(config)? else {
         return Ok(());
     };
     let entry = recipients
-        .wrap(&output.keys.encryption_key)
+        .wrap_with(&output.keys.encryption_key, prompter)
         .map_err(invalid)?;
     check_size(&entry).map_err(invalid)?;
     insert(output, entry)

@@ -5,16 +5,20 @@
 mod identities;
 #[doc(hidden)]
 pub mod members;
+mod plugin;
 mod public_key;
 mod recipients;
 mod text;
 mod wrapped_key;
+
+use std::sync::Arc;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 
+use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 pub use identities::{Identities, forget_failed_prompts};
 pub use recipients::Recipients;
@@ -24,7 +28,7 @@ pub(crate) const NATIVE: Native = Native {
     name: "age",
     has_public_keys: true,
     attributes,
-    configure: |settings| Ok(Box::new(Age::new(&settings)?)),
+    configure: |settings, prompter| Ok(Box::new(Age::new(&settings, prompter)?)),
 };
 
 /// The length of a new key, in bytes: AES-256.
@@ -72,10 +76,11 @@ struct Attributes {
 struct Age {
     recipients: Recipients,
     identities: Identities,
+    prompter: Arc<dyn Prompter>,
 }
 
 impl Age {
-    fn new(settings: &Settings) -> Result<Self> {
+    fn new(settings: &Settings, prompter: &Arc<dyn Prompter>) -> Result<Self> {
         let attributes: Attributes = settings.read()?;
         let path = |value: Option<String>| {
             value
@@ -89,6 +94,7 @@ impl Age {
                 settings.secret("identity"),
                 path(attributes.identity_file),
             ),
+            prompter: Arc::clone(prompter),
         })
     }
 }
@@ -97,12 +103,12 @@ impl KeyProvider for Age {
     fn new_key(&self) -> Result<NewKey> {
         let key = random::bytes(KEY_LENGTH).map_err(|error| Error::Failed(error.to_string()))?;
         let key = Secret::new(key);
-        let metadata = self.recipients.wrap(&key)?;
+        let metadata = self.recipients.wrap_with(&key, &self.prompter)?;
         Ok(NewKey { key, metadata })
     }
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
-        self.identities.unwrap_key(metadata)
+        self.identities.unwrap_key_with(metadata, &self.prompter)
     }
 
     fn has_public_keys(&self) -> bool {
@@ -136,6 +142,6 @@ impl KeyProvider for Age {
 #[doc(hidden)]
 pub fn parse_key_file(bytes: &[u8]) {
     let text = text::decode(bytes);
-    identities::KeyFile::parse(&text, "input");
+    identities::KeyFile::parse(&text, "input", &default_prompter());
     drop(Recipients::new(&[text.to_string()], None));
 }

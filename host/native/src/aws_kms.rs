@@ -26,7 +26,7 @@ pub(crate) const NATIVE: Native = Native {
     name: "aws_kms",
     has_public_keys: false,
     attributes: attributes::all,
-    configure: |settings| Ok(Box::new(AwsKms::new(&settings)?)),
+    configure: |settings, _| Ok(Box::new(AwsKms::new(&settings)?)),
 };
 
 /// The stored metadata, in OpenTofu's format.

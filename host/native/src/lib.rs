@@ -9,6 +9,7 @@
 
 pub mod cloud;
 mod files;
+mod prompter;
 mod provider;
 mod recipient;
 
@@ -23,6 +24,9 @@ mod openbao;
 #[cfg(feature = "http")]
 mod remote;
 
+pub use prompter::Reply;
+#[doc(hidden)]
+pub use prompter::{Prompter, default_prompter};
 pub use provider::{Error, KeyProvider, Native, NewKey, Result, Settings};
 pub use recipient::Recipient;
 

@@ -28,7 +28,7 @@ pub(crate) const NATIVE: Native = Native {
     name: "openbao",
     has_public_keys: false,
     attributes,
-    configure: |settings| Ok(Box::new(OpenBao::new(&settings)?)),
+    configure: |settings, _| Ok(Box::new(OpenBao::new(&settings)?)),
 };
 
 fn attributes() -> Vec<Attribute> {

@@ -2,12 +2,15 @@
 //! block and provides keys.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_secrets::env_path::home;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
+
+use crate::prompter::{Prompter, default_prompter};
 
 /// The result of a native key provider's operation.
 pub type Result<T> = std::result::Result<T, Error>;
@@ -41,8 +44,10 @@ pub struct Native {
     /// The attributes of the provider's block.
     pub(crate) attributes: fn() -> Vec<Attribute>,
     /// Creates a provider from a block, without contacting its service.
-    pub(crate) configure: fn(Settings) -> Result<Box<dyn KeyProvider>>,
+    pub(crate) configure: Configure,
 }
+
+type Configure = fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvider>>;
 
 impl Native {
     /// The provider's descriptor.
@@ -60,7 +65,17 @@ impl Native {
     /// # Errors
     /// [`Error::Configuration`] if the block is invalid.
     pub fn configure(&self, settings: Settings) -> Result<Box<dyn KeyProvider>> {
-        (self.configure)(settings)
+        self.configure_with(settings, &default_prompter())
+    }
+
+    /// Like [`Native::configure`], and sends the provider's prompts to `prompter`.
+    #[doc(hidden)]
+    pub fn configure_with(
+        &self,
+        settings: Settings,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Box<dyn KeyProvider>> {
+        (self.configure)(settings, prompter)
     }
 }
 

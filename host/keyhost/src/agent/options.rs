@@ -67,7 +67,7 @@ impl Options {
         self
     }
 
-    /// Sets the user interface.
+    /// Sets the user interface. It replaces that of the key providers.
     #[must_use]
     pub fn callbacks(mut self, callbacks: Arc<dyn Callbacks>) -> Self {
         self.callbacks = callbacks;

@@ -134,6 +134,6 @@ impl<'a> KeyProviders<'a> {
 
     pub(super) fn node(&self, address: &Address) -> Result<Node<'_>> {
         let team = || Ok(Arc::new(TeamProvider::new(self, address)?) as _);
-        self.blocks.node(address, team)
+        self.blocks.node(address, &self.user.prompter(), team)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use keyhost_native::{KeyProvider, Result, Settings};
+use keyhost_native::{KeyProvider, Prompter, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 
 use super::{external, team};
@@ -21,9 +21,11 @@ impl Default for Registry {
         let mut registry = Self(BTreeMap::new());
         for native in keyhost_native::ALL {
             let attributes = native.describe().attributes;
-            registry.register(native.name, attributes, |settings| {
-                native.configure(settings)
-            });
+            let provider =
+                ProviderType::new(descriptor(native.name, attributes), |settings, prompter| {
+                    native.configure_with(settings, prompter)
+                });
+            registry.0.insert(native.name.to_owned(), provider);
         }
         registry.register(external::NAME, external::attributes(), external::configure);
         (registry.0).insert(team::NAME.to_owned(), ProviderType::team());
@@ -42,7 +44,9 @@ impl Registry {
         attributes: Vec<Attribute>,
         configure: impl Fn(Settings) -> Result<Box<dyn KeyProvider>> + Send + Sync + 'static,
     ) {
-        let provider = ProviderType::new(descriptor(name, attributes), configure);
+        let provider = ProviderType::new(descriptor(name, attributes), move |settings, _| {
+            configure(settings)
+        });
         self.0.insert(name.to_owned(), provider);
     }
 
@@ -62,7 +66,7 @@ impl fmt::Debug for Registry {
     }
 }
 
-type Configure = dyn Fn(Settings) -> Result<Box<dyn KeyProvider>> + Send + Sync;
+type Configure = dyn Fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvider>> + Send + Sync;
 
 /// The attributes and the constructor of a native key provider.
 #[derive(Clone)]
@@ -75,7 +79,10 @@ pub(crate) struct ProviderType {
 impl ProviderType {
     pub(crate) fn new(
         descriptor: Descriptor,
-        configure: impl Fn(Settings) -> Result<Box<dyn KeyProvider>> + Send + Sync + 'static,
+        configure: impl Fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvider>>
+        + Send
+        + Sync
+        + 'static,
     ) -> Self {
         Self {
             descriptor: Arc::new(descriptor),

@@ -6,7 +6,7 @@ use keyhost_config::Config;
 use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
-use keyhost_native::{KeyProvider, Settings};
+use keyhost_native::{KeyProvider, Prompter, Settings};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kind::PluginKind;
 use serde_json::{Map, Value};
@@ -70,8 +70,9 @@ impl<'a> ProviderBlocks<'a> {
         let grants = &self.config.component(address)?.kms_grants;
         let grants = BlockGrants::new(self.config, address, &component, grants);
         let descriptor = component.descriptor();
-        let configure = move |settings| kms::provider::configure(&component, &grants, &settings);
-        let provider = ProviderType::new(descriptor, configure);
+        let provider = ProviderType::new(descriptor, move |settings, _| {
+            kms::provider::configure(&component, &grants, &settings)
+        });
         Ok(Implementation::Native(provider))
     }
 
@@ -146,6 +147,7 @@ impl<'a> ProviderBlocks<'a> {
     pub(super) fn node<'p>(
         &self,
         address: &Address,
+        prompter: &Arc<dyn Prompter>,
         team: impl FnOnce() -> Result<Arc<dyn Provider + 'p>>,
     ) -> Result<Node<'p>> {
         let metadata_key = self.config.metadata_key(address)?.to_owned();
@@ -154,7 +156,7 @@ impl<'a> ProviderBlocks<'a> {
                 let provider: Arc<dyn Provider> = match &native.configure {
                     None => team()?,
                     Some(configure) => self.natives.get_or_try_insert(address, || {
-                        let inner = configure(self.settings(address, &native)?);
+                        let inner = configure(self.settings(address, &native)?, prompter);
                         self.native(address, &metadata_key, inner)
                     })?,
                 };

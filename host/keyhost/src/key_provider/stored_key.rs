@@ -23,7 +23,9 @@ impl KeyProviders<'_> {
         stored: &StoredMetadata,
     ) -> Result<DecryptionKey> {
         if let Some(identity) = &self.recovery_identity {
-            return identity.unwrap_key(stored).map_err(Error::Recovery);
+            return identity
+                .unwrap_key(stored, &self.user.prompter())
+                .map_err(Error::Recovery);
         }
         if let Some(remote) = &self.remote
             && let Some(key) = remote.stored_key(address, stored)?
@@ -78,7 +80,7 @@ impl KeyProviders<'_> {
             return self.shared_provider_key(address, stored);
         };
         // `tofu` also reads states that have already moved to another recovery key.
-        identity.unwrap_key(stored).or_else(|reason| {
+        identity.unwrap_key(stored, &self.user.prompter()).or_else(|reason| {
             let key = self.shared_provider_key(address, stored);
             let key = key.map_err(|_| Error::Recovery(reason.clone()))?;
             let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);

@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use keyhost_config::KeySecret;
 use keyhost_config::source::ConfigError;
+use keyhost_native::Prompter;
 
 use super::cache::lock;
-use crate::callbacks::{Callbacks, Unattended};
+use crate::callbacks::{Callbacks, Unattended, prompter};
 
 /// Keeps confirmations and warnings from repeating.
 pub(crate) struct User {
@@ -29,6 +30,10 @@ impl Default for User {
 }
 
 impl User {
+    pub(crate) fn prompter(&self) -> Arc<dyn Prompter> {
+        prompter(Arc::clone(&self.callbacks))
+    }
+
     /// Runs `confirm` once per variable. The lock is held during a prompt, and a mismatch stays an
     /// error.
     pub(super) fn confirm_once(

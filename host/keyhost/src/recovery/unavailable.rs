@@ -1,8 +1,9 @@
 //! Without the `age` feature, a `recovery` block is an error: ignoring it would lose the backup.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use keyhost_native::Recipient;
+use keyhost_native::{Prompter, Recipient};
 use keyhost_secrets::secret::Secret;
 
 const REASON: &str = "keyhost was built without the `age` feature";
@@ -14,11 +15,15 @@ impl Identities {
         Self
     }
 
-    pub(super) fn load(&self) -> Result<(), &'static str> {
+    pub(super) fn load_with(&self, _: &Arc<dyn Prompter>) -> Result<(), &'static str> {
         Err(REASON)
     }
 
-    pub(super) fn unwrap_key(&self, _: &str) -> Result<Secret, &'static str> {
+    pub(super) fn unwrap_key_with(
+        &self,
+        _: &str,
+        _: &Arc<dyn Prompter>,
+    ) -> Result<Secret, &'static str> {
         Err(REASON)
     }
 }
@@ -38,7 +43,11 @@ impl Recipients {
         match *self {}
     }
 
-    pub(super) fn wrap(&self, _: &Secret) -> Result<String, &'static str> {
+    pub(super) fn wrap_with(
+        &self,
+        _: &Secret,
+        _: &Arc<dyn Prompter>,
+    ) -> Result<String, &'static str> {
         match *self {}
     }
 }

@@ -88,7 +88,7 @@ impl TeamKey<'_> {
         self.check_limits(&draft.contents)?;
         for member in &mut draft.contents.members {
             *member = match &member.holder {
-                Holder::Key(key) => wrap_for_key(key.clone(), &secret)?,
+                Holder::Key(key) => self.wrap_for_key(key.clone(), &secret)?,
                 Holder::Provider(key) => {
                     self.check_unchanged(member, &draft.secrets)?;
                     let wrapped = Member::for_provider(self.providers, &key.address, &secret);
@@ -98,6 +98,15 @@ impl TeamKey<'_> {
         }
         draft.secrets.push(secret);
         Ok(())
+    }
+
+    pub(super) fn wrap_for_key(&self, key: NamedKey, secret: &Secret) -> Result<Member> {
+        let wrapped = key.0.wrap_secret(secret, &self.providers.user.prompter());
+        Ok(Member {
+            secret: wrapped
+                .map_err(|error| refused(format!("cannot encrypt to {key}\n  {error}")))?,
+            holder: Holder::Key(key),
+        })
     }
 
     /// Refuses a provider whose block was edited, since that could redirect the next secret. A
@@ -138,7 +147,11 @@ impl TeamKey<'_> {
         let (text, name) = (format(&draft.contents, &draft.secrets)?, self.block.name());
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
         // Every later state write needs a recovery entry, so check that one can be created.
-        file.contents.recovery_entry(&secrets::generate()?, true)?;
+        file.contents.recovery_entry(
+            &secrets::generate()?,
+            true,
+            &self.providers.user.prompter(),
+        )?;
         match self.block.unlock(self.providers, &file, Effort::Any) {
             Err(Error::Team(TeamError::Locked { reasons, .. })) => {
                 return Err(refused(format!(
@@ -170,14 +183,6 @@ impl Lock {
     pub(super) fn has_file(&self) -> bool {
         self.file.is_some()
     }
-}
-
-pub(super) fn wrap_for_key(key: NamedKey, secret: &Secret) -> Result<Member> {
-    let wrapped = key.0.wrap_secret(secret);
-    Ok(Member {
-        secret: wrapped.map_err(|error| refused(format!("cannot encrypt to {key}\n  {error}")))?,
-        holder: Holder::Key(key),
-    })
 }
 
 fn unusable(member: &Member, cause: &str) -> Error {

@@ -6,7 +6,7 @@ use keyhost_config::reference::Address;
 
 use super::TeamKey;
 use super::changes::Outcome;
-use super::draft::{Draft, wrap_for_key};
+use super::draft::Draft;
 use super::new_member::{Candidate, NewMember};
 use crate::error::Result;
 use crate::key_provider::team::contents::{Contents, Holder, Member, NamedKey};
@@ -101,7 +101,9 @@ impl TeamKey<'_> {
                     if (self.check_unchanged(&contents.members[existing], &draft.secrets))
                         .is_ok() => {}
                 (Candidate::Key(key) | Candidate::Named(key), _) => {
-                    contents.members.push(wrap_for_key(key.clone(), secret)?);
+                    contents
+                        .members
+                        .push(self.wrap_for_key(key.clone(), secret)?);
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;

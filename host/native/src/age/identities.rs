@@ -4,13 +4,14 @@ mod key_file;
 mod prompt;
 mod search;
 mod ssh_key;
+mod unusable;
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::{env, fs, iter, mem};
 
 use age::DecryptError;
@@ -21,10 +22,12 @@ use keyhost_secrets::{file, shown_text};
 use super::members::SECRET_PREFIX;
 use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
+use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 pub(super) use key_file::{KeyFile, PrivateKey, Prompt};
 pub use prompt::forget_failed_prompts;
 use search::Search;
+use unusable::Unusable;
 
 /// The environment variable that holds private keys.
 const VARIABLE: &str = "KEYHOST_AGE_IDENTITY";
@@ -94,11 +97,17 @@ impl Identities {
     /// # Errors
     /// [`Error::AccessDenied`] if one has no usable key.
     pub fn load(&self) -> Result<()> {
+        self.load_with(&default_prompter())
+    }
+
+    /// Like [`Identities::load`]. The keys that this reads send all their prompts to `prompter`.
+    #[doc(hidden)]
+    pub fn load_with(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         for (source, loaded) in sources.iter_mut().filter(|(_, loaded)| loaded.is_none()) {
             let unusable =
                 |reason| Error::AccessDenied(format!("cannot use {}: {reason}", source.name()));
-            let file = source.load().map_err(unusable)?;
+            let file = source.load(prompter).map_err(unusable)?;
             if file.keys.is_empty() {
                 return Err(unusable(file.skipped.join("; ")));
             }
@@ -112,8 +121,15 @@ impl Identities {
     /// # Errors
     /// [`Error::AccessDenied`], with the reason for each unusable key, or [`Error::Metadata`].
     pub fn unwrap_key(&self, metadata: &str) -> Result<Secret> {
+        self.unwrap_key_with(metadata, &default_prompter())
+    }
+
+    /// Like [`Identities::unwrap_key`]. The keys that this reads send all their prompts to
+    /// `prompter`.
+    #[doc(hidden)]
+    pub fn unwrap_key_with(&self, metadata: &str, prompter: &Arc<dyn Prompter>) -> Result<Secret> {
         let wrapped = WrappedKey::parse(metadata)?;
-        let key = self.find(true, |key| decrypt(&wrapped, &*key.identity))?;
+        let key = self.find(true, prompter, |key| decrypt(&wrapped, &*key.identity))?;
         // Planted metadata must not make keyhost hand out a team's secret as a data key.
         match key.expose().starts_with(SECRET_PREFIX) {
             true => Err(damaged("it holds a team secret instead of a data key")),
@@ -131,10 +147,11 @@ impl Identities {
     pub(super) fn find<T>(
         &self,
         may_prompt: bool,
+        prompter: &Arc<dyn Prompter>,
         attempt: impl Fn(&PrivateKey) -> Attempt<T>,
     ) -> Result<T> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut search = Search::new(attempt);
+        let mut search = Search::new(attempt, prompter);
         let mut deferred = Vec::new();
         for (source, loaded) in sources.iter_mut() {
             let name = source.name();
@@ -145,7 +162,7 @@ impl Identities {
                         continue;
                     }
                     Ok(bytes) => search.load(&name, &bytes, loaded),
-                    Err(reason) => search.report(&name, &reason),
+                    Err(reason) => search.report(&name, reason.into()),
                 }
             }
             let keys = loaded.iter().flat_map(|file| &file.keys);
@@ -159,7 +176,7 @@ impl Identities {
         for (name, loaded, encrypted) in deferred {
             match &encrypted {
                 Some(bytes) if may_prompt => search.load(&name, bytes, loaded),
-                Some(_) => search.report(&name, "it needs a passphrase"),
+                Some(_) => search.report(&name, Unusable::NeedsPrompt),
                 None => {}
             }
             let Some(file) = loaded else { continue };
@@ -168,7 +185,7 @@ impl Identities {
                 return found;
             }
             for reason in &file.skipped {
-                search.report(&name, reason);
+                search.report(&name, reason.clone().into());
             }
         }
         Err(search.into_error(self.advice))
@@ -190,8 +207,9 @@ impl Source {
         }
     }
 
-    fn load(&self) -> std::result::Result<KeyFile, String> {
-        KeyFile::unlock(self.read()?.expose(), &self.name())
+    fn load(&self, prompter: &Arc<dyn Prompter>) -> std::result::Result<KeyFile, String> {
+        let file = KeyFile::unlock(self.read()?.expose(), &self.name(), prompter);
+        file.map_err(|reason| reason.to_string())
     }
 }
 

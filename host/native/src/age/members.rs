@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use age::DecryptError;
 use age::armor::Format;
@@ -15,6 +16,7 @@ use super::public_key::PublicKey;
 use super::recipients::{Recipients, encrypt};
 use super::text;
 use super::wrapped_key::{WrappedKey, damaged};
+use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 use crate::recipient::Recipient;
 
@@ -89,19 +91,29 @@ impl Key {
     ///
     /// # Errors
     /// [`Error::Failed`] if the key's plugin is missing or fails.
-    pub fn wrap_secret(&self, secret: &Secret) -> Result<Vec<u8>> {
+    pub fn wrap_secret(&self, secret: &Secret, prompter: &Arc<dyn Prompter>) -> Result<Vec<u8>> {
         let plaintext = Zeroizing::new([SECRET_PREFIX, secret.expose()].concat());
-        encrypt(std::slice::from_ref(&self.0), &plaintext, Format::Binary)
+        encrypt(
+            std::slice::from_ref(&self.0),
+            &plaintext,
+            Format::Binary,
+            prompter,
+        )
     }
 
     /// Returns the recovery entry for a data key.
     ///
     /// # Errors
     /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
-    pub fn wrap_data_key(members: &[&Self], recovery: &[&Self], key: &Secret) -> Result<String> {
+    pub fn wrap_data_key(
+        members: &[&Self],
+        recovery: &[&Self],
+        key: &Secret,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<String> {
         let keys = members.iter().chain(recovery).map(|key| key.0.clone());
         let keys: Vec<_> = keys.collect();
-        let file = encrypt(&keys, key.expose(), Format::AsciiArmor)?;
+        let file = encrypt(&keys, key.expose(), Format::AsciiArmor, prompter)?;
         let recipients = keys.into_iter().map(|key| key.description).collect();
         WrappedKey::serialize(&file, recipients, Some(members.len()))
     }
@@ -120,9 +132,14 @@ impl PrivateKeys {
     ///
     /// # Errors
     /// [`Error::AccessDenied`] if no key matches, or [`Error::Metadata`] for a damaged file.
-    pub fn unwrap_secret(&self, files: &[&[u8]], may_prompt: bool) -> Result<Secret> {
+    pub fn unwrap_secret(
+        &self,
+        files: &[&[u8]],
+        may_prompt: bool,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Secret> {
         let files = Files::parse(files)?;
-        self.0.find(may_prompt, |key| {
+        self.0.find(may_prompt, prompter, |key| {
             match may_prompt || key.prompt == Prompt::Never {
                 true => files.decrypt(key),
                 false => Err(DecryptError::NoMatchingKeys),
@@ -133,11 +150,12 @@ impl PrivateKeys {
     /// Whether one of the files is for this user, as far as that is known without a prompt.
     pub fn fit(&self, files: &[&[u8]]) -> bool {
         let fits = |files: Files| {
-            self.0.find(false, |key| match &key.prompt {
-                Prompt::Never => Ok(files.decrypt(key)?.map(drop)),
-                Prompt::ForTag(tag) if files.has_tag(tag) => Ok(Ok(())),
-                _ => Err(DecryptError::NoMatchingKeys),
-            })
+            self.0
+                .find(false, &default_prompter(), |key| match &key.prompt {
+                    Prompt::Never => Ok(files.decrypt(key)?.map(drop)),
+                    Prompt::ForTag(tag) if files.has_tag(tag) => Ok(Ok(())),
+                    _ => Err(DecryptError::NoMatchingKeys),
+                })
         };
         Files::parse(files).and_then(fits).is_ok()
     }

@@ -1,18 +1,22 @@
 //! The public keys that data keys are encrypted to.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::Path;
+use std::sync::Arc;
 
-use age::Encryptor;
 use age::armor::{ArmoredWriter, Format};
-use age::cli_common::{StdinGuard, read_recipients};
+use age::cli_common::{StdinGuard, UiCallbacks, read_recipients};
+use age::{Encryptor, plugin, tag, tagpq, x25519};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
+use super::plugin::PluginCallbacks;
 use super::public_key::{PublicKey, Rejected};
 use super::text::{self, one_line};
 use super::wrapped_key::{MAXIMUM_RECIPIENTS, WrappedKey};
 use crate::files;
+use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 use crate::recipient::Recipient;
 
@@ -66,7 +70,7 @@ impl Recipients {
                     "there are more than {MAXIMUM_RECIPIENTS} recipients"
                 )));
             }
-            Ok(key) => match resolve(std::slice::from_ref(&key)) {
+            Ok(key) => match resolve(std::slice::from_ref(&key), &default_prompter()) {
                 Ok(_) => self.keys.push(key),
                 Err(_) if key.encoded.starts_with("age1pq1") => {
                     self.skipped.push(format!(
@@ -97,15 +101,26 @@ impl Recipients {
     /// # Errors
     /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
     pub fn wrap(&self, key: &Secret) -> Result<String> {
-        let file = encrypt(&self.keys, key.expose(), Format::AsciiArmor)?;
+        self.wrap_with(key, &default_prompter())
+    }
+
+    /// Like [`Recipients::wrap`], and sends the prompts of plugins to `prompter`.
+    #[doc(hidden)]
+    pub fn wrap_with(&self, key: &Secret, prompter: &Arc<dyn Prompter>) -> Result<String> {
+        let file = encrypt(&self.keys, key.expose(), Format::AsciiArmor, prompter)?;
         WrappedKey::serialize(&file, self.describe(), None)
     }
 }
 
 /// Returns an age file.
-pub(super) fn encrypt(keys: &[PublicKey], plaintext: &[u8], format: Format) -> Result<Vec<u8>> {
+pub(super) fn encrypt(
+    keys: &[PublicKey],
+    plaintext: &[u8],
+    format: Format,
+    prompter: &Arc<dyn Prompter>,
+) -> Result<Vec<u8>> {
     let encrypt = || -> std::result::Result<_, Box<dyn std::error::Error>> {
-        let recipients = resolve(keys)?;
+        let recipients = resolve(keys, prompter)?;
         let recipients = recipients.iter().map(|one| &**one as &dyn age::Recipient);
         let output = ArmoredWriter::wrap_output(Vec::new(), format)?;
         let mut writer = Encryptor::with_recipients(recipients)?.wrap_output(output)?;
@@ -116,7 +131,32 @@ pub(super) fn encrypt(keys: &[PublicKey], plaintext: &[u8], format: Format) -> R
 }
 
 /// Finds the plugins that the keys need.
-fn resolve(keys: &[PublicKey]) -> std::result::Result<Vec<Box<dyn age::Recipient + Send>>, String> {
-    let keys = keys.iter().map(|key| key.encoded.clone()).collect();
-    read_recipients(keys, vec![], vec![], None, &mut StdinGuard::new(true)).map_err(one_line)
+fn resolve(
+    keys: &[PublicKey],
+    prompter: &Arc<dyn Prompter>,
+) -> std::result::Result<Vec<Box<dyn age::Recipient + Send>>, String> {
+    let (mut native, mut plugins) = (Vec::new(), Vec::new());
+    for key in keys {
+        match plugin_recipient(&key.encoded) {
+            Some(recipient) => plugins.push(recipient),
+            None => native.push(key.encoded.clone()),
+        }
+    }
+    // `read_recipients` would connect plugins directly to the terminal.
+    let recipients = read_recipients(native, vec![], vec![], None, &mut StdinGuard::new(true));
+    let mut recipients = recipients.map_err(one_line)?;
+    for name in BTreeSet::from_iter(plugins.iter().map(plugin::Recipient::plugin)) {
+        let callbacks = PluginCallbacks::new(prompter, UiCallbacks);
+        let plugin = plugin::RecipientPluginV1::new(name, &plugins, &[], callbacks);
+        recipients.push(Box::new(plugin.map_err(one_line)?));
+    }
+    Ok(recipients)
+}
+
+/// Tagged keys look like those of a plugin, but age encrypts to them by itself.
+fn plugin_recipient(key: &str) -> Option<plugin::Recipient> {
+    let is_native = key.parse::<x25519::Recipient>().is_ok()
+        || key.parse::<tag::Recipient>().is_ok()
+        || key.parse::<tagpq::Recipient>().is_ok();
+    key.parse().ok().filter(|_| !is_native)
 }

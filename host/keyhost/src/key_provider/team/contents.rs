@@ -1,8 +1,10 @@
 //! The contents of a team key file: generations, members and recovery keys.
 
 use std::fmt;
+use std::sync::Arc;
 
 use keyhost_config::reference::Address;
+use keyhost_native::Prompter;
 use keyhost_secrets::secret::Secret;
 
 use super::error::refused;
@@ -138,6 +140,7 @@ impl Contents {
         &self,
         key: &Secret,
         include_members: bool,
+        prompter: &Arc<dyn Prompter>,
     ) -> Result<Option<String>> {
         let members = self.member_keys().filter(|_| include_members);
         let members: Vec<_> = members.map(|key| &key.0).collect();
@@ -145,7 +148,8 @@ impl Contents {
         if members.is_empty() && recovery.is_empty() {
             return Ok(None);
         }
-        let entry = Key::wrap_data_key(&members, &recovery, key).map_err(|error| error.to_string());
+        let entry = Key::wrap_data_key(&members, &recovery, key, prompter)
+            .map_err(|error| error.to_string());
         let entry = entry.and_then(|entry| recovery::check_size(&entry).map(|()| entry));
         entry.map(Some).map_err(|cause| {
             refused(format!(

@@ -9,8 +9,9 @@ pub(crate) use unavailable::{Key, PrivateKeys};
 #[cfg(not(feature = "age"))]
 mod unavailable {
     use std::path::{Path, PathBuf};
+    use std::sync::Arc;
 
-    use keyhost_native::{Error, Recipient, Result};
+    use keyhost_native::{Error, Prompter, Recipient, Result};
     use keyhost_secrets::secret::Secret;
 
     fn unavailable<T>() -> Result<T> {
@@ -46,11 +47,16 @@ mod unavailable {
             self
         }
 
-        pub(crate) fn wrap_secret(&self, _: &Secret) -> Result<Vec<u8>> {
+        pub(crate) fn wrap_secret(&self, _: &Secret, _: &Arc<dyn Prompter>) -> Result<Vec<u8>> {
             unavailable()
         }
 
-        pub(crate) fn wrap_data_key(_: &[&Self], _: &[&Self], _: &Secret) -> Result<String> {
+        pub(crate) fn wrap_data_key(
+            _: &[&Self],
+            _: &[&Self],
+            _: &Secret,
+            _: &Arc<dyn Prompter>,
+        ) -> Result<String> {
             unavailable()
         }
     }
@@ -62,7 +68,12 @@ mod unavailable {
             Self
         }
 
-        pub(crate) fn unwrap_secret(&self, _: &[&[u8]], _: bool) -> Result<Secret> {
+        pub(crate) fn unwrap_secret(
+            &self,
+            _: &[&[u8]],
+            _: bool,
+            _: &Arc<dyn Prompter>,
+        ) -> Result<Secret> {
             unavailable()
         }
 

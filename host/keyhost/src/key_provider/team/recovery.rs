@@ -17,11 +17,12 @@ pub(in crate::key_provider) fn add_entry(
     chain: &Chain<'_>,
     output: &mut Output,
 ) -> Result<()> {
+    let prompter = providers.user.prompter();
     let mut teams = chain
         .nodes()
         .filter(|node| providers.blocks.is_team(&node.address));
     let Some(node) = teams.next() else {
-        return crate::recovery::wrap(providers.config, output);
+        return crate::recovery::wrap(providers.config, output, &prompter);
     };
     if let Some(other) = teams.next() {
         let message = format!(
@@ -37,7 +38,7 @@ pub(in crate::key_provider) fn add_entry(
     // If the key also needs another secret, an entry for the members would let them bypass it.
     let include_members = chain.nodes().filter(|node| node.adds_secret()).count() == 1;
     let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
-    let Some(recovery) = contents.recovery_entry(key, include_members)? else {
+    let Some(recovery) = contents.recovery_entry(key, include_members, &prompter)? else {
         return Ok(());
     };
     let (entry, position) = provider.entry(&output.metadata)?;

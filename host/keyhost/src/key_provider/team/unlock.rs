@@ -98,13 +98,13 @@ impl TeamBlock {
         members: &[&Member],
         max_effort: Effort,
     ) -> std::result::Result<Secret, TeamError> {
-        let files = age_files(members);
+        let (files, prompter) = (age_files(members), providers.user.prompter());
         let mut reasons = Vec::new();
         let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
         for effort in efforts.filter(|effort| *effort <= max_effort) {
             if effort < Effort::Any && !files.is_empty() {
                 let may_prompt = effort == Effort::Prompt;
-                match private_keys(self).unwrap_secret(&files, may_prompt) {
+                match private_keys(self).unwrap_secret(&files, may_prompt, &prompter) {
                     Ok(secret) => return Ok(secret),
                     Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
                     Err(error) if may_prompt => reasons.insert(0, error.to_string()),

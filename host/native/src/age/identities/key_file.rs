@@ -2,6 +2,7 @@
 
 use std::io::Read;
 use std::iter;
+use std::sync::Arc;
 
 use age::armor::ArmoredReader;
 use age::{DecryptError, Decryptor, IdentityFile};
@@ -10,8 +11,11 @@ use zeroize::Zeroizing;
 
 use super::prompt::{Decrypted, PluginPrompts};
 use super::ssh_key;
+use super::unusable::Unusable;
+use crate::age::plugin::PluginCallbacks;
 use crate::age::public_key::{PublicKey, Rejected};
 use crate::age::text::{self, one_line};
+use crate::prompter::Prompter;
 
 /// The most unusable entries that an error lists.
 const MAXIMUM_REASONS: usize = 3;
@@ -54,7 +58,11 @@ impl KeyFile {
     }
 
     /// Parses a file, after asking for its passphrase if `age --passphrase` encrypted it.
-    pub(super) fn unlock(bytes: &[u8], name: &str) -> Result<Self, String> {
+    pub(super) fn unlock(
+        bytes: &[u8],
+        name: &str,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Self, Unusable> {
         static DECRYPTED: Decrypted<Zeroizing<Vec<u8>>> = Decrypted::new();
 
         let text = text::decode(bytes);
@@ -66,13 +74,15 @@ impl KeyFile {
                 armor = lines.join("\n");
                 armor.as_bytes()
             }
-            _ => return Ok(Self::parse(&text, name)),
+            _ => return Ok(Self::parse(&text, name, prompter)),
         };
         let file = || Decryptor::new(ArmoredReader::new(encrypted)).map_err(one_line);
         if !file()?.is_scrypt() {
-            return Err("it is encrypted to a public key, not with a passphrase".to_owned());
+            return Err("it is encrypted to a public key, not with a passphrase"
+                .to_owned()
+                .into());
         }
-        let plaintext = DECRYPTED.get(Digest::of(bytes), name, |passphrase| {
+        let plaintext = DECRYPTED.get(Digest::of(bytes), name, &**prompter, |passphrase| {
             let mut identity = age::scrypt::Identity::new(passphrase);
             identity.set_max_work_factor(MAXIMUM_WORK_FACTOR);
             let mut reader = match file()?.decrypt(iter::once(&identity as _)) {
@@ -83,11 +93,11 @@ impl KeyFile {
             reader.read_to_end(&mut plaintext).map_err(one_line)?;
             Ok(Some(plaintext))
         })?;
-        Ok(Self::parse(&text::decode(&plaintext), name))
+        Ok(Self::parse(&text::decode(&plaintext), name, prompter))
     }
 
     /// Parses unencrypted text, without prompting.
-    pub(in crate::age) fn parse(text: &str, name: &str) -> Self {
+    pub(in crate::age) fn parse(text: &str, name: &str, prompter: &Arc<dyn Prompter>) -> Self {
         let mut file = Self::default();
         let mut lines = text::lines(text);
         while let Some((number, line)) = lines.next() {
@@ -98,13 +108,14 @@ impl KeyFile {
                 {
                     block.push(line);
                 }
-                ssh_key::parse(&Zeroizing::new(block.join("\n")), name).map(|key| vec![key])
+                ssh_key::parse(&Zeroizing::new(block.join("\n")), name, prompter)
+                    .map(|key| vec![key])
             } else if line.starts_with("PuTTY-User-Key-File") {
                 file.skipped
                     .push("it is a PuTTY key; export it in OpenSSH format".to_owned());
                 break;
             } else {
-                age_key(line).map_err(|reason| format!("line {number} {reason}"))
+                age_key(line, prompter).map_err(|reason| format!("line {number} {reason}"))
             };
             match keys {
                 Ok(keys) => file.keys.extend(keys),
@@ -119,9 +130,11 @@ impl KeyFile {
     }
 }
 
-fn age_key(line: &str) -> Result<Vec<PrivateKey>, String> {
+fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, String> {
     if let Ok(file) = IdentityFile::from_buffer(line.as_bytes()) {
-        let keys = file.with_callbacks(PluginPrompts).into_identities();
+        let keys = file
+            .with_callbacks(PluginCallbacks::new(prompter, PluginPrompts))
+            .into_identities();
         let keys = keys.map_err(|error| format!("needs a plugin: {}", one_line(error)))?;
         let key = |identity| PrivateKey {
             identity,

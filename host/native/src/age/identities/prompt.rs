@@ -15,13 +15,8 @@ use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::terminal;
 use pinentry::{ConfirmationDialog, PassphraseInput};
 
-/// Why a key is unusable after the user has declined to unlock it.
-pub(super) const CANCELLED: &str = "the passphrase prompt was cancelled";
-
-/// The suffix of the reason why a key is unusable after the process has released its terminal.
-pub(super) const NEEDS_PROMPT: &str = "it needs a passphrase";
-
-const WRONG_PASSPHRASE: &str = "wrong passphrase";
+use super::unusable::Unusable;
+use crate::prompter::{Prompter, Reply};
 
 /// As in OpenSSH.
 const MAXIMUM_ATTEMPTS: usize = 3;
@@ -33,7 +28,7 @@ const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
 const PINENTRY_TIMEOUT: u16 = 30;
 
 /// When and why the user did not unlock a key. One command can need a key many times.
-static FAILURES: Mutex<BTreeMap<Digest, (Instant, String)>> = Mutex::new(BTreeMap::new());
+static FAILURES: Mutex<BTreeMap<Digest, (Instant, Unusable)>> = Mutex::new(BTreeMap::new());
 
 /// Held during a prompt, so that two never share the terminal.
 static TERMINAL: Mutex<()> = Mutex::new(());
@@ -43,7 +38,7 @@ pub fn forget_failed_prompts() {
     failures().clear();
 }
 
-fn failures() -> MutexGuard<'static, BTreeMap<Digest, (Instant, String)>> {
+fn failures() -> MutexGuard<'static, BTreeMap<Digest, (Instant, Unusable)>> {
     FAILURES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -62,8 +57,9 @@ impl<T: Clone> Decrypted<T> {
         &self,
         encrypted: Digest,
         name: &str,
+        prompter: &dyn Prompter,
         decrypt: impl Fn(SecretString) -> Result<Option<T>, String>,
-    ) -> Result<T, String> {
+    ) -> Result<T, Unusable> {
         let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(key) = keys.get(&encrypted) {
             return Ok(key.clone());
@@ -73,8 +69,8 @@ impl<T: Clone> Decrypted<T> {
         {
             return Err(reason.clone());
         }
-        let key = ask(name, decrypt).inspect_err(|reason| {
-            if [CANCELLED, WRONG_PASSPHRASE].contains(&reason.as_str()) {
+        let key = ask(name, prompter, decrypt).inspect_err(|reason| {
+            if matches!(reason, Unusable::Cancelled | Unusable::WrongPassphrase) {
                 failures().insert(encrypted, (Instant::now(), reason.clone()));
             }
         })?;
@@ -84,55 +80,64 @@ impl<T: Clone> Decrypted<T> {
 
 fn ask<T>(
     name: &str,
+    prompter: &dyn Prompter,
     decrypt: impl Fn(SecretString) -> Result<Option<T>, String>,
-) -> Result<T, String> {
+) -> Result<T, Unusable> {
     let mut notice = "";
     for _ in 0..MAXIMUM_ATTEMPTS {
-        if let Some(key) = decrypt(passphrase(&format!("{notice}Passphrase of {name}"))?)? {
+        let description = format!("{notice}Passphrase of {name}");
+        let passphrase = match prompter.request_passphrase(&description) {
+            Reply::Answer(secret) => str::from_utf8(secret.expose())
+                .map_err(|_| "the passphrase is not UTF-8".to_owned())?
+                .into(),
+            Reply::Refuse => return Err(Unusable::Cancelled),
+            Reply::Default => passphrase(&description)?,
+        };
+        if let Some(key) = decrypt(passphrase)? {
             return Ok(key);
         }
         notice = "Wrong passphrase. ";
     }
-    Err(WRONG_PASSPHRASE.to_owned())
+    Err(Unusable::WrongPassphrase)
 }
 
 /// Asks through pinentry if it is installed, and on the terminal if pinentry fails or times out.
-fn passphrase(description: &str) -> Result<SecretString, String> {
+fn passphrase(description: &str) -> Result<SecretString, Unusable> {
     let _terminal = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
     if terminal::is_interrupted() {
-        return Err(CANCELLED.to_owned());
+        return Err(Unusable::Cancelled);
     }
     terminal::interact(|| read_passphrase(description))
 }
 
-fn read_passphrase(description: &str) -> Result<SecretString, String> {
+fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
     let answer = match terminal::is_released() {
-        true => ask_in_window(description).ok_or(NEEDS_PROMPT)?,
+        true => ask_in_window(description).ok_or(Unusable::NeedsPrompt)?,
         false => read_secret(description, "Passphrase", None),
     };
     let failure = match answer {
         Ok(passphrase) => return Ok(passphrase),
-        Err(pinentry::Error::Cancelled) => return Err(CANCELLED.to_owned()),
+        Err(pinentry::Error::Cancelled) => return Err(Unusable::Cancelled),
         Err(pinentry::Error::Io(error)) if is_cancellation(error.kind()) => {
-            return Err(CANCELLED.to_owned());
+            return Err(Unusable::Cancelled);
         }
         // Ctrl-C ends pinentry without a response. The parser's message could quote a passphrase.
         Err(pinentry::Error::Io(error)) if error.kind() == ErrorKind::InvalidData => {
             match pinentry_starts() {
-                true => return Err(CANCELLED.to_owned()),
+                true => return Err(Unusable::Cancelled),
                 false => "it gave no valid response".to_owned(),
             }
         }
         Err(failure) => failure.to_string(),
     };
     if terminal::is_released() {
-        return Err(format!("pinentry failed ({failure}), and {NEEDS_PROMPT}"));
+        return Err(Unusable::PinentryFailed(failure));
     }
     rpassword::prompt_password(format!("pinentry failed: {failure}\n{description}: "))
         .map(SecretString::from)
         .map_err(|error| match is_cancellation(error.kind()) {
-            true => CANCELLED.to_owned(),
-            false => format!("it needs a passphrase, but neither pinentry nor a terminal is available ({failure})"),
+            true => Unusable::Cancelled,
+            false => format!("it needs a passphrase, but neither pinentry nor a terminal is available ({failure})").into(),
         })
 }
 
@@ -173,7 +178,7 @@ fn pinentry_starts() -> bool {
     output.is_ok_and(|output| output.stdout.starts_with(b"OK"))
 }
 
-/// Lets plugins interact with the user.
+/// The default prompts of identity plugins.
 #[derive(Clone, Copy)]
 pub(super) struct PluginPrompts;
 

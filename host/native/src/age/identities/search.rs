@@ -1,29 +1,33 @@
 //! Tries private keys, and collects why they cannot decrypt.
 
+use std::sync::Arc;
+
 use age::DecryptError;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::{message, terminal};
 
 use super::key_file::{KeyFile, PrivateKey};
-use super::prompt::{CANCELLED, NEEDS_PROMPT};
+use super::unusable::Unusable;
 use super::{Attempt, FILE_VARIABLE, VARIABLE};
-use crate::age::text::one_line;
 use crate::age::wrapped_key::damaged;
+use crate::prompter::Prompter;
 use crate::provider::{Error, Result};
 
 /// One search for a matching key. It tries nothing more once the user has cancelled a prompt.
-pub(super) struct Search<F> {
+pub(super) struct Search<'p, F> {
     attempt: F,
+    prompter: &'p Arc<dyn Prompter>,
     /// The sources with keys that are not recipients.
     unmatched: Vec<String>,
     problems: Vec<String>,
     is_cancelled: bool,
 }
 
-impl<T, F: Fn(&PrivateKey) -> Attempt<T>> Search<F> {
-    pub(super) fn new(attempt: F) -> Self {
+impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
+    pub(super) fn new(attempt: F, prompter: &'p Arc<dyn Prompter>) -> Self {
         Self {
             attempt,
+            prompter,
             unmatched: Vec::new(),
             problems: Vec::new(),
             is_cancelled: false,
@@ -35,9 +39,9 @@ impl<T, F: Fn(&PrivateKey) -> Attempt<T>> Search<F> {
         if self.is_cancelled {
             return;
         }
-        match KeyFile::unlock(bytes.expose(), name) {
+        match KeyFile::unlock(bytes.expose(), name, self.prompter) {
             Ok(file) => *loaded = Some(file),
-            Err(reason) => self.report(name, &reason),
+            Err(reason) => self.report(name, reason),
         }
     }
 
@@ -63,16 +67,17 @@ impl<T, F: Fn(&PrivateKey) -> Attempt<T>> Search<F> {
                     | DecryptError::InvalidMac
                     | DecryptError::DecryptionFailed),
                 ) => return Some(Err(damaged(error))),
-                Err(error) => self.report(name, &one_line(error)),
+                Err(error) => self.report(name, error.into()),
             }
         }
         None
     }
 
-    pub(super) fn report(&mut self, name: &str, reason: &str) {
-        self.is_cancelled |= reason == CANCELLED;
+    pub(super) fn report(&mut self, name: &str, reason: Unusable) {
+        self.is_cancelled |= reason == Unusable::Cancelled;
         self.problems.push(format!("cannot use {name}: {reason}"));
-        if reason.ends_with(NEEDS_PROMPT) && terminal::is_released() {
+        let needs_terminal = matches!(reason, Unusable::NeedsPrompt | Unusable::PinentryFailed(_));
+        if needs_terminal && terminal::is_released() {
             self.problems.push(terminal::UNAVAILABLE.to_owned());
         }
     }

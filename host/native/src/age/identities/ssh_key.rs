@@ -1,6 +1,7 @@
 //! SSH private keys in OpenSSH, PKCS#1 and PKCS#8 format.
 
 use std::io;
+use std::sync::Arc;
 
 use age::DecryptError;
 use age::ssh::{EncryptedKey, Identity, ParseRecipientKeyError, Recipient, UnsupportedKey};
@@ -13,7 +14,9 @@ use zeroize::Zeroizing;
 
 use super::key_file::{PrivateKey, Prompt};
 use super::prompt::Decrypted;
+use super::unusable::Unusable;
 use crate::age::public_key::{unsupported_type, wire_format};
+use crate::prompter::Prompter;
 
 /// `rsaEncryption`, from RFC 8017, appendix A.1.
 const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
@@ -21,7 +24,11 @@ const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1
 const DAMAGED: &str = "the SSH private key is truncated or damaged";
 
 /// Parses one PEM block.
-pub(super) fn parse(block: &str, name: &str) -> Result<PrivateKey, String> {
+pub(super) fn parse(
+    block: &str,
+    name: &str,
+    prompter: &Arc<dyn Prompter>,
+) -> Result<PrivateKey, String> {
     let convert =
         |what| format!("{what} are not supported; convert the key with `ssh-keygen -p -f FILE`");
     let block = block.trim_start_matches("-----BEGIN ");
@@ -56,6 +63,7 @@ pub(super) fn parse(block: &str, name: &str) -> Result<PrivateKey, String> {
                 tag: stanza_tag(key)?,
                 name: name.to_owned(),
                 digest: Digest::of(&der),
+                prompter: Arc::clone(prompter),
             };
             Ok(PrivateKey {
                 prompt: Prompt::ForTag(key.tag.clone()),
@@ -93,13 +101,14 @@ struct LockedKey {
     tag: String,
     name: String,
     digest: Digest,
+    prompter: Arc<dyn Prompter>,
 }
 
 impl LockedKey {
-    fn unlock(&self) -> Result<Identity, String> {
+    fn unlock(&self) -> Result<Identity, Unusable> {
         static DECRYPTED: Decrypted<Identity> = Decrypted::new();
 
-        DECRYPTED.get(self.digest, &self.name, |passphrase| {
+        DECRYPTED.get(self.digest, &self.name, &*self.prompter, |passphrase| {
             Ok(self.encrypted.decrypt(passphrase).ok().map(Into::into))
         })
     }
