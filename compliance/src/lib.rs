@@ -2,7 +2,7 @@
 //! sandbox.
 //!
 //! The suite does not depend on a runtime. It calls a component through [`Subject`], which a host
-//! implements, and reads the expected behavior from a [`case`] file. [`runner::judge`] runs each
+//! implements, and reads the expected behavior from a [`case`] file. [`runner::run`] runs each
 //! [`check`], and [`report`] formats the results.
 
 pub mod case;

@@ -39,7 +39,7 @@ pub fn select(names: &[String]) -> Result<Vec<Check>, UnknownName> {
 
 /// Runs the checks that apply to a component. If its descriptor is invalid, only the `descriptor`
 /// suite runs and the other checks are skipped.
-pub fn judge(
+pub fn run(
     subject: &dyn Subject,
     cases: Option<&Cases>,
     checks: &[Check],
@@ -49,7 +49,7 @@ pub fn judge(
     let applies = |check: &&Check| check.kind.is_none_or(|kind| kind == subject.kind());
     let checks = checks.iter().filter(applies);
     let checks = checks.filter(|check| check.suite() != "kms" || subject.kms().is_some());
-    let run = |check: &Check| {
+    let run_one = |check: &Check| {
         let started = Instant::now();
         Judgement {
             check: *check,
@@ -57,7 +57,18 @@ pub fn judge(
             milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }
     };
-    checks.map(run).collect()
+    checks.map(run_one).collect()
+}
+
+/// See [`run`].
+#[deprecated(note = "use `run`")]
+pub fn judge(
+    subject: &dyn Subject,
+    cases: Option<&Cases>,
+    checks: &[Check],
+    options: Options,
+) -> Vec<Judgement> {
+    run(subject, cases, checks, options)
 }
 
 fn outcome(check: &Check, context: &Context<'_>) -> Outcome {

@@ -104,7 +104,7 @@ fn passes(id: &str, plugin: Kind, kind: FailureKind, message: &str) -> bool {
     let checks = runner::select(&[id.to_owned()]).expect(id);
     let message = message.to_owned();
     let subject = Refusing(plugin, Failure { kind, message });
-    let judgements = runner::judge(&subject, Some(&file.cases), &checks, Options::default());
+    let judgements = runner::run(&subject, Some(&file.cases), &checks, Options::default());
     matches!(judgements[0].outcome, Outcome::Passed(_))
 }
 

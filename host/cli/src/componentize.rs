@@ -40,7 +40,7 @@ pub(crate) fn componentize(
         false => world::embed(bytes, &module, kind)?,
     };
     let component = encode(&with_world, &module, wasi).map_err(|error| {
-        let reason = shown_text::fit(&format!("{error:#}"));
+        let reason = shown_text::sanitize(&format!("{error:#}"));
         anyhow::anyhow!("the module does not match its WIT world\n  {reason}")
     })?;
     check_kind(&component, kind)?;

@@ -11,7 +11,7 @@ use anyhow::ensure;
 use keyhost::inventory::{Entry, Inventory, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
@@ -36,10 +36,10 @@ impl Place<'_> {
     pub(crate) fn name(&self) -> String {
         let directory = files::shown(self.directory);
         let name = match self.workspace {
-            Some(name) if directory == "." => format!("workspace {}", fit(name)),
+            Some(name) if directory == "." => format!("workspace {}", sanitize(name)),
             None if directory == "." => "the working directory".to_owned(),
             None | Some(workspace::DEFAULT) => directory,
-            Some(name) => format!("{directory} (workspace {})", fit(name)),
+            Some(name) => format!("{directory} (workspace {})", sanitize(name)),
         };
         match self.location {
             Some(location) => format!("{name} in {location}"),

@@ -161,7 +161,7 @@ fn object(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError
     let mut settings = Settings::new();
     for attribute in &body.attributes {
         let value = serde_json::to_value(evaluator.evaluate(&attribute.value)?).map_err(|_| {
-            let name = shown_text::fit(&attribute.name);
+            let name = shown_text::sanitize(&attribute.name);
             evaluator.error(&attribute.span, format!("{name} is not valid in a backend"))
         })?;
         settings.insert(attribute.name.clone(), value);

@@ -64,7 +64,7 @@ impl Inputs {
             let is_value = PREFIXES.iter().any(|prefix| name.starts_with(prefix));
             if is_value || name == TF_ENCRYPTION {
                 let value = value.into_string().map_err(|_| {
-                    let name = shown_text::fit(&name);
+                    let name = shown_text::sanitize(&name);
                     ConfigError::new(format!(
                         "the environment variable {name} is not UTF-8\n\
                          help: correct or unset it"

@@ -162,7 +162,7 @@ fn stderr_summary(stderr: &[u8], secret: &[u8]) -> String {
     redactions.remember(&Secret::from(secret.trim_ascii()));
     let text = String::from_utf8_lossy(stderr);
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    let lines: Vec<_> = lines.map(|line| redactions.fit(line)).collect();
+    let lines: Vec<_> = lines.map(|line| redactions.sanitize(line)).collect();
     match lines[lines.len().saturating_sub(3)..].join("; ") {
         text if text.is_empty() => text,
         text => format!("\n  stderr: {text}"),

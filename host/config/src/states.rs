@@ -128,7 +128,7 @@ fn declaration(
     let directory = below(&label).ok_or_else(|| {
         let message = format!(
             "the module \"{}\" is not below this file\nhelp: use a relative path without `..`",
-            shown_text::fit(&label)
+            shown_text::sanitize(&label)
         );
         evaluator.error(&block.span, message)
     })?;

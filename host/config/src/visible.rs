@@ -34,7 +34,7 @@ impl Config {
                     }
                     _ => continue,
                 };
-                lines.push(shown_text::fit(&format!("{address} sees {seen}")));
+                lines.push(shown_text::sanitize(&format!("{address} sees {seen}")));
             }
         }
         lines

@@ -57,5 +57,5 @@ pub fn without_userinfo(url: &str) -> String {
     let (scheme, rest) = url.split_at(start);
     // A password may contain unescaped slashes.
     let host = rest.rsplit('@').next().unwrap_or_default();
-    shown_text::fit(&format!("{scheme}{host}"))
+    shown_text::sanitize(&format!("{scheme}{host}"))
 }

@@ -158,7 +158,7 @@ impl Request {
 
     fn set_header(mut self, name: &str, value: &[u8], is_secret: bool) -> Result<Self> {
         let invalid = |part| {
-            let name = shown_text::fit(name);
+            let name = shown_text::sanitize(name);
             Error::configuration(format!(
                 "invalid character in the {part} of the header \"{name}\""
             ))

@@ -42,7 +42,7 @@ impl Response {
         }
         let body = String::from_utf8_lossy(self.body.expose());
         let words: Vec<_> = body.split_whitespace().collect();
-        format!("{status}: {}", shown_text::fit(&words.join(" ")))
+        format!("{status}: {}", shown_text::sanitize(&words.join(" ")))
     }
 
     /// Some servers quote the request in their errors, and errors end up in logs.

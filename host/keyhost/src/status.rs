@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -160,7 +160,7 @@ impl Module<'_> {
             exists: true,
             encrypted: read.method.is_some() || read.failure.is_some(),
             method: read.method.clone().map(|(method, _)| method),
-            providers: providers.map(|key| fit(key)).collect(),
+            providers: providers.map(|key| sanitize(key)).collect(),
             readers: Readers::of(&read.stored),
             problems: Vec::from_iter(read.failure.clone()),
             location,
@@ -199,7 +199,7 @@ fn key_versions(metadata: &StoredMetadata) -> BTreeMap<String, String> {
     let version = |text: &str| {
         let entry: Value = serde_json::from_str(text).ok()?;
         match entry.get("key_version").or(entry.get("version")) {
-            Some(Value::String(version)) if !version.is_empty() => return Some(fit(version)),
+            Some(Value::String(version)) if !version.is_empty() => return Some(sanitize(version)),
             Some(Value::Number(version)) => return Some(version.to_string()),
             _ => {}
         }
@@ -211,10 +211,10 @@ fn key_versions(metadata: &StoredMetadata) -> BTreeMap<String, String> {
             .ok()?
             .strip_prefix("vault:v")?
             .split_once(':')?;
-        Some(fit(version))
+        Some(sanitize(version))
     };
     let entries = metadata.iter();
     entries
-        .filter_map(|(key, text)| Some((fit(key), version(text)?)))
+        .filter_map(|(key, text)| Some((sanitize(key), version(text)?)))
         .collect()
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use serde::{Deserialize, Serialize};
 
 /// Ends an abbreviated key or fingerprint.
@@ -49,8 +49,8 @@ impl fmt::Display for Recipient {
             Some(fingerprint) => format!("{} {fingerprint}", self.key),
         };
         match &self.comment {
-            Some(comment) => write!(formatter, "{} ({})", fit(comment), fit(&key)),
-            None => formatter.write_str(&fit(&key)),
+            Some(comment) => write!(formatter, "{} ({})", sanitize(comment), sanitize(&key)),
+            None => formatter.write_str(&sanitize(&key)),
         }
     }
 }

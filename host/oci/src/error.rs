@@ -78,7 +78,7 @@ impl Error {
     }
 
     pub(crate) fn with_cause(mut self, cause: impl fmt::Display) -> Self {
-        let line = shown_text::fit(&cause.to_string());
+        let line = shown_text::sanitize(&cause.to_string());
         if !self.lines.contains(&line) {
             self.lines.push(line);
         }
@@ -98,7 +98,7 @@ impl Error {
     /// Sets or replaces the `help:` line.
     #[must_use]
     pub fn with_help(mut self, help: impl fmt::Display) -> Self {
-        self.help = Some(shown_text::fit(&help.to_string()));
+        self.help = Some(shown_text::sanitize(&help.to_string()));
         self
     }
 

@@ -224,7 +224,7 @@ impl Session {
                     other => other.to_string(),
                 };
                 if !matches!(&*text, "" | "null" | "{}" | "[]") {
-                    let text = self.redactions.fit(&text);
+                    let text = self.redactions.sanitize(&text);
                     error = error.with_cause(format!("registry {field}: {text}"));
                 }
             }

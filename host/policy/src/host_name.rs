@@ -16,7 +16,7 @@ pub struct HostName(String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid host \"{}\": {reason}\nhelp: use the form example.com or example.com:8443",
-    keyhost_secrets::shown_text::fit(text)
+    keyhost_secrets::shown_text::sanitize(text)
 )]
 pub struct InvalidHost {
     text: String,

@@ -62,7 +62,7 @@ impl State {
     /// Sanitizes a guest's string for display and redacts secrets, unless redaction is off.
     pub(crate) fn sanitize(&self, text: &str) -> String {
         match self.sandbox.redacts {
-            true => self.redactions.fit(text),
+            true => self.redactions.sanitize(text),
             false => text.to_owned(),
         }
     }

@@ -43,7 +43,7 @@ fn in_function(function: Option<&str>) -> String {
 
 impl Fault {
     pub(crate) fn internal(error: &wasmtime::Error) -> Self {
-        Self::Internal(shown_text::fit(&error.root_cause().to_string()))
+        Self::Internal(shown_text::sanitize(&error.root_cause().to_string()))
     }
 
     /// Classifies the error of a call to a guest.
@@ -99,5 +99,5 @@ fn innermost_function(backtrace: &WasmBacktrace) -> Option<String> {
         .iter()
         .find_map(|frame| frame.func_name())?;
     let readable = format!("{:#}", rustc_demangle::demangle(named));
-    Some(shown_text::fit(&readable))
+    Some(shown_text::sanitize(&readable))
 }

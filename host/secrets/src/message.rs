@@ -1,6 +1,6 @@
 //! The layout of an error message: a summary, an indented line per cause, then `help:` lines.
 //!
-//! Untrusted text must go through [`shown_text::fit`](crate::shown_text::fit) before it becomes
+//! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it becomes
 //! part of a message, so that it cannot add lines.
 
 const HELP: &str = "help: ";
@@ -42,7 +42,7 @@ pub fn one_line(message: &str) -> String {
 
 /// Like [`one_line`], for a message that contains untrusted text.
 pub fn sanitized_line(message: &str) -> String {
-    crate::shown_text::fit(&one_line(message))
+    crate::shown_text::sanitize(&one_line(message))
 }
 
 /// Quotes a word of a suggested shell command, if necessary.

@@ -48,8 +48,8 @@ pub fn path(path: &Path) -> String {
     }
     let text = path.display().to_string();
     match text.starts_with("::") {
-        true => fit(&format!("./{text}")),
-        false => fit(&text),
+        true => sanitize(&format!("./{text}")),
+        false => sanitize(&text),
     }
 }
 
@@ -91,7 +91,7 @@ impl Redactions {
     }
 
     /// Sanitizes untrusted text for display, and redacts the known secrets.
-    pub fn fit(&self, text: &str) -> String {
+    pub fn sanitize(&self, text: &str) -> String {
         let text = &text[..text.floor_char_boundary(MAXIMUM_SEARCHED)];
         let beginning = &text[..text.floor_char_boundary(MAXIMUM_SHOWN)];
         let mut hidden = self.secret_ranges(text).into_iter().peekable();
@@ -138,6 +138,12 @@ impl Redactions {
         shown
     }
 
+    /// See [`Redactions::sanitize`].
+    #[deprecated(note = "use `sanitize`")]
+    pub fn fit(&self, text: &str) -> String {
+        self.sanitize(text)
+    }
+
     /// Whether `text` contains a secret written with JSON, URL, HTML or string literal escapes.
     fn is_escaped_in(&self, text: &str) -> bool {
         if !text.contains(['\\', '%', '&']) {
@@ -169,8 +175,14 @@ impl Redactions {
 }
 
 /// Sanitizes untrusted text for display, without redacting any secrets.
+pub fn sanitize(text: &str) -> String {
+    Redactions::default().sanitize(text)
+}
+
+/// See [`sanitize`].
+#[deprecated(note = "use `sanitize`")]
 pub fn fit(text: &str) -> String {
-    Redactions::default().fit(text)
+    sanitize(text)
 }
 
 /// Truncates text to the maximum length of a message, without sanitizing it.
@@ -324,7 +336,7 @@ pub fn is_harmless(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Redactions, fit};
+    use super::{Redactions, sanitize};
     use crate::secret::Secret;
 
     fn redactions(secrets: &[&str]) -> Redactions {
@@ -344,7 +356,7 @@ mod tests {
             "68756E7465723232",
             "aHVudGVyMjI=",
         ] {
-            let text = redactions.fit(&format!("it is {encoded}!"));
+            let text = redactions.sanitize(&format!("it is {encoded}!"));
             assert!(text.starts_with("it is [redacted]"), "{text}");
         }
     }
@@ -358,7 +370,7 @@ mod tests {
             ("##vso[task.complete]", "##vso\\[task.complete]"),
             ("a::b", "a::b"),
         ] {
-            assert_eq!(fit(text), shown);
+            assert_eq!(sanitize(text), shown);
         }
     }
 
@@ -371,15 +383,15 @@ mod tests {
             r#"str\xc3\xa4ng"\x0922"#,
             "str%C3%A4ng%22%0922",
         ] {
-            assert_eq!(redactions.fit(&format!("it is {encoded}!")), "[redacted]");
+            assert_eq!(redactions.sanitize(&format!("it is {encoded}!")), "[redacted]");
         }
-        assert_eq!(redactions.fit(r"100 % of C:\new"), r"100 % of C:\new");
+        assert_eq!(redactions.sanitize(r"100 % of C:\new"), r"100 % of C:\new");
     }
 
     #[test]
     fn a_marker_is_not_redacted_again() {
         let secrets = ["reda", "cted", "reda", "cted"].repeat(40);
-        assert_eq!(redactions(&secrets).fit("reda"), "[redacted]");
+        assert_eq!(redactions(&secrets).sanitize("reda"), "[redacted]");
     }
 
     #[test]
@@ -389,14 +401,14 @@ mod tests {
             ["hunter22", "hunt"],
             ["er22", "hunter22"],
         ] {
-            assert_eq!(redactions(&secrets).fit("is hunter22."), "is [redacted].");
+            assert_eq!(redactions(&secrets).sanitize("is hunter22."), "is [redacted].");
         }
     }
 
     #[test]
     fn overlapping_secrets_are_redacted_together() {
         assert_eq!(
-            redactions(&["abcdef", "defghi"]).fit("-abcdefghi-"),
+            redactions(&["abcdef", "defghi"]).sanitize("-abcdefghi-"),
             "-[redacted]-"
         );
     }
@@ -404,14 +416,14 @@ mod tests {
     #[test]
     fn a_very_long_secret_hides_what_follows() {
         let long = "0123456789".repeat(500);
-        let text = redactions(&[&long]).fit(&format!("it is {long}"));
+        let text = redactions(&[&long]).sanitize(&format!("it is {long}"));
         assert_eq!(text, "it is [redacted]");
     }
 
     #[test]
     fn escapes_line_breaks_and_control_characters() {
         assert_eq!(
-            fit("a\r\n\u{1b}[2J\u{202e}\u{ffff}\u{1fffe}\u{e0041}b"),
+            sanitize("a\r\n\u{1b}[2J\u{202e}\u{ffff}\u{1fffe}\u{e0041}b"),
             "a\\u{d}\\u{a}\\u{1b}[2J\\u{202e}\\u{ffff}\\u{1fffe}\\u{e0041}b"
         );
         assert_eq!(super::lines("a\n\u{1b}b"), "a\n\\u{1b}b");
@@ -421,12 +433,12 @@ mod tests {
     #[test]
     fn limits_runs_of_blank_characters() {
         let text = format!("a{}\u{3000} b\u{2800}", " ".repeat(200));
-        assert_eq!(fit(&text), "a   b\\u{2800}");
+        assert_eq!(sanitize(&text), "a   b\\u{2800}");
     }
 
     #[test]
     fn output_length_is_bounded() {
-        assert_eq!(fit(&"ü".repeat(5_000)).chars().count(), 1_001);
-        assert_eq!(fit(&"ü".repeat(50_000_000)).chars().count(), 1_001);
+        assert_eq!(sanitize(&"ü".repeat(5_000)).chars().count(), 1_001);
+        assert_eq!(sanitize(&"ü".repeat(50_000_000)).chars().count(), 1_001);
     }
 }

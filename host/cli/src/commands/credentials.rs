@@ -103,7 +103,7 @@ fn limit(
     verb: &str,
     host: &str,
 ) -> anyhow::Result<time_limit::TimeoutGuard> {
-    let action = format!("{verb} for {}", keyhost_secrets::shown_text::fit(host));
+    let action = format!("{verb} for {}", keyhost_secrets::shown_text::sanitize(host));
     time_limit::start(command.time_limit, action)
 }
 

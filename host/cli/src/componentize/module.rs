@@ -98,14 +98,14 @@ impl Module {
             return Ok(());
         };
         let names = self.imports.iter().filter(|(other, _, _)| other == from);
-        let names = names.map(|(_, name, _)| shown_text::fit(name));
+        let names = names.map(|(_, name, _)| shown_text::sanitize(name));
         let names: Vec<_> = names.take(20).collect();
         let them = if names.len() == 1 { "it" } else { "them" };
         bail!(
             "the module imports {} from \"{}\", but only WASI and keyhost's interfaces are available\n\
              help: link the library that defines {them}",
             names.join(", "),
-            shown_text::fit(from),
+            shown_text::sanitize(from),
         )
     }
 }

@@ -62,7 +62,7 @@ fn numeric_type(name: &str, function: &FuncType) -> anyhow::Result<wasm_encoder:
     ensure!(
         values.all(|value| matches!(value, I32 | I64 | F32 | F64)),
         "WASI has no function {} of that type",
-        shown_text::fit(name)
+        shown_text::sanitize(name)
     );
     Ok(RoundtripReencoder.func_type(function.clone())?)
 }

@@ -94,7 +94,7 @@ impl ComponentEditor {
     }
 
     fn error(&self, cause: &str) -> ConfigError {
-        let name = shown_text::fit(&self.name);
+        let name = shown_text::sanitize(&self.name);
         ConfigError::new(format!("cannot edit component \"{name}\": {cause}"))
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Er
         None => ErrorKind::Connection,
     };
     let root = causes().last().unwrap_or(error);
-    let mut message = secrets.fit(&match kind {
+    let mut message = secrets.sanitize(&match kind {
         ErrorKind::Timeout => format!("request to {peer} timed out"),
         _ => format!("request to {peer} failed: {root}"),
     });

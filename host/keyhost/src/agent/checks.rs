@@ -210,7 +210,7 @@ pub(crate) fn check_own_block(
     Err(UnitError::OwnBlock {
         module: unit.site.source().to_owned(),
         method: method.clone(),
-        cause: keyhost_secrets::shown_text::fit(&cause),
+        cause: keyhost_secrets::shown_text::sanitize(&cause),
     }
     .into())
 }

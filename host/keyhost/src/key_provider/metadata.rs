@@ -111,7 +111,7 @@ pub(crate) fn listed(keys: &[String]) -> String {
     };
     let shown = keys.iter().take(MAXIMUM_LISTED_KEYS);
     let shown: Vec<_> = shown
-        .map(|key| keyhost_secrets::shown_text::fit(key))
+        .map(|key| keyhost_secrets::shown_text::sanitize(key))
         .collect();
     shown.join(", ") + &more
 }

@@ -1,7 +1,7 @@
 //! How the key of stored data differs from one that the configuration would create now.
 
 use keyhost_config::reference::Address;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use serde_json::Value;
 
 use crate::error::Result;
@@ -77,7 +77,7 @@ impl Drift {
             let (_, found) = old
                 .iter()
                 .find(|(other, found)| *other == name && *found != expected)?;
-            Some(fit(&format!(
+            Some(sanitize(&format!(
                 "{name} is {found}, but {expected} is configured"
             )))
         });

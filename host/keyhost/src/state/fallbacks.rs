@@ -6,7 +6,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::method::Method;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::{NamedMethod, TargetName};
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
@@ -44,7 +44,7 @@ fn is_public(providers: &KeyProviders<'_>, named: &NamedMethod) -> Result<bool> 
 pub(crate) fn describe((target, method): &(TargetName, String)) -> String {
     let target = match target {
         TargetName::Remote(name) if name.is_empty() => "remote states".to_owned(),
-        TargetName::Remote(name) => format!("the remote state {}", fit(name)),
+        TargetName::Remote(name) => format!("the remote state {}", sanitize(name)),
         other => format!("{other}s"),
     };
     format!("the fallback {method} accepts {target} from outside the team")

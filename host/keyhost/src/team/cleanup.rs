@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::reference::Address;
 use keyhost_config::target::NamedMethod;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 
 use super::TeamKey;
 use super::setup::recipients;
@@ -70,7 +70,7 @@ impl TeamKey<'_> {
             {
                 let attributes = self.providers.blocks.plain_attributes(address)?;
                 let path = attributes.get("recipients_file").and_then(|it| it.as_str());
-                recipients_files.extend(path.map(fit));
+                recipients_files.extend(path.map(sanitize));
                 deleted.push(address.to_string());
                 // The recipients file may have been deleted already.
                 if let Ok(keys) = recipients(self.providers, address) {

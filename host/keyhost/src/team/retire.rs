@@ -6,7 +6,7 @@ use keyhost_config::lookup::relative;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
 use keyhost_secrets::message;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
@@ -82,7 +82,7 @@ impl Retirement<'_> {
         match git::missing_module(directory) {
             Ok(Some(file)) => self.blockers.push(format!(
                 "the sparse checkout lacks {}\nhelp: run `git sparse-checkout disable`, or use a full clone",
-                fit(&file)
+                sanitize(&file)
             )),
             Err(git::Unavailable) if Self::is_in_repository(directory) => self.blockers.push(
                 "Git cannot list the repository's files, so some modules may not be checked out\nhelp: check that `git ls-files` works here".to_owned(),
@@ -176,7 +176,7 @@ impl Retirement<'_> {
         for workspace in module.workspaces()? {
             let name = match workspace.as_str() {
                 workspace::DEFAULT => name.to_owned(),
-                other => format!("{name} (workspace {})", fit(other)),
+                other => format!("{name} (workspace {})", sanitize(other)),
             };
             self.examine_state(&module, &workspace, &name)?;
         }

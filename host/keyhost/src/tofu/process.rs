@@ -118,7 +118,7 @@ impl Finished {
             .map(str::trim)
             .filter(|line| !line.is_empty() && !is_source_snippet(line));
         let diagnostic =
-            Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::fit)).join("\n  ");
+            Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::sanitize)).join("\n  ");
         match before_advice.is_some() || self.was_locked_on_opening() {
             true => TofuError::Locked {
                 summary,

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use keyhost_secrets::file;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use memchr::memmem;
 use serde_json::Value;
 
@@ -286,7 +286,7 @@ impl<'a> Terragrunt<'a> {
                     Some((0, _))
                 ) =>
             {
-                TofuError::OldTerragrunt(fit(&line)).into()
+                TofuError::OldTerragrunt(sanitize(&line)).into()
             }
             _ => finished.error(summary).into(),
         }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
-use keyhost_secrets::shown_text::{self, fit};
+use keyhost_secrets::shown_text::{self, sanitize};
 
 use crate::error::Blame;
 
@@ -137,7 +137,7 @@ pub enum UnitError {
         "the `encryption` block in {} could not decrypt the state after this command\n  {cause}\n\
          help: delete that block or regenerate it with `keyhost init --print hcl`, or pass `--migrate-from {}` to stop using it",
         module_name(module),
-        fit(method)
+        sanitize(method)
     )]
     #[non_exhaustive]
     OwnBlock {

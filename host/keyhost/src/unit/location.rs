@@ -8,7 +8,7 @@ use keyhost_config::lookup::FILE_NAME;
 use keyhost_config::states::Declaration;
 use keyhost_config::{template, workspace};
 use keyhost_secrets::message;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 
 use super::backend::Backend;
 use super::environment::Environment;
@@ -169,13 +169,13 @@ impl Evidence<'_> {
         } else if let Some(name) = backend.missing {
             Some(format!(
                 "the {} backend block has no `{name}`",
-                fit(&backend.kind)
+                sanitize(&backend.kind)
             ))
         } else if let Some(name) = variables.first() {
-            Some(format!("the backend depends on the variable {}", fit(name)))
+            Some(format!("the backend depends on the variable {}", sanitize(name)))
         } else {
             let file = self.backend_files.first();
-            file.map(|file| format!("{} can change the backend", fit(file)))
+            file.map(|file| format!("{} can change the backend", sanitize(file)))
         };
         let is_known = uncertainty.is_none() || is_chosen && backend.missing.is_none();
         Ok(Inferred {
@@ -244,7 +244,7 @@ impl Evidence<'_> {
             None => (Path::new(FILE_NAME), shown(self.module.source).into()),
         };
         let escape = |text: &str| {
-            fit(&template::escape(text)
+            sanitize(&template::escape(text)
                 .replace('\\', "\\\\")
                 .replace('"', "\\\""))
         };

@@ -125,7 +125,7 @@ impl Account {
         let client = self.roles.client(&self.config, Some(credentials.clone()));
         let response = self.runtime.block_on(client.get_caller_identity().send());
         match response.ok().and_then(|caller| caller.arn) {
-            Some(arn) => shown_text::fit(&arn),
+            Some(arn) => shown_text::sanitize(&arn),
             None => format!("the access key {}", credentials.access_key_id()),
         }
     }

@@ -50,7 +50,7 @@ impl Service {
         {
             return Err(Error::Configuration(format!(
                 "invalid AWS region \"{}\"",
-                shown_text::fit(region)
+                shown_text::sanitize(region)
             )));
         }
         let custom = ServiceConfigKey::builder()
@@ -172,7 +172,7 @@ impl fmt::Display for ErrorResponse {
             true => kind.to_owned(),
             false => format!("{} ({kind})", self.message),
         };
-        formatter.write_str(&shown_text::fit(&text))
+        formatter.write_str(&shown_text::sanitize(&text))
     }
 }
 

@@ -120,7 +120,7 @@ async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
             let cure = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
             return Error::Failed(format!("found no AWS credentials\nhelp: {cure}"));
         }
-        let causes = shown_text::fit(&causes(&error)[1..].join(": "));
+        let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
         Error::Failed(format!("cannot load AWS credentials\n  {causes}"))
     })
 }
@@ -157,6 +157,6 @@ where
         (_, _, Some(response)) => format!("status {}", response.status().as_u16()),
         _ => causes(error).pop().unwrap_or_default(),
     };
-    let reason = shown_text::fit(&reason);
+    let reason = shown_text::sanitize(&reason);
     Error::Failed(format!("{who} cannot assume {arn}\n  {reason}"))
 }

@@ -202,7 +202,7 @@ impl fmt::Display for Server {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.address)?;
         match &self.namespace {
-            Some(namespace) => write!(formatter, " (namespace {})", shown_text::fit(namespace)),
+            Some(namespace) => write!(formatter, " (namespace {})", shown_text::sanitize(namespace)),
             None => Ok(()),
         }
     }
@@ -222,6 +222,6 @@ fn reason(response: &Response) -> String {
         .collect();
     match lines.is_empty() {
         true => response.summary(),
-        false => shown_text::fit(&lines.join("; ")),
+        false => shown_text::sanitize(&lines.join("; ")),
     }
 }

@@ -280,7 +280,7 @@ fn add(names: &mut Vec<String>, name: &str) -> Result<(), InterfaceError> {
         let reason = format!("it imports or exports more than {MAXIMUM_NAMES} names");
         return Err(InterfaceError::Malformed(reason));
     }
-    names.push(keyhost_secrets::shown_text::fit(name));
+    names.push(keyhost_secrets::shown_text::sanitize(name));
     Ok(())
 }
 

@@ -80,7 +80,7 @@ pub(super) fn authorize(hosts: &[String], address: &Uri) -> Result<String, Reque
     let port = address.port_u16().unwrap_or(if secure { 443 } else { 80 });
     let requested = format!("{name}:{port}");
     let Ok(host) = requested.parse::<HostName>() else {
-        return Err(RequestError::NotGranted(shown_text::fit(&requested)));
+        return Err(RequestError::NotGranted(shown_text::sanitize(&requested)));
     };
     let host = host.to_string();
     // User information before an `@` would also be sent in the `Host` header.

@@ -1,7 +1,7 @@
 //! The calls that every component supports: `describe` and `check`.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 
 use super::component::{Component, Given};
 use super::ephemeral_resource;
@@ -37,16 +37,16 @@ impl Component {
         let (described, outputs) = described.answer;
         let attributes = described.attributes.into_iter().map(|attribute| {
             Attribute::described(
-                fit(&attribute.name),
+                sanitize(&attribute.name),
                 attribute_type(attribute.kind),
                 attribute.required,
                 attribute.default.as_deref(),
-                fit(&attribute.description),
+                sanitize(&attribute.description),
             )
         });
         Ok(Descriptor {
             outputs,
-            ..Descriptor::described(fit(&described.id), fit(&described.version), attributes)?
+            ..Descriptor::described(sanitize(&described.id), sanitize(&described.version), attributes)?
         })
     }
 

@@ -2,7 +2,7 @@
 
 use keyhost_policy::descriptor::{AttributeType, Output};
 use keyhost_policy::limits::Limit;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Map, Value};
 use wasmtime::Store;
 use wasmtime::component::Instance;
@@ -46,7 +46,7 @@ pub(super) fn outputs(
         .keyhost_plugin_ephemeral_resource()
         .call_outputs(store)?;
     let outputs = outputs.into_iter().map(|output| Output {
-        name: fit(&output.name),
+        name: sanitize(&output.name),
         kind: match output.kind {
             guest::OutputType::String | guest::OutputType::SecretText => AttributeType::String,
             guest::OutputType::Number => AttributeType::Number,
@@ -55,7 +55,7 @@ pub(super) fn outputs(
             guest::OutputType::MapOfString => AttributeType::MapOfString,
         },
         is_secret: output.kind == guest::OutputType::SecretText,
-        description: fit(&output.description),
+        description: sanitize(&output.description),
     });
     Ok(outputs.collect())
 }

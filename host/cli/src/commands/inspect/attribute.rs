@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 pub(crate) fn requirement(attribute: &Attribute) -> String {
     match &attribute.default {
-        Some(default) => format!("default {}", shown_text::fit(&default.to_string())),
+        Some(default) => format!("default {}", shown_text::sanitize(&default.to_string())),
         None if attribute.required => "required".to_owned(),
         None => "optional".to_owned(),
     }

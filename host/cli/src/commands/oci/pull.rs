@@ -59,7 +59,7 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
                 )
             }
         };
-        report += &format!("{name}: {}\n", shown_text::fit(&status));
+        report += &format!("{name}: {}\n", shown_text::sanitize(&status));
     }
     // Nothing is stored unless every download succeeded.
     downloads

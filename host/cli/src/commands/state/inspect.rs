@@ -4,7 +4,7 @@ use anyhow::Context;
 use keyhost::envelope::{Contents, VERSION};
 use keyhost::readers::Recipient;
 use keyhost::state::inspection::{Inspection, Parameters};
-use keyhost_secrets::shown_text::{self, fit};
+use keyhost_secrets::shown_text::{self, sanitize};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -41,7 +41,7 @@ fn text(path: &Path, size: usize, inspection: &Inspection) -> String {
     if let Some(identity) = &inspection.identity {
         let serial = identity.serial.map(|serial| serial.to_string());
         row("serial", serial.as_deref().unwrap_or("none"));
-        let lineage = Some(fit(&identity.lineage)).filter(|lineage| !lineage.is_empty());
+        let lineage = Some(sanitize(&identity.lineage)).filter(|lineage| !lineage.is_empty());
         row("lineage", lineage.as_deref().unwrap_or("none"));
     }
     if let Some(facts) = &inspection.envelope {
@@ -50,9 +50,9 @@ fn text(path: &Path, size: usize, inspection: &Inspection) -> String {
         for entry in &facts.metadata {
             let parameters = match &entry.parameters {
                 Ok(parameters) => parameters_text(parameters),
-                Err(reason) => format!("\n    cannot be read: {}", fit(reason)),
+                Err(reason) => format!("\n    cannot be read: {}", sanitize(reason)),
             };
-            let (key, length) = (fit(&entry.key), entry.length);
+            let (key, length) = (sanitize(&entry.key), entry.length);
             row("metadata", &format!("{key}, {length} bytes{parameters}"));
         }
         if facts.more > 0 {
@@ -72,13 +72,13 @@ fn parameters_text(Parameters { values, more }: &Parameters) -> String {
             .map(|recipient| format!("\n    recipient  {recipient}"))
             .collect();
     }
-    let values = values.iter().map(|(name, value)| (fit(name), value));
+    let values = values.iter().map(|(name, value)| (sanitize(name), value));
     let values: Vec<_> = values.collect();
     let lengths = values.iter().map(|(name, _)| name.chars().count());
     // Cap the width, so that one long name does not widen every row.
     let width = lengths.max().unwrap_or(0).min(20);
     let lines = values.iter().map(|(name, value)| match value {
-        Value::String(text) => format!("\n    {name:width$}  {}", fit(text)),
+        Value::String(text) => format!("\n    {name:width$}  {}", sanitize(text)),
         other => {
             let text = shown_text::lines(&other.to_string());
             format!("\n    {name:width$}  {text}")

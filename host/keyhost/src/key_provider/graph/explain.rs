@@ -51,7 +51,7 @@ fn describe(algorithm: &Algorithm) -> String {
             format!("Argon2id, {memory} KiB, t={iterations}, p={parallelism}")
         }
         Algorithm::Hkdf { info, hash } => {
-            let info = shown_text::fit(&String::from_utf8_lossy(info));
+            let info = shown_text::sanitize(&String::from_utf8_lossy(info));
             format!("HKDF-{}, info {info:?}", hash.name())
         }
         other => format!("{other:?}"),

@@ -59,7 +59,7 @@ impl Rule {
     }
 
     pub(super) fn violated(self, message: impl AsRef<str>) -> Error {
-        Error::Violation(self, shown_text::fit(message.as_ref()))
+        Error::Violation(self, shown_text::sanitize(message.as_ref()))
     }
 }
 

@@ -111,7 +111,7 @@ impl Login {
 
     /// The URL without its query, which may hold a credential.
     pub(super) fn shown_url(&self) -> String {
-        shown_text::fit(&self.url[..Position::AfterPath])
+        shown_text::sanitize(&self.url[..Position::AfterPath])
     }
 
     pub(super) fn send(&self, client: &Client) -> Result<Token, String> {
@@ -199,7 +199,7 @@ impl Login {
         })?;
         let find = |path: &str| path.split('.').try_fold(body, field).ok();
         let missing = |what: &str, name: &str, setting: &str| {
-            let name = shown_text::fit(name);
+            let name = shown_text::sanitize(name);
             format!(
                 "the response to the login has no {what} in `{name}`\nhelp: check `login.{setting}` against the service's API reference"
             )

@@ -49,7 +49,7 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
         Hidden::AnyKey(_) | Hidden::Login => None,
     };
     let secrets = redactions(credentials.iter().chain(key));
-    let masked = matches!(hidden, Hidden::Login).then(|| secrets.fit(reason));
+    let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
     let reason = masked.as_deref().unwrap_or(reason);
     if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) {
         return None;
@@ -60,7 +60,7 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
         _ => word,
     };
     let words: Vec<_> = reason.split_whitespace().map(hide).collect();
-    Some(secrets.fit(&words.join(" ")))
+    Some(secrets.sanitize(&words.join(" ")))
 }
 
 /// A service may encode the request's base64 again, so the search starts from that form too.

@@ -62,7 +62,7 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     let service = &protocol.service;
     let mut rows = Vec::new();
     let mut add = |label: &str, value: &str, is_markable| {
-        let (label, value) = (label.to_owned(), shown_text::fit(value));
+        let (label, value) = (label.to_owned(), shown_text::sanitize(value));
         rows.push(Row {
             label,
             value,
@@ -160,7 +160,7 @@ pub(super) fn unbound(grants: &[Service]) -> String {
 pub(super) fn grant_name(grant: &Service) -> String {
     let fields = grant.wrap_values().into_iter();
     let fields = fields.map(|(name, value)| format!(", {name} = {:.60}", value.to_string()));
-    shown_text::fit(&(grant.wrap_url.clone() + &fields.collect::<String>()))
+    shown_text::sanitize(&(grant.wrap_url.clone() + &fields.collect::<String>()))
 }
 
 fn field(object: &Option<String>, name: &str) -> String {

@@ -118,7 +118,7 @@ fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec
     let fields = fields.filter(|field| !before.service.wrap_fields.contains(field));
     fields
         .filter(|(name, _)| is_stored(before, name) && !is_stored(after, name))
-        .map(|(name, value)| shown_text::fit(&format!("{name} = {value:?}")))
+        .map(|(name, value)| shown_text::sanitize(&format!("{name} = {value:?}")))
         .collect()
 }
 

@@ -1,7 +1,7 @@
 //! Names a state's location without the credentials that a backend's settings can have.
 
 use keyhost_config::workspace;
-use keyhost_secrets::shown_text::fit;
+use keyhost_secrets::shown_text::sanitize;
 use url::Url;
 
 use super::Backend;
@@ -52,7 +52,7 @@ impl Backend {
             ),
             _ => String::new(),
         };
-        fit(format!("{} {}", self.kind, location.trim_start()).trim_end())
+        sanitize(format!("{} {}", self.kind, location.trim_start()).trim_end())
     }
 }
 

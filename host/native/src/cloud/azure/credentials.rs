@@ -189,7 +189,7 @@ fn explain(error: azure_core::Error) -> Error {
     if root.is::<serde_json::Error>() {
         return Error::Failed("the response is not a valid token response".to_owned());
     }
-    Error::Failed(shown_text::fit(
+    Error::Failed(shown_text::sanitize(
         &root
             .to_string()
             .split_whitespace()

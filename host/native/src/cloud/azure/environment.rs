@@ -112,7 +112,7 @@ fn named(name: &str) -> Result<&'static Cloud> {
         .ok_or_else(|| {
             Error::Configuration(format!(
                 "unknown Azure environment \"{}\": expected public, usgovernment, china, bleu or delos",
-                shown_text::fit(name)
+                shown_text::sanitize(name)
             ))
         })
 }

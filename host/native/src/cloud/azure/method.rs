@@ -124,7 +124,7 @@ impl Method {
     }
 
     pub(super) fn identity(&self) -> String {
-        shown_text::fit(&match self {
+        shown_text::sanitize(&match self {
             Self::Application {
                 tenant, client_id, ..
             } => format!("the application {client_id} in tenant {tenant}"),

@@ -84,7 +84,7 @@ impl Credentials {
             _ => return Err(invalid("missing or unsupported \"type\"".to_owned())),
         };
         let identity = match file["client_email"].as_str() {
-            Some(email) => format!("the {kind} {}", shown_text::fit(email)),
+            Some(email) => format!("the {kind} {}", shown_text::sanitize(email)),
             None => format!("the {kind} from {origin}"),
         };
         Ok(Self {

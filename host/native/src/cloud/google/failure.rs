@@ -24,7 +24,7 @@ pub(super) fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -
             false => word,
         }
     });
-    Error::Failed(secrets.fit(&words.collect::<Vec<_>>().join(" ")))
+    Error::Failed(secrets.sanitize(&words.collect::<Vec<_>>().join(" ")))
 }
 
 /// The description in a quoted OAuth or Google API error.

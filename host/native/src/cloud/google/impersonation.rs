@@ -79,7 +79,7 @@ pub(super) fn wrap(
     }
     Ok(Box::new(Impersonation {
         source,
-        account: shown_text::fit(&account),
+        account: shown_text::sanitize(&account),
         client: Client::builder().timeout(REQUEST_TIMEOUT).build()?,
         request: request.body(body.to_string()),
         cache: TokenCache::default(),

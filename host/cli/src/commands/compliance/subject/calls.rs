@@ -56,7 +56,7 @@ pub(super) struct ThreadLog {
 impl LogSink for ThreadLog {
     fn record(&self, component: &str, level: Level, message: &str) {
         if let Some(stderr) = &self.stderr {
-            stderr.record(component, level, &shown_text::fit(message));
+            stderr.record(component, level, &shown_text::sanitize(message));
         }
         LOG.with_borrow_mut(|log| log.push(message.to_owned()));
     }

@@ -63,7 +63,7 @@ fn diff(old: &[String], new: &[String]) -> String {
 }
 
 fn line(label: &str, value: &str) -> String {
-    format!("{label:<11}{}", shown_text::fit(value.trim_end()))
+    format!("{label:<11}{}", shown_text::sanitize(value.trim_end()))
 }
 
 fn details(

@@ -17,7 +17,7 @@ impl<'a> Object<'a> {
         match map.keys().find(|name| !known.contains(&name.as_str())) {
             Some(name) => Err(Error::Configuration(format!(
                 "`{path}` has no attribute `{}`\nhelp: its attributes are {}",
-                shown_text::fit(name),
+                shown_text::sanitize(name),
                 known.join(", ")
             ))),
             None => Ok(Self { path, map }),

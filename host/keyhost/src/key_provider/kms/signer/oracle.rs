@@ -109,7 +109,7 @@ impl ApiKey {
         })?;
         let identity = format!(
             "the profile {} in {}",
-            shown_text::fit(profile),
+            shown_text::sanitize(profile),
             shown_text::path(path.as_ref())
         );
         let mut ini = Ini::new_cs();
