@@ -2,4 +2,6 @@
 
 #![allow(deprecated)]
 
+pub mod names;
+pub(crate) mod renewal;
 pub mod run;

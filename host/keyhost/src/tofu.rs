@@ -9,7 +9,6 @@
 
 pub mod diagnosis;
 pub mod guard;
-pub mod names;
 
 pub(crate) mod dependency;
 pub(crate) mod messages;
@@ -44,6 +43,7 @@ pub use migration::{Access, Migration, OtherMethod};
 pub use module::Module;
 pub use standalone::{Form, standalone};
 
+pub use crate::compat::names;
 pub use crate::rekey::{RekeyError, Rekeyed};
 pub use crate::status::{Status, TeamStatus};
 pub use crate::unit::discovery::{find_modules, find_root_modules};

@@ -120,10 +120,10 @@ impl Agent {
             }
             Operation::StoredKey(address, stored) => providers
                 .shared_decryption_key(&parse(address)?, &stored)?
-                .with_metadata(stored),
+                .with_used_metadata(stored),
             Operation::LastingKey(address, stored) => providers
                 .lasting_key(&parse(address)?, &stored)?
-                .with_metadata(stored),
+                .with_used_metadata(stored),
         };
         Ok(Response::Key(HexKey::new(&key), metadata))
     }

@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use super::lease::{EphemeralResource, OpenResource};
-use super::renewal::Renewal;
+use super::renewal::Schedule;
 use crate::clock::WallClock;
 use crate::error::{Error, Result};
 
@@ -18,7 +18,7 @@ pub struct Leases {
 
 struct Tracked {
     resource: OpenResource,
-    renewal: Option<Renewal>,
+    renewal: Option<Schedule>,
     /// Whether the last renewal failed. Consecutive failures are reported once.
     failing: bool,
     /// Whether the lease's expiry has been reported.
@@ -86,7 +86,7 @@ impl Leases {
             let renewed = self.open[position].resource.renew(now);
             let renewal = match &renewed {
                 Ok(()) => self.plan(&self.open[position].resource),
-                Err(_) => Some(Renewal::retry(self.clock.seconds(), Instant::now())),
+                Err(_) => Some(Schedule::retry(self.clock.seconds(), Instant::now())),
             };
             let tracked = &mut self.open[position];
             tracked.renewal = renewal;
@@ -108,9 +108,9 @@ impl Leases {
         errors
     }
 
-    fn plan(&self, resource: &OpenResource) -> Option<Renewal> {
+    fn plan(&self, resource: &OpenResource) -> Option<Schedule> {
         let renew_at = resource.lease().renew_at?;
-        Some(Renewal::plan(
+        Some(Schedule::plan(
             renew_at,
             self.clock.seconds(),
             Instant::now(),

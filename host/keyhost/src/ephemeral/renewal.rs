@@ -3,6 +3,9 @@
 
 use std::time::{Duration, Instant};
 
+#[allow(deprecated)]
+pub use crate::compat::renewal::Renewal;
+
 /// The earliest that a lease is renewed ahead of its requested time, in seconds.
 const MAXIMUM_MARGIN: u64 = 60;
 
@@ -24,17 +27,17 @@ pub fn with_margin(renew_at: u64, now: u64) -> u64 {
 
 /// A planned renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Renewal {
+pub(crate) struct Schedule {
     /// In seconds since 1970.
     at: u64,
     planned: Instant,
     pause: Duration,
 }
 
-impl Renewal {
+impl Schedule {
     /// Schedules the renewal of a lease that requests one at `renew_at`. `renew_at` and `now` are
     /// in seconds since 1970.
-    pub fn plan(renew_at: u64, now: u64, instant: Instant) -> Self {
+    pub(crate) fn plan(renew_at: u64, now: u64, instant: Instant) -> Self {
         Self::after(with_margin(renew_at, now).saturating_sub(now), now, instant)
     }
 
@@ -67,7 +70,7 @@ impl Renewal {
 mod tests {
     use std::time::{Duration, Instant};
 
-    use super::Renewal;
+    use super::Schedule;
 
     const NOW: u64 = 1_800_000_000;
 
@@ -86,7 +89,7 @@ mod tests {
             (1, 1),
             (86_400, 86_340),
         ] {
-            let renewal = Renewal::plan(NOW + lease, NOW, start);
+            let renewal = Schedule::plan(NOW + lease, NOW, start);
             let due = |after| renewal.is_due(NOW + after, start + seconds(after));
             assert!(!due(pause - 1), "{lease}");
             assert!(due(pause), "{lease}");
@@ -97,7 +100,7 @@ mod tests {
     fn a_renewal_time_in_the_past_causes_no_busy_loop() {
         let start = Instant::now();
         for renew_at in [0, NOW - 1, NOW] {
-            let renewal = Renewal::plan(renew_at, NOW, start);
+            let renewal = Schedule::plan(renew_at, NOW, start);
             assert!(!renewal.is_due(NOW, start));
             assert!(renewal.is_due(NOW + 1, start + seconds(1)));
         }
@@ -106,15 +109,15 @@ mod tests {
     #[test]
     fn a_clock_that_is_turned_back_does_not_stop_renewing() {
         let start = Instant::now();
-        let renewal = Renewal::plan(NOW + 300, NOW, start);
+        let renewal = Schedule::plan(NOW + 300, NOW, start);
         assert!(renewal.is_due(NOW - 86_400, start + seconds(240)));
     }
 
     #[test]
     fn renews_immediately_after_a_suspend() {
         let start = Instant::now();
-        let renewal = Renewal::plan(NOW + 300, NOW, start);
+        let renewal = Schedule::plan(NOW + 300, NOW, start);
         assert!(renewal.is_due(NOW + 7_200, start + seconds(1)));
-        assert!(Renewal::plan(u64::MAX, NOW, start).is_due(u64::MAX, start));
+        assert!(Schedule::plan(u64::MAX, NOW, start).is_due(u64::MAX, start));
     }
 }

@@ -2,19 +2,19 @@
 
 /// The name that does not depend on the configuration. Everything written under the agent has a
 /// copy of its metadata here, and a module's `key_provider "external" "keyhost"` uses it too.
-pub const COMMON_KEY: &str = "key_provider.external.keyhost";
+pub(crate) const COMMON_KEY: &str = "key_provider.external.keyhost";
 
 /// The name of the external key provider for a method, given as `method.TYPE.NAME`.
-pub fn provider_name(method: &str) -> String {
+pub(crate) fn provider_name(method: &str) -> String {
     format!("keyhost_{}", method.rsplit('.').next().unwrap_or(method))
 }
 
 /// The metadata key of that provider.
-pub fn metadata_key(method: &str) -> String {
+pub(crate) fn metadata_key(method: &str) -> String {
     format!("key_provider.external.{}", provider_name(method))
 }
 
 /// Whether a key is the [`metadata_key`] of some method.
-pub fn is_method_key(key: &str) -> bool {
+pub(crate) fn is_method_key(key: &str) -> bool {
     key.starts_with("key_provider.external.keyhost_")
 }

@@ -25,7 +25,12 @@ pub struct DecryptionKey {
 
 impl DecryptionKey {
     /// Returns the key, and only those entries of `metadata` that were used to derive it.
-    pub fn with_metadata(self, mut metadata: StoredMetadata) -> (Secret, StoredMetadata) {
+    #[deprecated(note = "use the fields `key` and `metadata_keys`")]
+    pub fn with_metadata(self, metadata: StoredMetadata) -> (Secret, StoredMetadata) {
+        self.with_used_metadata(metadata)
+    }
+
+    pub(crate) fn with_used_metadata(self, mut metadata: StoredMetadata) -> (Secret, StoredMetadata) {
         metadata.retain(|key, _| self.metadata_keys.contains(key));
         (self.key, metadata)
     }

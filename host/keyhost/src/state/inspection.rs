@@ -151,7 +151,7 @@ fn truncated(identity: &Identity) -> Identity {
 }
 
 fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
-    let recipients = readers::recipients(text);
+    let recipients = readers::recipients_of(text);
     if recipients.is_none() {
         metadata::check(key, text, &Limits::default()).map_err(|error| error.to_string())?;
     }

@@ -17,9 +17,9 @@ use super::blocks::{self, Blocks};
 use super::callback::Callback;
 use super::invocation::{Invocation, Mode};
 use super::migration::{Access, Migration, OtherMethod};
-use super::names::{self, COMMON_KEY};
 use super::targets::{Target, targets};
 use super::writer::{Writer, probe};
+use crate::external_key_provider::names::{self, COMMON_KEY};
 use crate::agent::protocol::{Keys, NewPlans, Plaintext, RemoteDefault};
 use crate::agent::server::Server;
 use crate::agent::sessions::Agent;
@@ -95,6 +95,7 @@ impl Encryption {
     /// [recovery identity](crate::KeyProviders::with_recovery_identity) decrypt, so that a wrong one
     /// fails.
     #[must_use]
+    #[doc(hidden)]
     pub fn recovery_drill(mut self, enabled: bool) -> Self {
         self.is_drill = enabled;
         self
@@ -162,6 +163,7 @@ impl Encryption {
     ///
     /// # Errors
     /// If the HCL cannot be formatted.
+    #[doc(hidden)]
     pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
         let (resolver, lookup) = (&agent.resolver, &agent.resolver.lookup);
         let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())

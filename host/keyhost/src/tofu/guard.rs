@@ -41,6 +41,7 @@ pub fn own_method(module: &Outline) -> Option<&str> {
 ///
 /// # Errors
 /// If the command would have Terraform write the state of a guarded module.
+#[doc(hidden)]
 pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> crate::Result<()> {
     let path = invocation.directory.join(FILE_NAME);
     if !invocation.writes_with_terraform() || !path.exists() {

@@ -83,7 +83,7 @@ impl Invocation {
     }
 
     /// Whether the command is `terraform` with a subcommand that may write a state or plan.
-    pub fn writes_with_terraform(&self) -> bool {
+    pub(super) fn writes_with_terraform(&self) -> bool {
         self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
     }
 
@@ -100,6 +100,7 @@ impl Invocation {
     ///
     /// # Errors
     /// As for [`Agent::module`], and if the command writes states that need different keys.
+    #[doc(hidden)]
     pub fn session(&self, agent: &Agent) -> Result<Arc<Session>> {
         Ok(agent.session(&self.unit(agent)?.loaded))
     }
@@ -108,6 +109,7 @@ impl Invocation {
     ///
     /// # Errors
     /// As for [`Agent::unlock`] and [`Invocation::session`].
+    #[doc(hidden)]
     pub fn unlock(&self, agent: &Agent) -> Result<()> {
         agent.unlock_unit(&self.unit(agent)?)
     }

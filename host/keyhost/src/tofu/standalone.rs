@@ -12,7 +12,8 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks};
 use super::targets::{AesGcm, Target, targets};
-use super::{guard, names};
+use super::guard;
+use crate::external_key_provider::names;
 use crate::agent::readers::may_refuse_reader_changes;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;

@@ -60,6 +60,7 @@ impl KmsComponent {
     }
 
     /// The names of all authentication schemes that the component may choose from.
+    #[doc(hidden)]
     pub fn authentication_schemes(&self) -> Vec<&'static str> {
         self.schemes.iter().map(|scheme| scheme.name()).collect()
     }
