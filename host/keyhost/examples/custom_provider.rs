@@ -3,9 +3,10 @@
 use std::{env, error::Error, io, path::Path, process, sync::Arc};
 
 use keyhost::agent::{Agent, Options, Server};
-use keyhost::key_provider::{KeyProvider, NewKey, ProviderError, Registry};
 use keyhost::tofu::{Callback, Encryption};
-use keyhost::{Cache, Inputs, KeyProviders, NoLog, Secret};
+use keyhost::{
+    Cache, Inputs, KeyProvider, KeyProviders, NewKey, NoLog, ProviderError, Registry, Secret,
+};
 
 struct EnvKey;
 

@@ -4,8 +4,9 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use keyhost::envelope::{Contents, Kind};
-use keyhost::{Cache, Config, Inputs, KeyProviders, NoLog, StateEncryption, TargetName};
+use keyhost::{
+    Cache, Config, Contents, Inputs, KeyProviders, Kind, NoLog, StateEncryption, TargetName,
+};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let path = std::env::args()

@@ -12,7 +12,6 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
-use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::error::CallError;
@@ -25,6 +24,8 @@ use crate::services::Services;
 use action::CredentialsAction;
 use legacy::LegacyTokens;
 use object::CredentialsObject;
+
+pub use keyhost_policy::host_name::HostName;
 
 /// Selects the helper of type `named`, or else the only helper. Returns `None` if no type is named
 /// and there are several.

@@ -1,24 +1,132 @@
 //! Encrypts OpenTofu states and plans with keys from sandboxed key providers.
 //!
-//! An operator's [`Config`] names vetted components. [`KeyProviders`] asks them how to derive keys,
-//! and performs the derivations. [`StateEncryption`] encrypts and decrypts states and plans as
-//! OpenTofu does. [`credentials`] and [`ephemeral`] use the same keys, and an encrypted
-//! [store](storage).
+//! Load a [`Config`] and create its [`KeyProviders`]. Every other task starts from those two, and
+//! none needs another keyhost crate.
 //!
-//! This decrypts a state:
+//! | Task | Use |
+//! |---|---|
+//! | Load a configuration | [`Config`] and [`Inputs`]; [`lookup::find`] and [`Context`] for that of a module |
+//! | Encrypt or decrypt a state or plan | [`StateEncryption`], [`Contents`], [`Kind`] |
+//! | Generate a key, or recover one | [`KeyProviders::new_key`], [`KeyProviders::decryption_key`] |
+//! | Decrypt with a recovery key | [`RecoveryIdentity`] |
+//! | Show warnings, and answer or refuse prompts | [`Callbacks`], [`Reply`] |
+//! | Add a type of key provider | [`KeyProvider`], [`Registry`] |
+//! | Run `tofu` with these keys | [`agent::Agent`], [`tofu::Encryption`]; [`tofu`] has an example |
+//! | Handle a failure | [`Error`] |
 //!
-//! ```no_run
-#![doc = include_str!("../examples/decrypt_state.rs")]
+//! # Encrypt and decrypt a state
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use keyhost::{Cache, Config, Contents, Inputs, KeyProviders, Kind, NoLog, Secret};
+//! use keyhost::{StateEncryption, TargetName};
+//!
+//! let directory = tempfile::tempdir()?;
+//! let path = directory.path().join("keyhost.hcl");
+//! std::fs::write(&path, r#"
+//!     encryption {
+//!       key_provider "pbkdf2" "main" { passphrase = "correct horse battery staple" }
+//!       method "aes_gcm" "main" { keys = key_provider.pbkdf2.main }
+//!       state { method = method.aes_gcm.main }
+//!     }
+//! "#)?;
+//! let config = Config::load(&path, &Inputs::default())?;
+//! let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+//! let states = StateEncryption::new(config.target(&TargetName::State)?, &providers);
+//!
+//! let state = Secret::from(r#"{"version":4,"serial":1,"lineage":"example"}"#.to_owned());
+//! let mut file = Vec::new();
+//! states.seal(state.clone(), Kind::State)?.write(&mut file)?;
+//!
+//! let opened = states.open(Contents::of(file.into())?, Kind::State)?;
+//! assert_eq!(opened.plaintext, state);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! And this embeds a key provider:
+//! # Generate a key and recover it
 //!
-//! ```no_run
-#![doc = include_str!("../examples/new_key.rs")]
+//! Store the metadata beside the data that the key encrypts. It contains no secret.
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use keyhost::{Address, Cache, Config, Inputs, KeyProviders, NoLog};
+//! # let directory = tempfile::tempdir()?;
+//! # let path = directory.path().join("keyhost.hcl");
+//! # std::fs::write(&path, r#"
+//! #     encryption {
+//! #       key_provider "pbkdf2" "main" { passphrase = "correct horse battery staple" }
+//! #     }
+//! # "#)?;
+//! # let config = Config::load(&path, &Inputs::default())?;
+//! let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+//! let address: Address = "key_provider.pbkdf2.main".parse()?;
+//!
+//! let new = providers.new_key(&address)?;
+//! let recovered = providers.decryption_key(&address, &new.metadata)?;
+//! assert_eq!(recovered.key, new.keys.encryption_key);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Features: `compiler`, on by default, compiles components; `redis` stores tokens on a Redis
-//! server.
+//! # Answer prompts
+//!
+//! By default, keyhost asks for the passphrase of a private key through pinentry or on the terminal.
+//!
+//! ```
+//! # use std::sync::Arc;
+//! # use keyhost::{Cache, Config, Inputs, KeyProviders, NoLog};
+//! use keyhost::{Callbacks, Reply, Secret};
+//!
+//! struct Service;
+//!
+//! impl Callbacks for Service {
+//!     fn request_passphrase(&self, _description: &str) -> Reply<Secret> {
+//!         match std::env::var("KEY_PASSPHRASE") {
+//!             Ok(passphrase) => Reply::Answer(passphrase.into()),
+//!             Err(_) => Reply::Refuse,
+//!         }
+//!     }
+//! }
+//!
+//! # let directory = tempfile::tempdir()?;
+//! # let path = directory.path().join("keyhost.hcl");
+//! # std::fs::write(&path, r#"
+//! #     encryption {
+//! #       key_provider "pbkdf2" "main" { passphrase = "correct horse battery staple" }
+//! #     }
+//! # "#)?;
+//! # let config = Config::load(&path, &Inputs::default())?;
+//! let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog))
+//!     .with_callbacks(Arc::new(Service));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Modules
+//!
+//! The tasks above use [`state`], [`envelope`], [`key_provider`], [`recovery`], [`error`],
+//! [`agent`] and [`tofu`]. The other modules are for advanced use, such as rebuilding a part of the
+//! `keyhost` program:
+//!
+//! | Modules | Purpose |
+//! |---|---|
+//! | [`inventory`], [`mod@unit`], [`readers`] | Find the states of a repository, and who can read them |
+//! | [`credentials`], [`ephemeral`], [`storage`], [`clock`] | API tokens and ephemeral values, in an encrypted store |
+//! | [`mod@file`] | Lock and atomically replace a state file |
+//! | [`external_key_provider`] | Act as OpenTofu's `external` key provider |
+//! | [`lone_component`], [`key_provider::kms`] | Test or review one component |
+//! | [`defaults`], [`log_file`] | The program's default paths and log file |
+//!
+//! [`run`] and [`tofu::names`] are deprecated.
+//!
+//! # Features
+//!
+//! | Feature | Enables |
+//! |---|---|
+//! | `compiler` (default) | Compiling components. Without it, only bundled and precompiled ones run |
+//! | `age` | The `age` provider, recovery keys, and age and SSH members of a team key |
+//! | `aws_kms`, `openbao` | The native providers of those names |
+//! | `azure`, `google` | Credentials for the bundled `azure_vault` and `gcp_kms` components |
+//! | `redis` | Storing tokens on a Redis server |
 
 pub mod agent;
 pub mod clock;
@@ -53,17 +161,25 @@ mod status;
 
 pub use callbacks::Callbacks;
 pub use compat::run;
+pub use envelope::{Contents, Kind};
 pub use error::{Error, Result};
-pub use key_provider::KeyProviders;
+pub use key_provider::metadata::StoredMetadata;
+pub use key_provider::output::{DecryptionKey, Output};
 pub use key_provider::team::error::TeamError;
-pub use keyhost_config::Config;
+pub use key_provider::{
+    Attribute, AttributeType, KeyProvider, KeyProviders, NewKey, ProviderError, Registry, Settings,
+};
 pub use keyhost_config::inputs::Inputs;
-pub use keyhost_config::target::TargetName;
+pub use keyhost_config::reference::Address;
+pub use keyhost_config::source::ConfigError;
+pub use keyhost_config::target::{Target, TargetName};
+pub use keyhost_config::{Config, Context, lookup};
 pub use keyhost_native::Reply;
 pub use keyhost_policy::log::{LogSink, NoLog};
 pub use keyhost_sandbox::component::cache::Cache;
-pub use keyhost_secrets::secret::Secret;
+pub use keyhost_secrets::secret::{KeyPair, Secret};
 pub use loaded::request;
 #[doc(hidden)]
 pub use method::read_external_answer;
+pub use recovery::RecoveryIdentity;
 pub use state::StateEncryption;

@@ -7,12 +7,11 @@ use std::sync::{Arc, Mutex};
 
 use age::secrecy::ExposeSecret;
 use age::{scrypt, x25519};
-use keyhost::key_provider::ProviderError;
 use keyhost::key_provider::metadata::Purpose;
-use keyhost::key_provider::output::Output;
-use keyhost::recovery::RecoveryIdentity;
-use keyhost::{Cache, Callbacks, Config, Error, Inputs, KeyProviders, NoLog, Reply, Secret};
-use keyhost_config::reference::Address;
+use keyhost::{
+    Address, Cache, Callbacks, Config, Error, Inputs, KeyProviders, NoLog, Output, ProviderError,
+    RecoveryIdentity, Reply, Secret,
+};
 use tempfile::TempDir;
 
 const PASSPHRASE: &str = "open sesame";

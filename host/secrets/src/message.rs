@@ -1,7 +1,7 @@
 //! The layout of an error message: a summary, an indented line per cause, then `help:` lines.
 //!
-//! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it becomes
-//! part of a message, so that it cannot add lines.
+//! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it
+//! becomes part of a message, so that it cannot add lines.
 
 const HELP: &str = "help: ";
 

@@ -383,7 +383,10 @@ mod tests {
             r#"str\xc3\xa4ng"\x0922"#,
             "str%C3%A4ng%22%0922",
         ] {
-            assert_eq!(redactions.sanitize(&format!("it is {encoded}!")), "[redacted]");
+            assert_eq!(
+                redactions.sanitize(&format!("it is {encoded}!")),
+                "[redacted]"
+            );
         }
         assert_eq!(redactions.sanitize(r"100 % of C:\new"), r"100 % of C:\new");
     }
@@ -401,7 +404,10 @@ mod tests {
             ["hunter22", "hunt"],
             ["er22", "hunter22"],
         ] {
-            assert_eq!(redactions(&secrets).sanitize("is hunter22."), "is [redacted].");
+            assert_eq!(
+                redactions(&secrets).sanitize("is hunter22."),
+                "is [redacted]."
+            );
         }
     }
 

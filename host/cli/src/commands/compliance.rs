@@ -223,7 +223,8 @@ fn cases(path: &Path, mock: Option<&Mock>) -> Result<LoadedCases, String> {
     let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
     let text = std::str::from_utf8(&bytes).map_err(|_| format!("{name} is not UTF-8"))?;
     let text = &mock::expand(text, mock);
-    let file = CaseFile::parse(&name, text).map_err(|error| shown_text::sanitize(&error.to_string()))?;
+    let file =
+        CaseFile::parse(&name, text).map_err(|error| shown_text::sanitize(&error.to_string()))?;
     Ok(LoadedCases {
         file,
         digest: Digest::of(&bytes),

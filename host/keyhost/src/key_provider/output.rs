@@ -30,7 +30,10 @@ impl DecryptionKey {
         self.with_used_metadata(metadata)
     }
 
-    pub(crate) fn with_used_metadata(self, mut metadata: StoredMetadata) -> (Secret, StoredMetadata) {
+    pub(crate) fn with_used_metadata(
+        self,
+        mut metadata: StoredMetadata,
+    ) -> (Secret, StoredMetadata) {
         metadata.retain(|key, _| self.metadata_keys.contains(key));
         (self.key, metadata)
     }

@@ -11,11 +11,11 @@ use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks};
-use super::targets::{AesGcm, Target, targets};
 use super::guard;
-use crate::external_key_provider::names;
+use super::targets::{AesGcm, Target, targets};
 use crate::agent::readers::may_refuse_reader_changes;
 use crate::error::Result;
+use crate::external_key_provider::names;
 use crate::key_provider::KeyProviders;
 use crate::unit::environment::Environment;
 use crate::unit::survey::Survey;

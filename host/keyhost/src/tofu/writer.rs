@@ -13,10 +13,10 @@ use super::export::BUILT_IN;
 use super::invocation::Invocation;
 use super::migration::{Access, Migration, OtherMethod};
 use super::targets::{AesGcm, Target};
-use crate::external_key_provider::names::{self, COMMON_KEY};
 use crate::agent::protocol::{Call, Decryption, Keys, NewPlans, Plaintext, RemoteDefault, Role};
 use crate::agent::sessions::Agent;
 use crate::error::{Result, failure};
+use crate::external_key_provider::names::{self, COMMON_KEY};
 use crate::unit::loader::Loaded;
 
 pub(super) struct Writer<'a> {

@@ -172,7 +172,10 @@ impl Evidence<'_> {
                 sanitize(&backend.kind)
             ))
         } else if let Some(name) = variables.first() {
-            Some(format!("the backend depends on the variable {}", sanitize(name)))
+            Some(format!(
+                "the backend depends on the variable {}",
+                sanitize(name)
+            ))
         } else {
             let file = self.backend_files.first();
             file.map(|file| format!("{} can change the backend", sanitize(file)))
@@ -244,9 +247,11 @@ impl Evidence<'_> {
             None => (Path::new(FILE_NAME), shown(self.module.source).into()),
         };
         let escape = |text: &str| {
-            sanitize(&template::escape(text)
-                .replace('\\', "\\\\")
-                .replace('"', "\\\""))
+            sanitize(
+                &template::escape(text)
+                    .replace('\\', "\\\\")
+                    .replace('"', "\\\""),
+            )
         };
         let label = escape(if path.is_empty() { "." } else { &path });
         let variables = self.module.backend(&Declaration::default());

@@ -202,7 +202,11 @@ impl fmt::Display for Server {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.address)?;
         match &self.namespace {
-            Some(namespace) => write!(formatter, " (namespace {})", shown_text::sanitize(namespace)),
+            Some(namespace) => write!(
+                formatter,
+                " (namespace {})",
+                shown_text::sanitize(namespace)
+            ),
             None => Ok(()),
         }
     }

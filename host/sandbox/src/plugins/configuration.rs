@@ -46,7 +46,11 @@ impl Component {
         });
         Ok(Descriptor {
             outputs,
-            ..Descriptor::described(sanitize(&described.id), sanitize(&described.version), attributes)?
+            ..Descriptor::described(
+                sanitize(&described.id),
+                sanitize(&described.version),
+                attributes,
+            )?
         })
     }
 

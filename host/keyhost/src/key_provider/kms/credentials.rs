@@ -145,7 +145,10 @@ impl Credentials {
             Self::None => return None,
             Self::Token(_) => "the `token` attribute".to_owned(),
             Self::Renewable(Source::Command(words, _), _) => {
-                format!("the token printed by {}", shown_text::sanitize(words.first()?))
+                format!(
+                    "the token printed by {}",
+                    shown_text::sanitize(words.first()?)
+                )
             }
             Self::Renewable(Source::Login(login), _) => {
                 format!("the login at {}", login.shown_url())
