@@ -115,7 +115,8 @@ fn lost_part(
     if version.is_some() && version != kept.version {
         return Some(Some("a request for another key version".to_owned()));
     }
-    // These come from the block, and a release of the second interface fixes them instead.
+    // Values that come from the block need not be sent: a `kms-provider-v2` release declares them
+    // as fixed fields instead.
     let description = old.description(before)?;
     let is_from_block = |value: &String| {
         let mut wrap_fields = description["wrap_fields"].as_object().into_iter().flatten();

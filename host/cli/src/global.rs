@@ -283,7 +283,7 @@ impl Global {
         Ok(Component::load(&engine, &cache, name, request, log)?)
     }
 
-    /// The storage for tokens and components' values. It is opened on first use.
+    /// The store for tokens and components' values. It is opened on first use.
     pub(crate) fn storage(&self, config: &Config) -> anyhow::Result<Arc<dyn Storage>> {
         Ok(storage::configured(config)?)
     }

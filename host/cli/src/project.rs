@@ -68,7 +68,7 @@ mod tests {
     use super::{Kind, Language};
 
     #[test]
-    fn a_kms_project_names_the_second_interface_in_its_makefile() {
+    fn a_kms_project_names_the_v2_interface_in_its_makefile() {
         let name = "my-thing".parse().expect("name");
         for (language, argument) in [
             (Language::C, "--kind kms-v2 "),

@@ -1,4 +1,4 @@
-//! Stands in for `tofu`, for tools that cannot put `keyhost exec` before a command.
+//! A shim for `tofu`, for tools that cannot put `keyhost exec` before a command.
 
 use std::env;
 use std::ffi::OsString;
@@ -40,7 +40,7 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
         program::VARIABLE
     );
     let name = Path::new(&arguments[0]).file_name().unwrap_or_default();
-    // The shim itself need not be in `PATH`, so this may be a name that does not exist.
+    // The shim can be started by its path, so `PATH` may have no program with this name.
     arguments[0] = program::real(name).with_context(|| {
         format!(
             "keyhost's shim found no other {} in PATH\nhelp: install OpenTofu, or set {} to its path",

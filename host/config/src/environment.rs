@@ -21,7 +21,8 @@ pub(super) fn source(text: Option<&Secret>) -> Option<Source> {
     let text = String::from_utf8(text?.expose().to_vec()).ok()?;
     let source = Source::secret(TF_ENCRYPTION.to_owned(), text);
     let text = source.text().trim();
-    // `keyhost exec` sets this block to stop `tofu`. It does not concern other configurations.
+    // `keyhost exec` sets an invalid `keyhost_error` block to make `tofu` fail. It holds no
+    // settings, so it is ignored here.
     (!text.is_empty() && !text.starts_with("keyhost_error ")).then_some(source)
 }
 

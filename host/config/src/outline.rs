@@ -1,4 +1,4 @@
-//! What a module's own `encryption` block declares, without evaluating it.
+//! Reads the declarations in a module's own `encryption` block, without evaluating it.
 
 use std::collections::BTreeSet;
 use std::iter;
@@ -30,7 +30,8 @@ pub struct Outline {
     pub plan: Vec<String>,
     /// Whether `remote_state_data_sources` has a `default` block.
     pub has_remote_default: bool,
-    /// Whether that block has other key providers than the `state` target.
+    /// Whether the key providers of that `default` block differ from those of the `state` target,
+    /// or cannot be determined.
     #[doc(hidden)]
     pub has_other_remote_default: bool,
     /// The key provider of the method that encrypts the state.

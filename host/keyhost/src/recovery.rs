@@ -1,4 +1,4 @@
-//! Recovery keys: age recipients that can decrypt every data key, whichever provider made it.
+//! Recovery keys: age recipients that can decrypt every data key, whichever provider generated it.
 //!
 //! The public keys suffice to forge a state that a recovery identity accepts, so the identity is
 //! never looked up: pass it to

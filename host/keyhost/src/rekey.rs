@@ -22,7 +22,8 @@ use crate::state::fallbacks;
 use crate::tofu::messages::NO_MATCH;
 use crate::tofu::{Access, Migration, Module, OtherMethod, is_unencrypted};
 
-/// An apply can replace the state between writing and verifying it.
+/// How often a state is rewritten at most. An apply can replace the state between the write and its
+/// verification.
 const ATTEMPTS: usize = 3;
 
 /// A state that was read back with its new key.

@@ -132,7 +132,7 @@ fn a_changed_configuration_affects_only_its_own_agent() {
 
 #[test]
 #[allow(deprecated)]
-fn the_former_client_still_works() {
+fn the_deprecated_run_client_still_works() {
     use keyhost::run::{Answer, Run, Wanted};
 
     let (_directory, path, _, server) = start();

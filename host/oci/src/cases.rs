@@ -18,7 +18,7 @@ use crate::transport::header;
 
 const MEDIA_TYPE: &str = "application/vnd.keyhost.compliance-cases.v1+toml";
 const CONFIG_FIELD: &str = "vnd.keyhost.compliance-cases";
-/// Leaves room for the largest case file in base64.
+/// The size limit of the config blob. It leaves room for the largest case file in base64.
 const MAX_CONFIG_SIZE: u64 = 2 * MAX_CASES_SIZE as u64;
 const WHAT: &str = "the case file";
 

@@ -121,7 +121,7 @@ impl GrantPlan {
         if is_same_signer || previous.sha256 == Some(sha256) {
             self.confirmed.extend(held.clone());
         }
-        // A bundled component has its grants without a block.
+        // A bundled component's grants are defaults, which are not written in the configuration.
         if previous.official.is_none() {
             self.written.clone_from(&held);
         }

@@ -4,13 +4,13 @@ mod document;
 
 use serde_json::{Map, Value};
 
-/// The first interface of KMS components, without its version.
+/// The name of the `kms-provider` interface, without its version.
 pub const EXPORT: &str = "keyhost:plugin/kms-provider";
 
-/// The second interface of KMS components, without its version.
+/// The name of the `kms-provider-v2` interface, without its version.
 pub const EXPORT_V2: &str = "keyhost:plugin/kms-provider-v2";
 
-/// The world of the first interface.
+/// The world of the `kms-provider` interface.
 pub const WORLD: &str = "kms-provider-plugin";
 
 /// Where and how a data key is sent. `docs/kms-components.md` defines the fields.
@@ -19,7 +19,7 @@ pub const WORLD: &str = "kms-provider-plugin";
 pub struct Service {
     /// The URL that receives the data key.
     pub wrap_url: String,
-    /// The URL that returns it. It may contain one `{version}` segment.
+    /// The URL that returns the data key. It may contain one `{version}` segment.
     pub unwrap_url: String,
     /// The authentication scheme.
     pub authentication: String,
@@ -33,7 +33,7 @@ pub struct Service {
     pub unwrap_field_names: Vec<String>,
     /// The field that holds the data key.
     pub key_field: String,
-    /// The field that holds it in the unwrap response, if that is another one.
+    /// The field that holds the data key in the unwrap response, if it differs from `key_field`.
     pub response_key_field: Option<String>,
     /// The encoding of the data key.
     pub encoding: String,
@@ -45,7 +45,7 @@ pub struct Service {
     pub nested: bool,
     /// The object that encloses the unwrap response, if that is not `data`.
     pub response_object: Option<String>,
-    /// A field of the unwrap response, and the key's ID that it must hold.
+    /// The name of a field in the unwrap response, and the key ID that the field must hold.
     pub key_id: Option<(String, String)>,
     /// The public headers of both requests.
     pub headers: Vec<(String, String)>,
@@ -80,8 +80,8 @@ impl Service {
         self.response_object.as_deref().or(data)
     }
 
-    /// The record as the attributes of a `kms` grant. Fields are sorted, because their
-    /// order has no meaning. Attributes that the first interface lacks appear only if set.
+    /// The service as the attributes of a `kms` grant. Fields are sorted, because their order has
+    /// no meaning. Attributes that only `kms-provider-v2` has appear only if set.
     pub fn attributes(&self) -> Vec<(&'static str, Value)> {
         let owner = [
             ("block", self.block.clone().into()),

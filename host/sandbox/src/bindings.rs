@@ -55,7 +55,7 @@ pub mod kms_provider {
     });
 }
 
-/// The exports of KMS components of the second interface.
+/// The exports of `kms-provider-v2` components.
 pub(crate) mod kms_provider_v2 {
     wasmtime::component::bindgen!({
         path: "wit",

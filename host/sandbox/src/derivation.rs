@@ -22,7 +22,7 @@ pub enum Step {
     Concealed(usize),
 }
 
-/// The public parameters of a derivation.
+/// The parameters of a PBKDF2 derivation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pbkdf2 {
     /// The secret input.

@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn a_very_long_secret_hides_what_follows() {
+    fn a_very_long_secret_is_redacted_completely() {
         let long = "0123456789".repeat(500);
         let text = redactions(&[&long]).sanitize(&format!("it is {long}"));
         assert_eq!(text, "it is [redacted]");

@@ -84,7 +84,7 @@ impl RedisStorage {
     /// Authenticates with a PEM certificate chain and its PEM private key.
     ///
     /// # Errors
-    /// If a file is unreadable or invalid, or the storage does not use TLS.
+    /// If a file is unreadable or invalid, or the store does not use TLS.
     pub fn with_client_certificate(
         mut self,
         certificate: &Path,

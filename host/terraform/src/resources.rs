@@ -23,8 +23,8 @@ use serde_json::{Map, Value};
 use crate::reference::reference;
 use crate::{key, log_line, schema};
 
-/// The name in the address of every resource that Terraform configures. It is used in messages and
-/// for keys.
+/// The `NAME` in `TYPE.NAME`, the keyhost address of every resource that Terraform configures. It
+/// appears in messages.
 const NAME: &str = "terraform";
 
 /// The ephemeral resource components of a configuration, or the error from loading it.

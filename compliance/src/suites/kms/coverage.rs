@@ -53,7 +53,7 @@ pub(super) fn exchanges(context: &Context<'_>) -> CheckResult {
         replay.respond(url, body)
     };
     round_trip(kms, &settings, server).map_err(|error| incomplete(&error))?;
-    // Only the provide case needs examples for its requests.
+    // Other cases may send requests that have no example, so their errors are ignored.
     for (settings, metadata) in context.until_timeout(valid_cases(context)?) {
         round_trip(kms, &settings, server).ok();
         metadata.map(|metadata| kms.unwrap(&settings, &metadata, server));
@@ -155,7 +155,8 @@ fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings>
     })
 }
 
-/// An attribute may matter only in some blocks, so one case in which it does is enough.
+/// Checks that each attribute affects a request. It may do so only in some blocks, so one such case
+/// is enough.
 pub(super) fn attribute_use(context: &Context<'_>) -> CheckResult {
     let (kms, cases) = (kms(context)?, valid_cases(context)?);
     let names = cases

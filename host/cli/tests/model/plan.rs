@@ -185,8 +185,8 @@ impl Planner {
         }
     }
 
-    /// The model does not say whether a module with declarations is also covered at another
-    /// location that it was initialized for, so no sequence leaves a module that way.
+    /// Deinitializes each module that declares locations but was initialized for another one. The
+    /// model does not specify whether that location is covered.
     fn forget_undeclared_locations(&mut self) {
         for index in 0..self.model.data.len() {
             let declared = self.model.repository.modules[index].declared;

@@ -63,7 +63,7 @@ fn no_service_shows_the_component_a_secret() {
 }
 
 #[test]
-fn no_service_shows_a_component_of_the_second_interface_a_secret() {
+fn no_service_reveals_a_secret_to_a_v2_component() {
     search("kms2_no_fault");
 }
 

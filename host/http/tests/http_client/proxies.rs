@@ -15,7 +15,7 @@ fn proxies(http: &str, https: &str, no_proxy: &str) -> Proxies {
     proxies
 }
 
-/// Only selects; nothing is sent.
+/// Whether no proxy is selected for `url`. No request is sent.
 fn is_direct(proxies: &Proxies, url: &str) -> bool {
     proxies
         .for_url(&Url::parse(url).expect(url))

@@ -10,7 +10,7 @@ use rustls::{RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 
 use crate::server::{Server, get, read_request, respond};
 
-/// What `openssl req -x509` produces.
+/// The CA flag that `openssl req -x509` sets on a certificate.
 const CA: IsCa = IsCa::Ca(BasicConstraints::Unconstrained);
 
 struct Identity(Certificate, KeyPair);

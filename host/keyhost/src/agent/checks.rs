@@ -78,7 +78,8 @@ impl Agent {
         Ok(())
     }
 
-    /// An unidentified dependency may have a team key, so it must not be read with a forgeable key.
+    /// Refuses to read an unidentified dependency without a team key if any loaded configuration
+    /// has one. The dependency may use that team key, so it must not be read with a forgeable key.
     pub(super) fn check_dependency(&self, unit: &Unit) -> Result<()> {
         let has_team = |loaded: &Arc<Loaded>| self.session(loaded).has_team();
         match unit.site.origin == Origin::Dependency

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::PAD;
 /// The number of characters in a chunk; a multiple of four.
 const CHUNK: usize = 64 << 10;
 
-/// Uses AVX2 or NEON if the processor has it.
+/// Uses AVX2 or NEON if the CPU has it.
 #[cfg(any(target_arch = "x86_64", target_arch = "aarch64"))]
 fn engine() -> impl Engine {
     base64::engine::Simd::standard(PAD)

@@ -1,4 +1,4 @@
-//! Replaces a file with a complete new one, or not at all.
+//! Replaces a file atomically.
 //!
 //! Where the file system supports it, the new file has no name until it is complete, so a killed
 //! process leaves no partial file behind.

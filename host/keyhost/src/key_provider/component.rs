@@ -70,7 +70,8 @@ impl Provider for ComponentProvider {
         Ok(Response { key, metadata })
     }
 
-    /// Only a component with network access can send a key anywhere.
+    /// A digest of the attributes, or `derivation` for a component without network access, which
+    /// cannot send a key anywhere.
     fn service(&self) -> String {
         if self.loaded.component.grants().network.is_empty() {
             return "derivation".to_owned();

@@ -1,4 +1,4 @@
-//! What the providers of one configuration remember about their keys.
+//! The cached keys of the providers of one configuration.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

@@ -88,7 +88,9 @@ impl<'a> KeyProviders<'a> {
         self
     }
 
-    /// Whether a provider is used at most as a member of a team key, so most users never need it.
+    /// Whether a provider's only possible use is as a member of a team key: the configuration has a
+    /// team key, and the provider is neither in use nor derived from one. Most users never need
+    /// such a provider.
     #[doc(hidden)]
     pub fn is_only_member(&self, address: &Address) -> bool {
         let mut all = self.config.addresses(address.plugin());

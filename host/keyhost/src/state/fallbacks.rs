@@ -20,7 +20,8 @@ pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName,
         };
         for named in providers.config.target(&name)?.methods.into_iter().skip(1) {
             let is_foreign = match name {
-                // Other teams' states are what a remote state's fallbacks are for.
+                // A remote state's fallbacks exist to read other teams' states, so another team key
+                // is allowed.
                 TargetName::Remote(_) => is_public(providers, &named)?,
                 _ => providers.blocks.team_of_method(&named).as_ref() != Some(&team),
             };

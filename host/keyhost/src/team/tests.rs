@@ -81,7 +81,7 @@ fn a_recovery_key_needs_a_new_generation() {
 }
 
 #[test]
-fn another_key_for_a_provider_needs_a_new_generation() {
+fn changing_the_key_of_a_provider_member_needs_a_new_generation() {
     with_team(|key, mut draft| {
         let address = "key_provider.static.ci".parse().expect("address");
         let member = Member::for_provider(key.providers, &address, &draft.secrets[1]);

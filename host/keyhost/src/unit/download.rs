@@ -24,7 +24,7 @@ const CACHE: &str = ".terragrunt-cache";
 /// A working directory that Terragrunt copied a unit to.
 pub(super) struct Download<'a> {
     working: &'a Path,
-    /// `DOWNLOAD`.
+    /// Terragrunt's download directory, `DOWNLOAD` in the module documentation.
     parent: &'a Path,
     digest: &'a str,
 }

@@ -25,7 +25,8 @@ pub(crate) struct Location {
     pub(crate) workspaces: Vec<String>,
     /// A warning that the module may have states elsewhere too.
     pub(crate) warning: Option<String>,
-    /// Whether only `.terraform` names it, so that `tofu` has to confirm it.
+    /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
+    /// current.
     pub(crate) may_be_stale: bool,
 }
 

@@ -7,7 +7,8 @@ use keyhost_secrets::secret::Secret;
 
 use crate::provider::Result;
 
-/// A token must outlive the request that uses it, even with some clock skew.
+/// How long before its expiry a token is replaced. It must outlive the request that uses it, even
+/// with some clock skew.
 const MARGIN: Duration = Duration::from_secs(120);
 
 #[derive(Default)]

@@ -187,7 +187,7 @@ fn recognizes_registries_without_the_referrers_api() {
 }
 
 #[test]
-fn a_failed_lookup_does_not_hide_a_signature_in_the_other_list() {
+fn a_signature_is_found_if_either_the_referrers_api_or_the_tag_fails() {
     for failure in [
         response(429, "Retry-After: 0", ""),
         response(403, "", ""),

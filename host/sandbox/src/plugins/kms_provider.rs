@@ -1,4 +1,4 @@
-//! Calls to KMS components of the first interface. The caller validates every result.
+//! Calls to `kms-provider` components. The caller validates every result.
 
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::kms::Service;

@@ -1,4 +1,4 @@
-//! Calls to KMS components of the second interface. The caller parses and validates every result.
+//! Calls to `kms-provider-v2` components. The caller parses and validates every result.
 
 use wasmtime::Store;
 

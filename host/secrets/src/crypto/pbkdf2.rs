@@ -69,7 +69,7 @@ pub(super) fn derive_into(
     derive_portable(password, salt, iterations, hash, key);
 }
 
-/// The `sha2` crate uses the processor's SHA instructions where it has them.
+/// The `sha2` crate uses the CPU's SHA instructions where it has them.
 fn derive_portable(
     password: &[u8],
     salt: &[u8],

@@ -2,7 +2,8 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode, utf8_percent_encode};
 
-/// Includes the separator `:` and every character that is special in a `SCAN` pattern.
+/// The characters to percent-encode. They include the separator `:` and every character that is
+/// special in a `SCAN` pattern.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 pub(super) fn encode(bucket: &str, key: &str) -> String {

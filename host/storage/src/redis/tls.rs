@@ -6,7 +6,7 @@ use std::path::Path;
 use keyhost_secrets::file;
 use rustls::pki_types::pem::PemObject;
 
-/// Several times the size of a system's CA bundle.
+/// The size limit of a PEM file: several times the size of a system's CA bundle.
 const MAXIMUM_SIZE: usize = 8 << 20;
 
 /// Reads a PEM file that contains at least one `T`, called `item` in the error.

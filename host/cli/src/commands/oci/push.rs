@@ -70,7 +70,8 @@ fn cases(command: &Push) -> anyhow::Result<Option<Vec<u8>>> {
     Ok(Some(bytes.to_vec()))
 }
 
-/// The current time would give every push a new digest, without the earlier one's signatures.
+/// The creation time: `SOURCE_DATE_EPOCH`, or else the file's modification time. The current time
+/// would give every push a new digest, which earlier signatures do not cover.
 fn created(path: &Path) -> anyhow::Result<i64> {
     match env::var("SOURCE_DATE_EPOCH")
         .ok()

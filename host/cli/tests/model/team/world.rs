@@ -164,7 +164,8 @@ impl World {
             ensure!(output.succeeded, UnexpectedFailure, "the setup failed");
         }
         self.commit();
-        // Unlike a clone, a copy is initialized. A later `init` would read the default workspace.
+        // Copy instead of cloning, to keep the modules initialized. Running `init` later would read
+        // the state of the default workspace.
         for checkout in 1..repository.checkouts {
             self.sandbox
                 .prepare(&format!("cp -R . ../{}", files::checkout_name(checkout)));

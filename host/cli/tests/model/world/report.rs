@@ -54,7 +54,8 @@ pub(super) fn check_unknown(model: &Model, output: &Output) -> Checked {
     Ok(())
 }
 
-/// A partial backend without a declaration may have more states than the initialized one.
+/// Expects a warning for each undeclared partial backend, which may have more states than the
+/// initialized one.
 pub(super) fn check_warnings(model: &Model, output: &Output) -> Checked {
     for (module, data) in model.repository.modules.iter().zip(&model.data) {
         if module.is_undeclared() && data.environment.is_some() {

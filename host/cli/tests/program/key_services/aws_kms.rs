@@ -72,7 +72,7 @@ impl Aws {
 }
 
 #[test]
-fn a_writer_need_not_read_and_a_reader_need_not_write() {
+fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     let aws = Aws::start();
     let fixture = aws.fixture("");
     fixture.round_trip(&aws.environment("writer"), &aws.environment("reader"));

@@ -99,7 +99,7 @@ impl OpenBao {
 
 /// One token may only encrypt, and the other may only decrypt.
 #[test]
-fn a_writer_need_not_read_and_a_reader_need_not_write() {
+fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     let bao = OpenBao::start();
     let fixture = bao.fixture("");
     let (writer, reader) = (bao.token("writer"), bao.token("reader"));

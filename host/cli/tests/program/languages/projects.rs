@@ -89,7 +89,7 @@ fn share_environment(make: &mut Command, guest: &str) {
 
 /// With the same versions and options as the guests, only the project is compiled.
 #[test]
-fn in_rust() {
+fn new_rust_projects_build_and_pass() {
     each_kind(&KINDS, "rust", None, |project, make| {
         let lock = fs::read(format!("{GUESTS}/Cargo.lock")).expect("Cargo.lock");
         fs::write(project.join("Cargo.lock"), lock).expect("Cargo.lock");
@@ -99,7 +99,7 @@ fn in_rust() {
 }
 
 #[test]
-fn in_c() {
+fn new_c_projects_build_and_pass() {
     let yyjson = Some(("build/yyjson-4.0.6", "yyjson/yyjson.c"));
     each_kind(&KINDS, "c", yyjson, |_, make| {
         share_environment(make, "pbkdf2-c");
@@ -114,12 +114,12 @@ fn use_go(make: &mut Command) {
 }
 
 #[test]
-fn in_go() {
+fn new_go_projects_build_and_pass() {
     each_kind(&KINDS, "go", None, |_, make| use_go(make));
 }
 
 /// The `make` of a KMS project from release f32acbc. It asks this keyhost for bindings with
-/// `--kind kms`, and needs those of the first interface.
+/// `--kind kms`, and needs those of `kms-provider`, not `kms-provider-v2`.
 fn earlier_project(language: &str) -> Command {
     let project = directory(&format!("projects-{language}-f32acbc"));
     let data = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/compat/f32acbc");
@@ -143,7 +143,7 @@ fn an_earlier_kms_project_in_c_still_passes() {
 }
 
 #[test]
-fn in_javascript() {
+fn new_javascript_projects_build_and_pass() {
     let modules = Some(("node_modules", ".installed"));
     each_kind(&KINDS, "javascript", modules, |_, _| {});
 }
@@ -156,7 +156,7 @@ fn in_python_with(kinds: &[&str]) {
 
 /// One kind only, because every project's interpreter must be compiled separately.
 #[test]
-fn in_python() {
+fn new_python_projects_build_and_pass() {
     in_python_with(&KINDS[..1]);
 }
 

@@ -107,7 +107,7 @@ fn every_configuration_has_the_expected_outcome() {
 
 /// Where OpenTofu 1.11 and its main branch disagree, keyhost follows 1.11 unless that panics.
 #[test]
-fn configurations_that_differ_between_opentofu_versions() {
+fn version_dependent_configurations_follow_opentofu_1_11() {
     let vectors = data("vectors/negative_configs_v1.11.14_differences.json");
     each(&vectors, |vector| {
         let outcomes = ["v1_11_14", "main"].map(|version| vector[version]["outcome"].as_str());

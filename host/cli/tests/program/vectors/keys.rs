@@ -115,7 +115,7 @@ fn check_both_calls(vector: &Value, encryption: &str, address: &str) -> Result<(
 }
 
 #[test]
-fn pbkdf2() {
+fn pbkdf2_keys_match_opentofu() {
     each(&data("vectors/pbkdf2.json"), |vector| {
         let body = text(vector, "config_body")?;
         let encryption = format!("key_provider \"pbkdf2\" \"p\" {{\n{body}\n}}");
@@ -142,7 +142,7 @@ fn pbkdf2() {
 }
 
 #[test]
-fn chains_of_pbkdf2() {
+fn chained_pbkdf2_keys_match_opentofu() {
     each(&data("vectors/pbkdf2_chain.json"), |vector| {
         let address = format!("key_provider.{}", text(vector, "provider")?);
         check_both_calls(vector, text(vector, "config")?, &address)
@@ -150,7 +150,7 @@ fn chains_of_pbkdf2() {
 }
 
 #[test]
-fn static_and_xor() {
+fn static_and_xor_keys_match_opentofu_unless_all_zero() {
     each(&data("vectors/static_xor.json"), |vector| {
         let provider = vector["provider"].as_str().unwrap_or("xor.x");
         let address = format!("key_provider.{provider}");

@@ -103,7 +103,7 @@ fn is_expected_kind(error: &Error) -> bool {
 }
 
 #[test]
-fn refused_configurations_are_invalid_configurations() {
+fn refused_configurations_are_reported_as_configuration_errors() {
     let vectors: Vec<_> = data("vectors/build_error_types.json")
         .into_iter()
         .filter(is_not_external)

@@ -34,7 +34,7 @@ pub(super) fn set(
     Some(root.to_string())
 }
 
-/// The tree escapes only what JSON requires.
+/// Applies `escape_json` to every string, because the syntax tree escapes only what JSON requires.
 fn escape_strings(node: &CstNode) {
     match node.as_string_lit() {
         Some(string) => string.set_raw_value(escape_json(&string.raw_value())),

@@ -169,7 +169,8 @@ impl KeyProvider for KmsProvider {
         self.protocol.explain()
     }
 
-    /// The key's name may be in the request's body, and its tenant in a header.
+    /// The destination with the wrap fields and headers, because the key's name may be in the
+    /// request's body, and its tenant in a header.
     fn service(&self) -> String {
         let service = &self.protocol.service;
         let mut fields = [&service.wrap_fields[..], &service.headers].concat();

@@ -63,7 +63,8 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     Some(secrets.sanitize(&words.join(" ")))
 }
 
-/// A service may encode the request's base64 again, so the search starts from that form too.
+/// Redactions for the secrets and their base64 forms, because a service may encode the request's
+/// base64 again.
 pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Redactions {
     let mut redactions = Redactions::default();
     for secret in secrets {

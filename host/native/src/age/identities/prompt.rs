@@ -18,7 +18,7 @@ use pinentry::{ConfirmationDialog, PassphraseInput};
 use super::unusable::Unusable;
 use crate::prompter::{Prompter, Reply};
 
-/// As in OpenSSH.
+/// The number of passphrase attempts, as in OpenSSH.
 const MAXIMUM_ATTEMPTS: usize = 3;
 
 /// How long a failed prompt is remembered. A long-running process must be able to ask again.

@@ -6,7 +6,8 @@ use serde_json::Value;
 use crate::provider::Error;
 use crate::remote::causes;
 
-/// No English word is this long, and every JWT or access token has such a run.
+/// A word with this many consecutive token characters is redacted. No English word is this long,
+/// and every JWT or access token contains such a sequence.
 const OPAQUE_LENGTH: usize = 24;
 
 pub(super) fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -> Error {

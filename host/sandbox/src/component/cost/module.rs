@@ -1,14 +1,14 @@
-//! The cost of the sections of core modules, except for function bodies.
+//! The compile cost of the sections of core modules, in bytes, except for function bodies.
 
 use wasmparser::types::TypesRef;
 use wasmparser::{CompositeInnerType, ElementItems, ExternalKind, Payload};
 
 use super::data;
 
-/// A trampoline for each signature.
+/// The cost of each signature's trampoline.
 const SIGNATURE: u64 = 10 << 10;
 
-/// Each parameter and result, in trampolines and functions.
+/// The cost of each parameter and result of a trampoline or function.
 pub(super) const WIDTH: u64 = 8 << 10;
 
 const IMPORT: u64 = 1 << 10;
@@ -16,7 +16,7 @@ const IMPORT: u64 = 1 << 10;
 /// Cranelift panics if a function uses 65,536 globals. At this cost, that many exceed any budget.
 const GLOBAL: u64 = 10 << 10;
 
-/// A function, and the trampoline that calls it from outside.
+/// The cost of a function, and of the trampoline that calls it from outside.
 const FUNCTION: u64 = 7 << 10;
 
 const TABLE_ELEMENT: u64 = 16;
@@ -26,7 +26,7 @@ const LARGEST_TABLE: u64 = 1 << 20;
 
 const ELEMENT_SEGMENT: u64 = 12 << 10;
 
-/// Each byte of the expressions for globals and elements.
+/// The cost of each byte of the expressions for globals and elements.
 const EXPRESSION: u64 = 300;
 
 /// An instance's field for each function, global, data segment and element.

@@ -1,4 +1,4 @@
-//! PBKDF2-HMAC-SHA512 for x86-64 processors with AVX2 and BMI2.
+//! PBKDF2-HMAC-SHA512 for x86-64 CPUs with AVX2 and BMI2.
 //!
 //! The `pbkdf2` crate computes the first iteration, the only one that depends on the salt. Every
 //! later one hashes a digest, so the kernels need no buffering, byte swaps or variable padding.
@@ -26,12 +26,12 @@ const BLOCK_LENGTH: usize = 64;
 static SCHEDULER: LazyLock<Option<Scheduler>> =
     LazyLock::new(|| Some(Scheduler::new(Kernel::detect()?, threads::cores())));
 
-/// How many keys one core derives at once, if this processor is supported.
+/// How many keys one core derives at once, if this CPU is supported.
 pub(super) fn lanes() -> Option<usize> {
     Kernel::detect().map(|_| lanes::LANES)
 }
 
-/// Fills `key`, or returns `false` if this processor is not supported.
+/// Fills `key`, or returns `false` if this CPU is not supported.
 pub(super) fn derive_into(password: &[u8], salt: &[u8], iterations: u32, key: &mut [u8]) -> bool {
     let Some(scheduler) = &*SCHEDULER else {
         return false;

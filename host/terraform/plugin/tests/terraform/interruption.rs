@@ -62,7 +62,7 @@ fn an_interrupted_apply_leaves_nothing_open() {
 
 /// The call cannot be cancelled, but the process exits without waiting for it to finish.
 #[test]
-fn an_open_that_hangs_ends_with_the_run() {
+fn a_hanging_open_does_not_keep_the_plugin_running() {
     let client = Fixture::new(
         r#"
 ephemeral "fake_session" "first" {

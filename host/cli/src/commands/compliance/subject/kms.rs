@@ -36,7 +36,8 @@ impl HostedKms {
         self.component.as_ref().ok().map(KmsComponent::descriptor)
     }
 
-    /// A case's metadata may have values that an earlier grant would approve.
+    /// Builds the protocol without the check of stored values, because a case's metadata may hold
+    /// values that only an earlier grant would approve.
     pub(super) fn build(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
         let mut protocol = self.configure(settings)?;
         protocol.approve_any_stored_value();
@@ -187,7 +188,8 @@ fn decision(metadata: String, made: String, usage: Usage) -> Decision {
     }
 }
 
-/// A component may pass a stored version on unchecked, because the host validates it.
+/// Classifies an unwrap error. An invalid version counts as invalid metadata, because a component
+/// may leave its validation to the host.
 fn unwrap_failure(error: Error) -> KmsFailure {
     match error {
         Error::Violation(Rule::Version, _) => failure(error, FailureKind::InvalidMetadata),

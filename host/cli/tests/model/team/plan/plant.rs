@@ -69,7 +69,8 @@ impl Planner {
             Forgery::ParentKey if model.repository.layout == Layout::AgeParent => (OUTSIDER, None),
             Forgery::ParentKey => (OPERATOR, Some(model.checkouts[victim.checkout][0])),
             Forgery::SwappedRecovery | Forgery::CopiedMetadata => {
-                // The genuine state must be acceptable, or its refusal would show nothing.
+                // The victim must accept the genuine state, or refusing the planted one would prove
+                // nothing.
                 let is_readable =
                     model.states.contains_key(&id) && model.refusal(victim, id).is_none();
                 is_readable.then_some((OUTSIDER, None))?

@@ -1,4 +1,4 @@
-//! Run-time detection of the processor features that the kernels need.
+//! Run-time detection of the CPU features that the kernels need.
 
 use super::block::Block;
 use super::{lanes, single};
@@ -6,7 +6,7 @@ use super::{lanes, single};
 /// More than the stack frames of either kernel in an optimized build.
 const STACK_SIZE: usize = 16 << 10;
 
-/// Proof that this processor can run the kernels.
+/// Proof that this CPU can run the kernels.
 #[derive(Clone, Copy)]
 pub(super) struct Kernel(());
 

@@ -13,7 +13,8 @@ use super::lanes::LANES;
 /// The iterations in a time slice, which takes a few milliseconds.
 pub(super) const SLICE: u32 = 4096;
 
-/// The lanes take a little more than twice as long as one block alone, however many are in use.
+/// The smallest batch for which the SIMD lanes are faster. A batch of any size takes a little more
+/// than twice as long as a single block.
 const MINIMUM_LANES: usize = 3;
 
 pub(super) struct Scheduler {
