@@ -7,8 +7,10 @@ mod client;
 mod paths;
 mod process;
 mod server;
+mod skip;
 
 pub use client::Client;
 pub use paths::{component, example, guest, repository, tool};
 pub use process::{Run, Running, converse, eventually, run};
 pub use server::{Server, free_port};
+pub use skip::skipped;

@@ -1,7 +1,6 @@
 //! Shared test helpers: built guests, configurations and the keyhost program.
 
 use std::fs;
-use std::io::Write;
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::{Arc, Mutex};
@@ -16,7 +15,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
-pub(crate) use keyhost_test_support::{Run, component, guest, run};
+pub(crate) use keyhost_test_support::{Run, component, guest, run, skipped};
 
 /// The `component` blocks of the `static`, `pbkdf2` and `xor` guests.
 pub(crate) fn components() -> String {
@@ -79,11 +78,6 @@ impl LogSink for Recorded {
     fn record(&self, _: &str, _: Level, message: &str) {
         self.0.lock().expect("log").push(message.to_owned());
     }
-}
-
-/// Reports a skipped test, bypassing the test harness's output capture.
-pub(crate) fn skipped(what: &str) {
-    let _ = writeln!(std::io::stderr(), "\nSKIPPED: {what}");
 }
 
 /// Reads a JSON array from a file in `tests/data`.

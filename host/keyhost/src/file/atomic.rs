@@ -207,6 +207,11 @@ mod tests {
             assert_eq!(listing(directory.path()), [""; 0]);
             Ok(())
         };
-        unnamed(directory.path(), &path, fill).expect("filled");
+        if unnamed(directory.path(), &path, fill)
+            .expect("filled")
+            .is_none()
+        {
+            keyhost_test_support::skipped("unnamed files need Linux and O_TMPFILE");
+        }
     }
 }

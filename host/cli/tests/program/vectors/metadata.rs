@@ -42,7 +42,7 @@ fn is_not_external(vector: &Value) -> bool {
 }
 
 #[test]
-fn stored_metadata() {
+fn invalid_stored_metadata_has_the_expected_outcome() {
     let deviations = Mutex::new(Deviations::of("negative_metadata.json"));
     let vectors: Vec<_> = data("vectors/negative_metadata.json")
         .into_iter()

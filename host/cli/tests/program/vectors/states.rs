@@ -180,7 +180,7 @@ fn encryption_succeeds_and_fails_as_in_opentofu() {
 }
 
 #[test]
-fn rotations_and_damaged_envelopes() {
+fn rotated_and_damaged_envelopes_have_the_expected_outcome() {
     let deviations = Mutex::new(Deviations::of("rotation_and_envelope_errors.json"));
     let vectors = data("vectors/rotation_and_envelope_errors.json");
     let vectors: Vec<_> = vectors

@@ -72,8 +72,7 @@ fn rejects_a_directory_that_others_can_write() {
 #[test]
 fn rejects_a_file_or_directory_of_another_user() {
     if !geteuid().is_root() {
-        eprintln!("SKIPPED: only root can change a file's owner");
-        return;
+        return keyhost_test_support::skipped("only root can change a file's owner");
     }
     let fixture = Fixture::new();
     let storage = fixture.populated();

@@ -60,6 +60,9 @@ impl Fixture {
     /// Asserts that each lease was closed once, and that no process or socket remains.
     #[track_caller]
     pub(crate) fn assert_nothing_left(&self) {
+        if !cfg!(target_os = "linux") {
+            keyhost_test_support::skipped("finding leftover processes needs /proc");
+        }
         let processes = self.calls().processes();
         let ended = || !processes.iter().any(|process| is_running(*process));
         assert!(

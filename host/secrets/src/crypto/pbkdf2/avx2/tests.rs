@@ -1,5 +1,6 @@
 use std::sync::Barrier;
 
+use keyhost_test_support::skipped;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -31,7 +32,7 @@ fn key(block: &Block) -> [u8; 64] {
 #[test]
 fn every_number_of_lanes_matches_the_pbkdf2_crate() {
     let Some(kernel) = Kernel::detect() else {
-        return;
+        return skipped("the PBKDF2 kernels need AVX2 and BMI2");
     };
     for lanes in 1..=LANES as u64 {
         for more in 0..40 {
@@ -49,7 +50,7 @@ fn every_number_of_lanes_matches_the_pbkdf2_crate() {
 #[test]
 fn concurrent_callers_each_get_their_own_key() {
     let Some(kernel) = Kernel::detect() else {
-        return;
+        return skipped("the PBKDF2 kernels need AVX2 and BMI2");
     };
     let counts =
         [0, 1, 2, 3, 4, 5].map(|slices| [0, 1, SLICE - 1].map(|rest| slices * SLICE + rest));
