@@ -80,6 +80,11 @@ impl Scope {
         self.symbols.variables.keys().map(String::as_str)
     }
 
+    pub(super) fn has_command(&self) -> bool {
+        let mut variables = self.symbols.variables.values();
+        variables.any(|variable| matches!(variable.source, Some((SecretSource::Command(..), _))))
+    }
+
     pub(super) fn source(&self, variable: &str) -> Option<&SecretSource> {
         let (source, _) = self.symbols.variables.get(variable)?.source.as_ref()?;
         Some(source)

@@ -81,6 +81,12 @@ impl Config {
         self.scope.source(variable).map(SecretSource::identity)
     }
 
+    /// Whether a variable has a `command`, which may prompt.
+    #[doc(hidden)]
+    pub fn has_secret_command(&self) -> bool {
+        self.scope.has_command()
+    }
+
     /// Whether a secret equals that of its source, or `None` if the source cannot be read.
     #[doc(hidden)]
     pub fn matches_source(&self, secret: &KeySecret) -> Option<bool> {

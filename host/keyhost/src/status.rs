@@ -173,6 +173,13 @@ impl Module<'_> {
 }
 
 impl Status {
+    /// Whether its only problem is that this user cannot decrypt it. A cancelled prompt or a missing
+    /// key says nothing about how the state was written.
+    #[doc(hidden)]
+    pub fn is_only_undecryptable(&self) -> bool {
+        self.encrypted && self.method.is_none() && self.problems.len() == 1
+    }
+
     fn add_team(&mut self, team: &Team) {
         let contents = &team.file.contents;
         let reference = self.readers.generation;

@@ -2,7 +2,7 @@ use std::collections::BTreeSet;
 
 use anyhow::ensure;
 use keyhost::tofu;
-use keyhost_secrets::shown_text;
+use keyhost_secrets::{shown_text, terminal};
 use serde_json::{Value, json};
 
 use crate::cli::{Format, Global, Status};
@@ -15,7 +15,13 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let is_drill = global.recovery_identity.is_some();
     let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
     let (mut unretired, mut has_fallback) = (BTreeSet::new(), false);
-    let status = |module: &tofu::Module<'_>, workspace: &str| module.status(workspace);
+    let status = |module: &tofu::Module<'_>, workspace: &str| {
+        let status = module.status(workspace)?;
+        // Ctrl-C at a prompt is not a finding about the state.
+        let is_cancelled =
+            terminal::is_interrupted() && status.encrypted && status.method.is_none();
+        Ok((!is_cancelled).then_some(status))
+    };
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
     modules::visit(
         global,
@@ -24,6 +30,9 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         command.modules.migration(),
         status,
         |place, result| {
+            let Some(result) = result.transpose() else {
+                return Ok(());
+            };
             entries.push(json(place, &result));
             match result {
                 Ok(status) => {
@@ -87,10 +96,8 @@ fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
     } else {
         "not encrypted"
     };
-    // A cancelled prompt or a missing key says nothing about how the state was written.
-    let is_only_locked = status.encrypted && status.method.is_none() && status.problems.len() == 1;
     let verdict = match (is_drill, status.problems.is_empty()) {
-        (false, false) if is_only_locked => "could not be decrypted",
+        (false, false) if status.is_only_undecryptable() => "could not be decrypted",
         (false, true) => "matches the configuration",
         (false, false) => "does not match the configuration",
         (true, true) => "the recovery identity decrypts it",

@@ -46,7 +46,8 @@ impl<'a> Document<'a> {
     /// The identity of an unencrypted state, which was read from `bytes`.
     fn into_state(mut self, bytes: &[u8]) -> serde_json::Result<Identity> {
         // No base64 decoder is going to check this string.
-        if self.encrypted_data.is_some() {
+        if let Some(Data(data)) = &self.encrypted_data {
+            str::from_utf8(data).map_err(serde_json::Error::custom)?;
             serde_json::from_slice::<IgnoredAny>(bytes)?;
         }
         Ok(self.identity().unwrap_or_default())

@@ -1,7 +1,10 @@
 //! Works on many states in parallel, and reports them in the order of the inventory.
 
+use std::collections::BTreeSet;
+use std::mem;
 use std::num::NonZeroUsize;
 use std::ops::ControlFlow;
+use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -54,10 +57,9 @@ impl Inventory<'_> {
             true => 1,
             false => schedule.jobs.get(),
         };
-        // Only one process should wait for the user to unlock a key or to log in to a backend.
         let can_prompt = (runners.iter()).any(|it| it.agent().options.callbacks.can_prompt());
         let visit = Visit {
-            slots: Slots::new(if can_prompt { 1 } else { jobs }),
+            slots: Slots::new(jobs),
             runners,
             jobs,
             is_cancelled: AtomicBool::new(false),
@@ -65,11 +67,27 @@ impl Inventory<'_> {
             work: &work,
             schedule,
         };
-        let (count, queue) = (entries.len(), Mutex::new(entries.into_iter().enumerate()));
-        let next = || lock(&queue).next();
-        threads::map(&vec![(); count], visit.jobs, |()| {
-            next().map(|(number, entry)| visit.entry(number, entry.verdict))
-        });
+        let (mut batch, mut seen) = (Vec::new(), BTreeSet::new());
+        for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
+            // A state that may prompt runs alone, so that the user can tell which one is asking.
+            if let Verdict::Covered(location) = &verdict
+                && can_prompt
+                && seen.insert(self.config_with_command(location))
+            {
+                visit.in_parallel(mem::take(&mut batch));
+                visit.first_state_alone(number, verdict);
+            } else {
+                batch.push((number, verdict));
+            }
+        }
+        visit.in_parallel(batch);
+    }
+
+    /// The location's configuration, if it gets a secret from a command. All others share the
+    /// prompts of the user's private keys and of backends.
+    fn config_with_command(&self, location: &Location) -> Option<PathBuf> {
+        let loaded = self.resolve(location).ok()?.loaded;
+        (loaded.config.has_secret_command()).then(|| loaded.variant.identity.clone())
     }
 }
 
@@ -92,6 +110,21 @@ struct Visit<'a, T> {
 }
 
 impl<'a, T: Send> Visit<'a, T> {
+    fn in_parallel(&self, entries: Vec<(usize, Verdict)>) {
+        let (count, queue) = (entries.len(), Mutex::new(entries.into_iter()));
+        let next = || lock(&queue).next();
+        threads::map(&vec![(); count], self.jobs, |()| {
+            next().map(|(entry, verdict)| self.entry(entry, verdict))
+        });
+    }
+
+    /// [`Visit::entry`] raises the limit again after a state.
+    fn first_state_alone(&self, entry: usize, verdict: Verdict) {
+        self.slots.set_limit(1);
+        self.entry(entry, verdict);
+        self.slots.set_limit(self.jobs);
+    }
+
     fn entry(&self, entry: usize, verdict: Verdict) {
         let opened = match verdict {
             Verdict::Covered(location) => self.open(entry, *location),
@@ -131,14 +164,11 @@ impl<'a, T: Send> Visit<'a, T> {
         if self.is_stopped() {
             return None;
         }
-        Some(match (self.work)(module, workspace) {
-            // Ctrl-C reaches the whole process group. `tofu` survives it, but its key providers
-            // do not. In a group of its own, `tofu` could not prompt for a backend's credentials.
-            Err(Error::Tofu(TofuError::Failed { .. })) if self.is_interrupted() => {
-                (self.work)(module, workspace)
-            }
-            result => result,
-        })
+        match (self.work)(module, workspace) {
+            // The interrupt has cancelled the prompt for a key, so the state counts as not started.
+            Err(error) if self.is_interrupted() && !concerns_backend(&error) => None,
+            result => Some(result),
+        }
     }
 
     fn report(&self, position: Position, workspace: Option<&str>, result: Option<Result<T>>) {
@@ -162,4 +192,11 @@ impl<'a, T: Send> Visit<'a, T> {
     fn is_stopped(&self) -> bool {
         self.is_interrupted() || self.is_cancelled.load(Ordering::SeqCst)
     }
+}
+
+fn concerns_backend(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Rekey(_) | Error::Tofu(TofuError::Failed { .. } | TofuError::Locked { .. })
+    )
 }

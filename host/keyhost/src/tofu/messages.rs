@@ -7,6 +7,9 @@ pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
 pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
 
+/// A key provider or external method was ended by SIGINT.
+pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
+
 /// Starts the advice about `tofu`'s own options that follows a lock error.
 pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
 

@@ -1,8 +1,8 @@
 //! Runs a command on one state, and collects the agent's events for that state.
 
 use std::process::Stdio;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{mem, thread};
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::shown_text;
@@ -81,6 +81,7 @@ impl Module<'_> {
         let mut command = self.command(workspace, encryption)?;
         command.args(arguments);
         let take_events = || agent.take_events_of(&self.directory(), workspace);
+        let mut is_repeated = false;
         let process = loop {
             take_events();
             // A pipe could kill a command that writes, if this process died first.
@@ -90,6 +91,11 @@ impl Module<'_> {
                 Stdio::null()
             };
             let process = process::run(&mut command, stdout)?;
+            // Ctrl-C reaches the whole process group, and must not fail a state in progress. In a
+            // group of its own, `tofu` could not prompt for a backend's credentials.
+            if process.was_interrupted() && !mem::replace(&mut is_repeated, true) {
+                continue;
+            }
             if !process.was_locked_on_opening() || start.elapsed() >= lock_timeout {
                 break process;
             }

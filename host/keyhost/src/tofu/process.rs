@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek};
+use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,7 +12,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use zeroize::Zeroizing;
 
 use super::error::TofuError;
-use super::messages::{LOCK_ADVICE, LOCKED_ON_OPENING, UNENCRYPTED, is_source_snippet};
+use super::messages::{
+    INTERRUPTED, LOCK_ADVICE, LOCKED_ON_OPENING, UNENCRYPTED, is_source_snippet,
+};
 
 const MAXIMUM_STDERR: u64 = 1 << 20;
 
@@ -29,6 +32,7 @@ pub(super) struct Running {
 
 pub(crate) struct Finished {
     pub(crate) succeeded: bool,
+    signal: Option<i32>,
     pub(super) stdout: Zeroizing<Vec<u8>>,
     stderr: String,
 }
@@ -82,6 +86,7 @@ impl Running {
             self.stderr.take(MAXIMUM_STDERR).read_to_end(&mut stderr)?;
             Ok(Finished {
                 succeeded: output.status.success(),
+                signal: output.status.signal(),
                 stdout: output.stdout.into(),
                 stderr: match stderr.is_empty() {
                     true => output.status.to_string(),
@@ -98,6 +103,11 @@ impl Finished {
     pub(crate) fn failed_with(&self, phrase: &str) -> bool {
         let words = || Vec::from_iter(self.stderr.split_whitespace());
         !self.succeeded && words().join(" ").contains(phrase)
+    }
+
+    /// Whether SIGINT ended `tofu` before it had installed its handler, or ended one of its children.
+    pub(super) fn was_interrupted(&self) -> bool {
+        self.signal == Some(Signal::INT.as_raw()) || self.failed_with(INTERRUPTED)
     }
 
     pub(super) fn was_locked_on_opening(&self) -> bool {

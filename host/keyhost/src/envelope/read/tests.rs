@@ -156,6 +156,7 @@ fn invalid_encrypted_data_is_refused_in_envelopes_and_in_states() {
         "\"AA\nAA\"",
         "\"\\u0041\tAA\"",
         "\"\\x\"",
+        "\"\\ud800\"",
         "\"AAAA",
         "[65,65,65,65]",
         "null",
