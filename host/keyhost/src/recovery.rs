@@ -44,7 +44,9 @@ impl RecoveryIdentity {
         }
     }
 
-    /// Reads the file now, so that its passphrase is requested before `tofu` starts.
+    /// Reads the file now, so that its passphrase is requested before `tofu` starts. keyhost then
+    /// shows all prompts of this identity itself, even if the key providers have callbacks; use
+    /// [`RecoveryIdentity::load_with`] to answer them.
     ///
     /// # Errors
     /// [`Error::Recovery`] if it has no usable key.
