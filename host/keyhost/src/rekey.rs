@@ -87,7 +87,8 @@ impl Module<'_> {
             .any(|name| name == workspace)
             || workspace == workspace::DEFAULT
                 && self.location.site.backend.creates_default_state();
-        if (may_create || goal.is_err())
+        // With another method, the write may request no key. This read shows that `tofu` does.
+        if (may_create || !matches!(goal, Ok(Goal::Key(_))))
             && self
                 .observe(workspace, &self.read_only(), &list, lock_timeout)?
                 .has_no_state()
@@ -118,7 +119,9 @@ impl Module<'_> {
             if !write.process.succeeded && !write.process.failed_with(NO_MATCH) {
                 return Err(write.error("tofu failed to rewrite the state").into());
             }
-            self.require_key_request(workspace)?;
+            if !matches!(goal, Goal::Other(OtherMethod::Unencrypted)) {
+                self.require_key_request(workspace)?;
+            }
             let before = before.get_or_insert_with(|| Readers::of(&write.stored));
             let read = self.observe(workspace, &verifying, &list, lock_timeout)?;
             let is_verified = match &goal {
