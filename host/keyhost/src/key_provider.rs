@@ -1,6 +1,6 @@
 //! Keys and metadata from the `key_provider` blocks of a configuration.
 //!
-//! [`KeyProviders`] evaluates a block and those it refers to. To add a type of provider,
+//! [`KeyProviders`] evaluates a block and the blocks that it refers to. To add a type of provider,
 //! implement [`KeyProvider`] and add it to a [`Registry`].
 
 pub mod kms;

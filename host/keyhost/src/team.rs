@@ -87,18 +87,18 @@ impl<'a> TeamKey<'a> {
         Ok(Self { providers, block })
     }
 
-    /// Whether the block's file depends on a variable or the workspace.
+    /// Whether the block's `file` attribute depends on a variable or the workspace.
     pub fn varies(&self) -> bool {
         let config = self.providers.config;
         (config.varying_attributes(&self.block.address)).contains(&"file")
     }
 
-    /// Whether the block's file depends on `variable`.
+    /// Whether the block's `file` attribute depends on `variable`.
     pub fn depends_on(&self, variable: &str) -> bool {
         (self.providers.config).attribute_uses(&self.block.address, "file", variable)
     }
 
-    /// The key file.
+    /// The path of the key file.
     pub fn path(&self) -> &Path {
         &self.block.path
     }

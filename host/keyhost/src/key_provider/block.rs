@@ -72,11 +72,13 @@ pub(crate) struct InputReader<'a> {
     pub(crate) address: &'a Address,
     pub(crate) descriptor: &'a Descriptor,
     pub(crate) request: Request<'a>,
-    /// Whether another block refers to this one, so that descriptions must name it.
+    /// Whether another block refers to this one. If so, the description of each input includes this
+    /// block's address.
     pub(crate) is_nested: bool,
 }
 
 impl InputReader<'_> {
+    /// Adds the block's secrets and keys to `graph`, and returns their handles by attribute name.
     /// `resolve` returns the key of a provider that the block refers to.
     pub(crate) fn read(
         &self,

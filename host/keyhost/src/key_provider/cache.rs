@@ -3,10 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Untrusted metadata chooses what is cached, so the number of entries is bounded.
+/// The maximum number of entries. Cache keys come from untrusted metadata, so an attacker could
+/// otherwise grow the cache without limit.
 const CAPACITY: usize = 1024;
 
-/// Locked while its value is computed.
+/// Holds one cached value. The slot stays locked while the value is computed, so that concurrent
+/// requests wait for the result.
 type Slot<V> = Arc<Mutex<Option<V>>>;
 
 /// Values by key, the most recently used last. Keys may contain secrets, so they are compared
@@ -51,7 +53,7 @@ impl<K: Clone + PartialEq, V: Clone> Cache<K, V> {
     }
 }
 
-/// Locks a mutex whose data stays valid if a holder panics.
+/// Locks a mutex and ignores poisoning. Use it only for data that stays valid if a holder panics.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -79,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_retried() {
+    fn a_failed_computation_is_not_cached() {
         let cache = Cache::default();
         assert_eq!(get(&cache, 0, Err(())), Err(()));
         assert_eq!(get(&cache, 0, Ok(1)), Ok(1));

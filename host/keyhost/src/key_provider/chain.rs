@@ -1,5 +1,6 @@
-//! Calls each provider after those it refers to, and builds the derivation graph. No key is derived
-//! until the whole graph has been checked.
+//! Evaluates a chain: a key provider and all providers that it refers to. Each provider is called
+//! after its dependencies, and adds its key to the derivation graph. No key is derived until the
+//! whole graph has been checked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -57,7 +58,7 @@ impl Node<'_> {
 pub(super) struct Chain<'a> {
     config: &'a Config,
     root: Address,
-    /// Each node refers only to nodes of earlier levels.
+    /// The nodes, grouped so that each refers only to nodes of earlier levels.
     pub(super) levels: Vec<Vec<Node<'a>>>,
 }
 
@@ -122,7 +123,7 @@ impl<'a> Chain<'a> {
         self.levels.iter().flatten()
     }
 
-    /// A provider whose metadata can be forged from public data.
+    /// The first provider of the chain for which public data suffices to forge metadata, if any.
     pub(super) fn forgeable_provider(&self) -> Option<&Address> {
         let node = self.nodes().find(|node| node.provider.has_public_keys());
         node.map(|node| &node.address)
@@ -152,7 +153,8 @@ impl<'a> Chain<'a> {
         digests
     }
 
-    /// Runs `call` once for every node, and applies the host's rules to each response.
+    /// Runs `call` once for every node, in dependency order, and adds each response to the
+    /// derivation graph. With [`Strength::Required`], a weak key is an error.
     pub(super) fn evaluate(
         &self,
         request: Request<'_>,
@@ -227,12 +229,15 @@ impl Evaluation {
         })
     }
 
-    /// Refuses a weak key before `node` receives it, since a grant covers only its own component.
+    /// Refuses a weak key from another provider before `node` receives it. The `choose_keys` grant
+    /// of `node` would clear the weakness, but that grant must excuse only the component's own
+    /// choices.
     fn check_inputs(&self, node: &Node<'_>) -> Result<()> {
         for address in node.references() {
             match self.graph.weakness(self.keys[address]) {
                 None => {}
-                // The host still checks how the receiving component stretches the passphrase.
+                // A passphrase may be passed on to a component without `choose_keys`, because the
+                // host then checks that the component stretches it.
                 Some(Weakness::Passphrase) if node.provider.trust() != Trust::AllKeys => {}
                 Some(weakness) => return Err(weak(address, weakness)),
             }
@@ -249,7 +254,8 @@ impl Evaluation {
     ) -> Result<()> {
         let (address, trust) = (node.address.clone(), node.provider.trust());
         let key = response.key.add_to(&mut self.graph, inputs, trust);
-        // Otherwise forged metadata could select the one input that an attacker knows.
+        // An untrusted component's decryption key must depend on every input. Otherwise forged
+        // metadata could select the one input that an attacker knows.
         if let (Request::Stored(_), Trust::None) = (request, trust)
             && let Some(name) = self.graph.unused_input(key, inputs)
         {

@@ -57,7 +57,8 @@ impl Provider for ComponentProvider {
         let metadata = match (request, response.metadata) {
             (_, None) => None,
             (Request::New, Some(text)) => Some(self.check_new(text)?),
-            // A provider that keeps metadata cannot have found the right key without it.
+            // The component returned metadata, so it needs metadata to derive its key. If none was
+            // stored, the key cannot be the right one.
             (Request::Stored(all), Some(_)) => {
                 let text = metadata::require(name, all).map_err(|cause| self.invalid(cause))?;
                 Some(text.to_owned())

@@ -12,7 +12,8 @@ use super::weakness::{KeyError, MINIMUM_LENGTH, stretches};
 struct Computed(Vec<Option<Secret>>);
 
 impl Computed {
-    /// Dependencies are computed first, so an entry without a key is a passphrase.
+    /// Returns the key of an entry. Dependencies are computed first, so an entry without a key must
+    /// be a passphrase, which cannot be used as a key.
     fn key(&self, entry: usize) -> Result<&Secret, KeyError> {
         self.0[entry].as_ref().ok_or(KeyError::Passphrase)
     }

@@ -1,8 +1,9 @@
 //! Data that is encrypted with a mistyped or stale passphrase is lost. So before a secret encrypts
 //! anything, its `file` or `command` is read again and the two values are compared.
 //!
-//! A command may prompt, so it is not run again if the secret is the one confirmed last time, or if
-//! the secret came from the environment and prompting is impossible.
+//! A command may prompt, so it is not run again if the secret matches the verifier of the last
+//! confirmed secret. Nor is it run if the secret came from the environment or the command line and
+//! prompting is impossible.
 
 pub(super) mod passphrase;
 mod verifier;
@@ -20,7 +21,8 @@ use crate::error::Result;
 use verifier::Verifier;
 
 impl KeyProviders<'_> {
-    /// Runs `generate`, and returns its key only if the key's secrets may encrypt new data.
+    /// Runs `generate`, and meanwhile confirms the provider's secrets by reading their sources
+    /// again. Returns the result of `generate` only if the secrets are confirmed.
     ///
     /// # Errors
     /// The errors of `generate`, and [`Error::Config`](crate::Error::Config) for a secret that
@@ -42,7 +44,8 @@ impl KeyProviders<'_> {
         key.and_then(|key| confirmed.map(|()| key))
     }
 
-    /// Confirms all secrets that were read so far, for a program that cannot prompt later.
+    /// Confirms the secrets that were read so far against their sources, for a program that cannot
+    /// prompt later. Secrets of providers that only decrypt are skipped.
     ///
     /// # Errors
     /// [`Error::Config`](crate::Error::Config) for a secret that differs from its source.
@@ -53,7 +56,7 @@ impl KeyProviders<'_> {
         let mut decrypt_only = BTreeSet::new();
         let mut names: Vec<_> = self.config.targets().collect();
         names.sort_by_key(|name| *name != TargetName::State);
-        // An invalid block is reported when its key is needed.
+        // Invalid targets and blocks are skipped here. They are reported when their key is needed.
         for target in names
             .iter()
             .filter_map(|name| self.config.target(name).ok())
@@ -82,7 +85,8 @@ pub(crate) fn given_secrets(
     providers: &KeyProviders<'_>,
     address: &Address,
 ) -> Result<Vec<KeySecret>> {
-    // Such a secret is known without reading its source, so this shortcut misses none.
+    // Return early to avoid evaluating the chain. `key_secrets` lists only the secrets that are
+    // known so far, but an overridden secret is known without reading its source.
     if !providers
         .config
         .key_secrets()?
@@ -104,7 +108,7 @@ fn secrets_of(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Vec<Key
 
 fn confirm_chain(providers: &KeyProviders<'_>, address: &Address, chain: &Chain<'_>) -> Result<()> {
     let secrets = secrets_of(providers, chain)?;
-    // Checking a verifier must not cost a request to a service.
+    // Checking a verifier derives a key from the chain. Use one only if that sends no request.
     let verifier = chain
         .nodes()
         .all(|node| providers.blocks.is_offline(&node.address))
@@ -120,7 +124,8 @@ fn confirm_secrets(
     secrets
         .iter()
         .try_for_each(|secret| confirm_secret(providers, secret, provider))?;
-    // A method's own secrets, such as its `aad`, are not inputs of the provider's key.
+    // A method's own secrets, such as its `aad`, are not inputs of the provider's key, so no
+    // verifier can recognize them.
     providers
         .config
         .method_secrets()?
@@ -128,7 +133,8 @@ fn confirm_secrets(
         .try_for_each(|secret| confirm_secret(providers, secret, None))
 }
 
-/// `provider` derives the key for the secret's verifier.
+/// Compares a secret with its source, at most once per variable. `provider` derives the key for the
+/// secret's verifier; with `None`, no verifier is used.
 fn confirm_secret(
     providers: &KeyProviders<'_>,
     secret: &KeySecret,

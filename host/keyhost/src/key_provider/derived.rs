@@ -1,4 +1,5 @@
-//! Runs key derivations. They are cached, so the round-trip check repeats none of them.
+//! Runs key derivations and caches their results, so that the round-trip check of a new key does
+//! not derive it a second time.
 
 use keyhost_secrets::crypto::CryptoError;
 use keyhost_secrets::crypto::kdf::Kdf;

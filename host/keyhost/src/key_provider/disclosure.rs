@@ -1,4 +1,5 @@
-//! Prevents keys that are shared with other programs from making passphrase guesses cheap.
+//! Checks keys that are handed to other programs, so that those programs cannot use them to test
+//! passphrase guesses cheaply.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -21,8 +22,10 @@ pub(super) fn check_cost(derivations: &[&Kdf]) -> Result<(), MetadataError> {
 
 /// The iteration count with which each PBKDF2 salt was used.
 ///
-/// XORing the keys for n, n + 1 and n + 2 iterations yields an HMAC's input and output, which
-/// test a passphrase in one step. Entries are never evicted, and each costs a full derivation.
+/// Each salt may be used with only one count. XORing the keys for n, n + 1 and n + 2 iterations
+/// yields the input and output of a single HMAC, with which an attacker can test a passphrase guess
+/// in one step. Entries are never evicted, but the map grows slowly, because each entry costs a
+/// full derivation.
 #[derive(Default)]
 pub(super) struct Disclosed(Mutex<BTreeMap<Digest, u32>>);
 

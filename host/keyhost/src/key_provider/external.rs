@@ -1,6 +1,7 @@
 //! `key_provider "external"`: the client of OpenTofu's external key provider protocol.
 //!
-//! Its metadata is the program's `external_data`, without the object that OpenTofu wraps it in.
+//! This provider's metadata is the program's `external_data`, without the object that OpenTofu
+//! wraps it in.
 
 pub(crate) mod program;
 pub(super) mod response;
@@ -21,10 +22,11 @@ use response::{PROTOCOL, Response};
 
 pub(super) const NAME: &str = "external";
 
-/// The largest response, in bytes: the metadata limit, with room to spare.
+/// The largest response, in bytes. It is twice the size limit of a native provider's metadata.
 const MAXIMUM_RESPONSE_SIZE: usize = 1 << 20;
 
-/// Counts nested providers, because the program may be keyhost with the same configuration.
+/// The environment variable that counts nested external providers. The program may be keyhost with
+/// the same configuration, which would otherwise recurse forever.
 const DEPTH_VARIABLE: &str = "KEYHOST_EXTERNAL_DEPTH";
 const MAXIMUM_DEPTH: u8 = 3;
 
@@ -85,7 +87,7 @@ impl KeyProvider for External {
         key.ok_or_else(|| self.missing("decryption_key"))
     }
 
-    /// The arguments are hashed, because one may be a credential.
+    /// The program and a digest of its arguments. They are hashed because one may be a credential.
     fn service(&self) -> String {
         let arguments = Digest::of(self.arguments.join("\0").as_bytes());
         format!("{} sha256:{arguments}", self.program.display())
@@ -98,12 +100,14 @@ impl KeyProvider for External {
 
 impl External {
     fn request(&self, external_data: &str) -> Result<Response> {
-        // Scripts may rely on OpenTofu's formatting: one line, no spaces, sorted fields.
+        // Scripts may rely on OpenTofu's formatting, so reproduce it: one line, no spaces, sorted
+        // fields.
         let data = serde_json::from_str::<serde_json::Value>(external_data);
         let mut data = data.map_err(|error| Error::Metadata(error.to_string()))?;
         data.sort_all_objects();
         let wrapped = || self.run(&format!("{{\"external_data\":{data}}}"));
-        // OpenTofu sends a bare `null` only since 1.12, and older programs can fail on it.
+        // Without metadata, send a bare `null`, as OpenTofu does since 1.12. Older programs can
+        // fail on that, so retry with `{"external_data":null}`.
         let response = match data.is_null().then(|| self.run("null")) {
             None
             | Some(Err(

@@ -31,7 +31,7 @@ pub(crate) struct DerivationGraph {
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
     pub(super) origin: Origin,
-    /// Why the key may not encrypt new data.
+    /// Why the key may not encrypt new data, or `None` if it may.
     weakness: Option<Weakness>,
     sources: Sources,
 }
@@ -97,7 +97,8 @@ impl DerivationGraph {
         KeyHandle(self.entries.len() - 1)
     }
 
-    /// Adds a component's operations on its inputs, and returns the key of each.
+    /// Adds the operations of a component's recipe, and returns the resulting key of each
+    /// operation.
     pub(crate) fn add_recipe(
         &mut self,
         recipe: &Recipe,
@@ -136,7 +137,8 @@ impl DerivationGraph {
         let input_keys: Vec<_> = inputs.iter().map(|(_, key)| *key).collect();
         let key = self.add_recipe(recipe, &input_keys)[key.index()];
         let mut entry = self.entries[key.0].clone();
-        // Concealed bytes are a secret of their own, which later components must not drop.
+        // Bytes that the component chose count as a separate secret, so that the key of a later
+        // component in the chain has to depend on them too.
         if let Origin::Concealed(secret) = &entry.origin {
             entry.sources = self.source(secret);
         } else if !recipe.concealed.is_empty() {
@@ -188,7 +190,8 @@ impl DerivationGraph {
         inputs: &[(String, KeyHandle)],
     ) -> KeyHandle {
         match (self.missing_input_weakness(key, inputs), self.weakness(key)) {
-            // A KDF clears `Weakness::Passphrase`, so replace it with this weakness, which stays.
+            // A later KDF would clear `Weakness::Passphrase`. Replace it with the missing-input
+            // weakness, which derived keys inherit.
             (Some(weakness), None | Some(Weakness::Passphrase)) => {
                 self.with_weakness(key, Some(weakness))
             }
@@ -196,7 +199,7 @@ impl DerivationGraph {
         }
     }
 
-    /// The weakness of a key that does not depend on every input.
+    /// Returns [`Weakness::Without`] if the key does not depend on every input.
     pub(crate) fn missing_input_weakness(
         &self,
         key: KeyHandle,
@@ -206,7 +209,7 @@ impl DerivationGraph {
         Some(Weakness::Without(name.to_owned()))
     }
 
-    /// The name of an input that `key` omits or may cancel.
+    /// The name of an input that `key` does not use, or that an XOR may have cancelled out.
     pub(super) fn unused_input<'a>(&self, key: KeyHandle, inputs: &'a [Input]) -> Option<&'a str> {
         let sources = |key: KeyHandle| &self.entries[key.0].sources;
         let unused = inputs

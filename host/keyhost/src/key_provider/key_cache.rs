@@ -23,7 +23,7 @@ pub(crate) struct KeyCache {
     /// Responses to requests for stored keys, by fingerprint.
     responses: Cache<Digest, Arc<Response>>,
     session_keys: Cache<Address, Output>,
-    /// Why this user cannot recover a provider's new keys.
+    /// For each provider whose new keys this user cannot decrypt, the reason.
     encrypt_only: Mutex<BTreeMap<Address, String>>,
 }
 
@@ -48,7 +48,7 @@ impl KeyCache {
         Ok(response)
     }
 
-    /// The one key that `generate` creates for a provider.
+    /// Returns the provider's session key. `generate` runs only if there is none yet.
     pub(super) fn session_key(
         &self,
         address: &Address,

@@ -8,14 +8,16 @@ use serde_json::value::RawValue;
 
 use super::weakness::{MINIMUM_ITERATIONS, Weakness};
 
-/// Stored metadata by its key (address or alias). Each value is JSON, preserved byte for byte.
+/// Stored metadata by metadata key: a provider's address, or its `encrypted_metadata_alias`. Each
+/// value is JSON, preserved byte for byte.
 pub type StoredMetadata = BTreeMap<String, String>;
 
-/// The field in which OpenTofu wraps the metadata of external programs. It is removed when a file
-/// is read.
+/// The field in which OpenTofu wraps the metadata of external programs. keyhost removes this
+/// wrapper when it reads a file, so a provider's own metadata must not use the name.
 const WRAPPER: &str = "external_data";
 
-/// The largest metadata of a native provider, in bytes. It fits `age` with 200 RSA recipients.
+/// The largest metadata of a native provider, in bytes. It is enough for `age` with 200 RSA
+/// recipients.
 pub const MAXIMUM_NATIVE_SIZE: usize = 512 << 10;
 
 /// The purpose for which keys are requested.
@@ -54,7 +56,7 @@ pub enum MetadataError {
     Malformed {
         /// The key that the metadata is stored under.
         key: String,
-        /// What is wrong with it.
+        /// What is wrong with the metadata.
         reason: String,
     },
     /// The metadata is too large or too deeply nested.
@@ -62,7 +64,7 @@ pub enum MetadataError {
     Limit {
         /// The key that the metadata is stored under.
         key: String,
-        /// The limit.
+        /// The limit that was exceeded.
         exceeded: LimitExceeded,
     },
     /// The metadata specifies so few iterations that its key would make passphrase guesses cheap.
@@ -76,7 +78,8 @@ pub enum MetadataError {
         "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
     )]
     ReusedSalt,
-    /// The metadata specifies another kind of derivation that would make passphrase guesses cheap.
+    /// The metadata specifies a derivation other than PBKDF2, such as Argon2id, with so low a cost
+    /// that its key would make passphrase guesses cheap.
     #[error(
         "`keyhost exec` refuses to share a weak key\n  {0}\n\
          help: if you trust the file, re-encrypt it with `keyhost state rotate`"
@@ -137,7 +140,8 @@ pub(crate) fn for_component(
     })
 }
 
-/// As [`check`], for new metadata that a component returns.
+/// As [`check`], for new metadata that a provider returns. Also refuses the reserved [`WRAPPER`]
+/// field.
 pub(super) fn check_new(key: &str, text: &str, limits: &Limits) -> Result<(), MetadataError> {
     if parse(key, text, limits)?.get(WRAPPER).is_none() {
         return Ok(());
@@ -162,13 +166,14 @@ fn with_native_limits(
     text: &str,
     check: impl FnOnce(&Limits) -> Result<(), MetadataError>,
 ) -> Result<(), MetadataError> {
-    // OpenTofu stores this for an external program that keeps no metadata.
+    // `null` is valid, because OpenTofu stores it for an external program that keeps no metadata.
     if text == "null" {
         return Ok(());
     }
     let mut limits = Limits::default();
     limits.set(Limit::Metadata, MAXIMUM_NATIVE_SIZE as u64);
-    // A native provider has no `limits` block that the error could point to.
+    // Reword limit errors, which would point to a `limits` block that a native provider cannot
+    // have.
     check(&limits).map_err(|error| match error {
         MetadataError::Limit { key, exceeded } => {
             let reason = match exceeded.limit {
@@ -205,7 +210,8 @@ fn parse(key: &str, text: &str, limits: &Limits) -> Result<Value, MetadataError>
     };
     check_limit(Limit::Metadata, text.len() as u64)?;
     let value: Value = serde_json::from_str(text).map_err(|error| {
-        // The parser's error message may quote the input.
+        // The parser's error message may quote the input, so only its category and position are
+        // reported.
         let text = error.to_string();
         let reason = if text.starts_with("recursion limit") {
             "nested too deeply"

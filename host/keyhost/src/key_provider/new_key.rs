@@ -48,8 +48,8 @@ impl KeyProviders<'_> {
         self.with_decryption_key(address, purpose, || self.new_key(address))
     }
 
-    /// As [`KeyProviders::provide_recoverable`], but also for a user who may only encrypt.
-    /// [`KeyProviders::encrypt_only`] reports that case.
+    /// As [`KeyProviders::provide_recoverable`], but also succeeds for a user who may encrypt and
+    /// not decrypt. [`KeyProviders::encrypt_only`] reports that case.
     ///
     /// # Errors
     /// [`Error`] if either key is unavailable.
@@ -96,7 +96,7 @@ impl KeyProviders<'_> {
         Ok((explain(Request::New)?, stored.map(explain).transpose()?))
     }
 
-    /// The only source of new keys.
+    /// Generates a key and runs the round-trip check on it. Every new key comes from this function.
     pub(crate) fn generate(&self, address: &Address) -> Result<(Output, Recovery)> {
         if let Some(remote) = &self.remote
             && let Some(output) = remote.new_key(address)?
@@ -115,7 +115,8 @@ impl KeyProviders<'_> {
         if let Recovery::Denied(cause) | Recovery::OneWay(cause) = &recovery {
             self.keys.mark_encrypt_only(address, cause);
         }
-        // A conflict is ignored here, because no caller chooses the parameters of a new key.
+        // Record the new key's salts. A salt that was already used with another iteration count is
+        // not an error here, because only stored metadata lets an attacker choose these parameters.
         let _ = self
             .keys
             .disclosed
@@ -131,7 +132,8 @@ impl KeyProviders<'_> {
         Ok((output, recovery))
     }
 
-    /// The two keys are requested separately, so stored metadata cannot influence the new one.
+    /// Runs `new_key` and, if `purpose` has stored metadata, adds the key of the existing data. The
+    /// two keys are requested separately, so that stored metadata cannot influence the new key.
     fn with_decryption_key(
         &self,
         address: &Address,

@@ -19,7 +19,7 @@ pub struct Output {
 pub struct DecryptionKey {
     /// The key.
     pub key: Secret,
-    /// The keys of the metadata entries that were used to derive it.
+    /// The names of the metadata entries from which the key was derived.
     pub metadata_keys: Vec<String>,
 }
 

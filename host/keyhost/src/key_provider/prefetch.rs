@@ -11,7 +11,8 @@ use super::provider::Request;
 use super::providers::KeyProviders;
 use super::resolve::Implementation;
 
-/// Puts the derivations for `guess` into the cache, if they are pure computation.
+/// Derives and caches the key for `guess`, the metadata that a later request is expected to have.
+/// Does nothing unless the chain is free of side effects.
 ///
 /// No key is returned, so a later request still passes every check.
 pub(crate) fn prefetch(
@@ -41,8 +42,8 @@ pub(crate) fn prefetchable(
     (!stored.is_empty()).then_some(stored)
 }
 
-/// A chain of bundled derivations. Any other provider may prompt or send a request, and a
-/// native one may do so as soon as it is configured.
+/// The provider's chain, if it consists only of bundled derivation components. Any other provider
+/// may prompt or send a request, and a native one may do so as soon as it is configured.
 fn pure_chain<'a>(providers: &'a KeyProviders<'_>, address: &Address) -> Option<Chain<'a>> {
     let chain = Chain::new(providers.config, address, |address| {
         match providers.blocks.provider_type(address)? {

@@ -27,7 +27,8 @@ pub(super) trait Provider: Send + Sync {
         graph: &DerivationGraph,
     ) -> Result<Response>;
 
-    /// As [`Provider::provide`], but the key need only have the right description.
+    /// As [`Provider::provide`], but only to describe the derivation, so the key may be a
+    /// placeholder.
     fn explain(
         &self,
         request: Request<'_>,
@@ -40,15 +41,17 @@ pub(super) trait Provider: Send + Sync {
     /// Which of the provider's keys are exempt from the host's rules.
     fn trust(&self) -> Trust;
 
-    /// Where new keys come from, without credentials. A team key file stores and compares it.
+    /// Describes where new keys come from, without credentials. A team key file stores this string
+    /// to detect that a member's block was edited.
     fn service(&self) -> String;
 
-    /// Whether a stored key depends on the recovery entry too, which caches do not compare.
+    /// Whether a stored key also depends on the recovery entry in the metadata. Cache fingerprints
+    /// do not cover that entry, so the responses of such a provider are not cached.
     fn reads_recovery_entry(&self) -> bool {
         false
     }
 
-    /// Whether public data suffices to forge metadata for a known key.
+    /// Whether public data suffices for an attacker to forge metadata whose key the attacker knows.
     fn has_public_keys(&self) -> bool {
         false
     }
@@ -62,11 +65,14 @@ pub(super) trait Provider: Send + Sync {
 /// Which of a provider's keys are exempt from the host's rules.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// A third-party component without grants.
+    /// No key is exempt. Applies to a third-party component with neither the `secrets` nor the
+    /// `choose_keys` grant.
     None,
-    /// Built in, bundled, or granted `secrets`.
+    /// A decryption key need not depend on every input. Applies to native providers, bundled
+    /// components, and components with the `secrets` grant.
     DecryptionKeys,
-    /// Granted `choose_keys`.
+    /// New keys are exempt too, so they may be weak. Applies to components with the `choose_keys`
+    /// grant.
     AllKeys,
 }
 
@@ -98,7 +104,8 @@ impl ProvidedKey {
         }
     }
 
-    /// Whether it is small enough to cache. A hostile recipe can take many megabytes.
+    /// Whether this key is small enough to cache. A hostile component's recipe can take many
+    /// megabytes.
     pub(super) fn is_small(&self) -> bool {
         !matches!(self, Self::Recipe { recipe, .. } if recipe.size() > 16 << 10)
     }

@@ -28,7 +28,7 @@ pub struct KeyProviders<'a> {
     pub(crate) keys: KeyCache,
     pub(crate) teams: Teams,
     pub(crate) user: User,
-    /// Decrypts stored keys instead of their providers.
+    /// If set, this identity decrypts stored keys, instead of the key providers.
     pub(super) recovery_identity: Option<RecoveryIdentity>,
     /// The agent, which is asked before any provider.
     pub(crate) remote: Option<Arc<dyn RemoteKeys>>,
@@ -65,8 +65,9 @@ impl<'a> KeyProviders<'a> {
         }
     }
 
-    /// Also decrypts data from the retired generations of a team key, and plans from any earlier
-    /// one. A former member could have forged such data.
+    /// Also decrypts data from the retired generations of a team key, and plans from any generation
+    /// before the current one. This is off by default, because a former member could have forged
+    /// such data.
     #[must_use]
     pub fn allow_retired(mut self, allows_retired: bool) -> Self {
         self.teams.allows_retired = allows_retired;
@@ -89,8 +90,8 @@ impl<'a> KeyProviders<'a> {
     }
 
     /// Whether a provider's only possible use is as a member of a team key: the configuration has a
-    /// team key, and the provider is neither in use nor derived from one. Most users never need
-    /// such a provider.
+    /// team key, but the provider is otherwise unused and has no team key in its chain. Its secrets
+    /// may belong to another member, so this user need not have them.
     #[doc(hidden)]
     pub fn is_only_member(&self, address: &Address) -> bool {
         let mut all = self.config.addresses(address.plugin());
@@ -99,8 +100,9 @@ impl<'a> KeyProviders<'a> {
             && (self.config.providers_in_use()).is_ok_and(|used| !used.contains(address))
     }
 
-    /// Shares the unlocked team keys and the record of PBKDF2 salts with `other`. Both may use the
-    /// same passphrase, so the rule of one iteration count per salt must span them.
+    /// Shares the unlocked team keys and the record of PBKDF2 salts with `other`. The two
+    /// configurations may use the same passphrase, so a salt must keep one iteration count across
+    /// both.
     pub(crate) fn sharing_with(mut self, other: &KeyProviders<'_>) -> Self {
         self.keys.disclosed = Arc::clone(&other.keys.disclosed);
         self.teams.unlocked = other.teams.unlocked.clone();

@@ -72,7 +72,8 @@ type Configure = dyn Fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvi
 #[derive(Clone)]
 pub(crate) struct ProviderType {
     pub(super) descriptor: Arc<Descriptor>,
-    /// `None` for a team key, which needs the other providers of its configuration.
+    /// The constructor. It is `None` for a team key, which needs the other providers of its
+    /// configuration and is therefore built by `KeyProviders`.
     pub(super) configure: Option<Arc<Configure>>,
 }
 

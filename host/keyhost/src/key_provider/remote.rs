@@ -6,7 +6,8 @@ use super::metadata::StoredMetadata;
 use super::output::{DecryptionKey, Output};
 use crate::error::Result;
 
-/// Each method returns `Ok(None)` if this process has to derive the key itself.
+/// The agent as a source of keys. A result of `Ok(None)` means that this process has to handle the
+/// request itself.
 pub(crate) trait RemoteKeys: Send + Sync {
     fn is_available(&self) -> bool;
 

@@ -95,8 +95,9 @@ impl<'a> ProviderBlocks<'a> {
         self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
     }
 
-    /// Whether a block is a derivation component. The secrets of other providers are credentials,
-    /// which may differ each time they are read.
+    /// Whether a block is a derivation component, whose secrets are inputs of its key. The secrets
+    /// of other providers are credentials, which may differ each time they are read and so cannot
+    /// be confirmed.
     pub(super) fn derives_keys(&self, address: &Address) -> bool {
         matches!(
             self.provider_type(address),
@@ -109,7 +110,7 @@ impl<'a> ProviderBlocks<'a> {
         self.registered(address).is_some_and(ProviderType::is_team)
     }
 
-    /// The team key in a provider's chain. Nothing is evaluated.
+    /// The team key in a provider's chain, if any. Follows references without evaluating any block.
     pub(crate) fn team_behind(&self, address: &Address) -> Option<Address> {
         let mut chain = self.config.providers_behind(address).into_iter();
         chain.find(|address| self.is_team(address))
@@ -125,7 +126,8 @@ impl<'a> ProviderBlocks<'a> {
         self.team_of_method(self.config.target(target).ok()?.methods.first()?)
     }
 
-    /// Refuses a team key for data that `rekey` does not reach.
+    /// Fails if the provider's chain has a team key. Callers use this for data that `keyhost rekey`
+    /// does not re-encrypt, which would become unreadable when its generation is retired.
     pub(crate) fn refuse_team(&self, address: &Address) -> Result<()> {
         match self.team_behind(address) {
             Some(team) => Err(TeamError::NotRekeyed(team).into()),
@@ -143,7 +145,8 @@ impl<'a> ProviderBlocks<'a> {
             .collect()
     }
 
-    /// Configures a block's provider. `team` supplies that of a team key, which needs the others.
+    /// Configures a block's provider. For a team key it calls `team`, because that provider needs
+    /// access to the configuration's other providers.
     pub(super) fn node<'p>(
         &self,
         address: &Address,
@@ -160,7 +163,8 @@ impl<'a> ProviderBlocks<'a> {
                         self.native(address, &metadata_key, inner)
                     })?,
                 };
-                // A native provider's secrets are credentials, not inputs of the key.
+                // The node gets no decoded attributes, because a native provider's secrets are
+                // credentials, not inputs of the key.
                 (provider, native.descriptor, Decoded::default())
             }
             Implementation::Component(loaded) => {

@@ -24,8 +24,8 @@ pub(crate) enum Recovery {
     OneWay(Error),
 }
 
-/// Recovers `key` as a later process would. The caches hold only keys that were really
-/// unwrapped or derived, so they cannot hide a failure.
+/// Recovers `key` from its metadata, as a later process would. The caches hold only keys that were
+/// really unwrapped or derived, so they cannot hide a failure.
 pub(super) fn check(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -41,14 +41,15 @@ pub(super) fn check(
     let denied = Mutex::new(None);
     let stored = chain.evaluate(request, Strength::Any, |node, inputs, graph| {
         let provide = || node.provider.provide(request, inputs, graph);
-        // After a denial or a mirrored literal key, inputs are assumed rather than recovered,
-        // so the response must not be cached.
+        // After a provider has denied access, or `mirror_literal_keys` has changed a key, the
+        // inputs are assumed rather than recovered, so the response must not be cached.
         let response = match !inputs.is_empty() && (one_way.is_some() || lock(&denied).is_some()) {
             true => provide().map(Arc::new),
             false => providers.keys.response(node, &fingerprints, provide),
         };
         match (response, new.responses.get(&node.address)) {
-            // Continue with the new key, so that a denial hides no other provider's fault.
+            // This user may not decrypt. Continue with the provider's response for the new key, so
+            // that the rest of the chain is still checked.
             (
                 Err(
                     error @ Error::Native {
@@ -105,7 +106,8 @@ fn mirror_literal_keys(chain: &mut Chain<'_>) -> Option<Recovery> {
     outcome
 }
 
-/// Whether two keys are known to differ without deriving anything.
+/// Whether both keys are given as bytes, and differ. Recipes are not compared, because that would
+/// require deriving their keys.
 fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
     use ProvidedKey::Bytes;
     matches!((a, b), (Bytes { key: a, .. }, Bytes { key: b, .. }) if a != b)

@@ -14,10 +14,11 @@ pub(crate) struct SecretStrings {
     graph: DerivationGraph,
     /// The secrets of the block, by attribute.
     inputs: Vec<(String, KeyHandle)>,
-    /// The key of each step.
+    /// The key that each step of `made` produces.
     keys: Vec<KeyHandle>,
     made: Made,
-    /// The type of the block, which separates subkeys.
+    /// The type of the block. It is part of the HKDF info, so that different types get different
+    /// subkeys.
     kind: String,
     /// Whether the component has the `choose_keys` grant, which allows weak keys.
     chooses_keys: bool,
@@ -99,7 +100,8 @@ mod tests {
     use super::{DerivationGraph, KeyError, SecretStrings};
     use crate::key_provider::weakness::Weakness;
 
-    /// Otherwise a component could use only an input whose value is public.
+    /// Without this rule, a component could derive the string only from an input whose value is
+    /// public.
     #[test]
     fn a_secret_string_depends_on_every_secret_of_its_block() {
         let mut graph = DerivationGraph::default();

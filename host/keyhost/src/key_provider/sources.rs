@@ -8,7 +8,7 @@ use std::sync::Arc;
 pub(super) struct Sources {
     /// Every secret that the computation uses.
     used: Arc<BTreeSet<usize>>,
-    /// The secrets that cannot have cancelled out.
+    /// The used secrets that no XOR can have cancelled out.
     effective: Arc<BTreeSet<usize>>,
 }
 
@@ -21,7 +21,8 @@ impl Sources {
 
     /// The sources of the XOR of two keys.
     pub(super) fn xor(&self, other: &Self) -> Self {
-        // Keys from one and the same secret can only cancel to all zeros, which is refused later.
+        // If both keys come from the same single secret, that secret cancels out only if the result
+        // is all zeros. Computing such a key fails, so the secret still counts as effective.
         if self.used.len() == 1 && self.used == other.used {
             return self.clone();
         }

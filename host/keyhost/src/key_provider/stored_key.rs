@@ -44,11 +44,11 @@ impl KeyProviders<'_> {
         self.finish(self.evaluate_stored(&self.chain(address)?, stored, Strength::Any)?)
     }
 
-    /// As [`KeyProviders::decryption_key`], for a key that will also protect new data. It must
-    /// not be one that the author of the metadata could know.
+    /// As [`KeyProviders::decryption_key`], for a key that will also protect new data. Refuses a
+    /// key that an attacker who wrote the metadata could know.
     ///
     /// # Errors
-    /// [`Error::Weak`] and [`Error::PublicKeys`] for such a key.
+    /// [`Error::Weak`] or [`Error::PublicKeys`] if the key is refused.
     pub fn lasting_key(&self, address: &Address, stored: &StoredMetadata) -> Result<DecryptionKey> {
         self.blocks.refuse_team(address)?;
         if let Some(remote) = &self.remote
@@ -66,11 +66,11 @@ impl KeyProviders<'_> {
         )
     }
 
-    /// As [`KeyProviders::decryption_key`], for a key that another program will receive. It must
-    /// not make guessing the passphrase cheap, alone or together with an earlier key.
+    /// As [`KeyProviders::decryption_key`], for a key that another program will receive. Refuses a
+    /// key that would make guessing the passphrase cheap, alone or together with an earlier key.
     ///
     /// # Errors
-    /// [`Error::Metadata`] for such a key.
+    /// [`Error::Metadata`] if the key is refused.
     pub fn shared_decryption_key(
         &self,
         address: &Address,
@@ -79,7 +79,8 @@ impl KeyProviders<'_> {
         let Some(identity) = &self.recovery_identity else {
             return self.shared_provider_key(address, stored);
         };
-        // `tofu` also reads states that have already moved to another recovery key.
+        // Fall back to the configured provider, because `tofu` also reads states that have already
+        // been re-encrypted for another recovery key.
         identity.unwrap_key(stored, &self.user.prompter()).or_else(|reason| {
             let key = self.shared_provider_key(address, stored);
             let key = key.map_err(|_| Error::Recovery(reason.clone()))?;
@@ -93,11 +94,12 @@ impl KeyProviders<'_> {
         })
     }
 
-    /// Refuses the metadata of a plan unless it has the current generation. A former member could
-    /// forge any other, and a plan is easy to create again.
+    /// Refuses the metadata of a plan unless it uses the current generation of the team key. A
+    /// former member could forge a plan for an earlier generation, and a refused plan is easy to
+    /// create again.
     ///
     /// # Errors
-    /// [`TeamError`](crate::TeamError) for such metadata.
+    /// [`TeamError`](crate::TeamError) if the metadata is refused.
     #[doc(hidden)]
     pub fn check_plan(&self, address: &Address, stored: &StoredMetadata) -> Result<()> {
         let is_explicit = self.teams.allows_retired || self.has_recovery_identity();

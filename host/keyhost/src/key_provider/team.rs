@@ -112,11 +112,12 @@ pub(crate) struct Team {
 }
 
 impl Team {
-    /// Reads a block's key file, once.
+    /// Reads a block's key file, or returns the cached result.
     pub(crate) fn load(providers: &KeyProviders<'_>, address: &Address) -> Result<Arc<Self>> {
         providers.teams.files.get_or_try_insert(address, || {
             let block = TeamBlock::evaluate(&providers.blocks, address)?;
-            // An agent must stop using a generation as soon as the file has a newer one.
+            // Watch the file, so that an agent stops using a generation as soon as the file has a
+            // newer one.
             providers.config.watch(&block.path);
             Ok(Arc::new(Self {
                 file: KeyFile::read(&block.path)?,

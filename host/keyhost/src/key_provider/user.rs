@@ -1,4 +1,4 @@
-//! The user interface, and what it has already asked or shown.
+//! The user interface, with a record of past confirmations and warnings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -10,7 +10,7 @@ use keyhost_native::Prompter;
 use super::cache::lock;
 use crate::callbacks::{Callbacks, Unattended, prompter};
 
-/// Keeps confirmations and warnings from repeating.
+/// The user's callbacks, and the state that keeps confirmations and warnings from repeating.
 pub(crate) struct User {
     pub(super) callbacks: Arc<dyn Callbacks>,
     /// For each variable, whether its secret matches its source.
@@ -34,8 +34,8 @@ impl User {
         prompter(Arc::clone(&self.callbacks))
     }
 
-    /// Runs `confirm` once per variable. The lock is held during a prompt, and a mismatch stays an
-    /// error.
+    /// Runs `confirm` once per variable and caches the result, so that a mismatch stays an error.
+    /// The lock is held while `confirm` runs, so that prompts do not overlap.
     pub(super) fn confirm_once(
         &self,
         secret: &KeySecret,

@@ -37,7 +37,8 @@ pub enum Weakness {
     /// Both operands of an XOR depend on the same secret.
     #[error("the key uses a secret twice, which could cancel it out")]
     Twice,
-    /// The key does not depend on the named secret attribute. Its other inputs may be public.
+    /// The key does not depend on the named secret attribute. The inputs that it does use may be
+    /// public.
     #[error("the key does not depend on the attribute \"{0}\"")]
     Without(String),
     /// The key is derived by Argon2id with too little memory.
@@ -45,9 +46,9 @@ pub enum Weakness {
         "the key is derived with {found} KiB of memory, but that number of iterations requires {needed}"
     )]
     Memory {
-        /// In KiB.
+        /// The configured memory, in KiB.
         found: u32,
-        /// In KiB.
+        /// The minimum for the iteration count, in KiB.
         needed: u32,
     },
     /// Argon2id has too little memory after dividing it between its lanes.
@@ -73,7 +74,7 @@ impl Weakness {
             .or((length < MINIMUM_LENGTH).then_some(Self::Length(length)))
     }
 
-    /// The weakness of a derivation that makes guessing too cheap.
+    /// The weakness of a derivation whose iteration count or memory is below the minimum.
     pub(super) fn of_cost(kdf: &Kdf) -> Option<Self> {
         match kdf.algorithm {
             Algorithm::Pbkdf2 { iterations, .. } => {
@@ -91,7 +92,8 @@ impl Weakness {
         }
     }
 
-    /// Argon2id uses a multiple of 4 KiB per lane (RFC 9106, section 3.2). Only new keys are
+    /// The weakness of an Argon2id derivation whose memory is below the minimum after Argon2id
+    /// rounds it down to a multiple of 4 KiB per lane (RFC 9106, section 3.2). Only new keys are
     /// checked for this, so that existing data remains readable.
     pub(super) fn of_rounding(kdf: &Kdf) -> Option<Self> {
         let Algorithm::Argon2id {
@@ -150,9 +152,9 @@ pub enum KeyError {
     /// An HMAC key is shorter than the digest.
     #[error("a {needed}-byte HMAC requires a key at least as long, but the key has {found} bytes")]
     Hmac {
-        /// In bytes.
+        /// The length of the digest, in bytes.
         needed: usize,
-        /// In bytes.
+        /// The length of the key, in bytes.
         found: usize,
     },
     /// A cryptographic operation failed.
@@ -163,7 +165,7 @@ pub enum KeyError {
         "the decryption key does not depend on the attribute \"{0}\", so the data could be forged\nhelp: if you trust this data, grant the component `choose_keys` while you decrypt it"
     )]
     UnusedInput(String),
-    /// A literal key pair cannot decrypt what it encrypts.
+    /// The `decryption_key` of a literal key pair is missing or differs from its `encryption_key`.
     #[error("the decryption_key of \"{0}\" is missing or differs from its encryption_key")]
     OneWay(String),
 }

@@ -10,7 +10,7 @@ use crate::key_provider::team::contents::{Contents, Holder};
 pub struct Outcome {
     /// One line for each change. If there is none, the file was not written.
     pub changes: Vec<String>,
-    /// Whether states have to move to a new generation.
+    /// Whether a new generation was started, so that states have to be re-encrypted with it.
     pub needs_rekey: bool,
     /// Problems that did not prevent the write.
     pub warnings: Vec<Warning>,
@@ -27,7 +27,7 @@ impl Outcome {
     }
 }
 
-/// `old` is empty for a new file.
+/// Returns one line for each change from `old` to `new`. For a new file, `old` is empty.
 pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
     let mut lines = Vec::new();
     let (before, after) = (entries(old), entries(new));

@@ -13,7 +13,8 @@ use crate::error::Result;
 use crate::key_provider::team::file::KeyFile;
 use crate::state::fallbacks;
 
-/// A configuration without its forgeable fallbacks.
+/// A configuration without its forgeable fallbacks: the fallback methods that accept data from
+/// outside the team.
 #[non_exhaustive]
 pub struct Cleanup {
     /// The edited configuration.
@@ -22,8 +23,9 @@ pub struct Cleanup {
     pub deleted: Vec<String>,
     /// The `recipients_file` paths of the deleted blocks.
     pub recipients_files: Vec<String>,
-    /// The members that the deleted blocks did not list as recipients. Their removal from those
-    /// blocks may have raced with the conversion.
+    /// The names of the members that a deleted block did not list as recipients. They need review:
+    /// one may have been removed from that block at the same time as the conversion made it a
+    /// member.
     pub other_members: Vec<String>,
 }
 
@@ -72,7 +74,7 @@ impl TeamKey<'_> {
                 let path = attributes.get("recipients_file").and_then(|it| it.as_str());
                 recipients_files.extend(path.map(sanitize));
                 deleted.push(address.to_string());
-                // The recipients file may have been deleted already.
+                // An error is ignored, because the recipients file may have been deleted already.
                 if let Ok(keys) = recipients(self.providers, address) {
                     let members = file.contents.member_keys();
                     let others =

@@ -22,9 +22,10 @@ use crate::unit::caller::canonical;
 
 /// Keeps other `keyhost team` commands from writing the file.
 pub(super) struct Lock {
-    /// The directory is locked, because the file is replaced or does not exist yet.
+    /// The lock is on the directory, because the key file itself is replaced on each write, and may
+    /// not exist yet.
     _directory: File,
-    /// Detects a change by any other program, such as Git.
+    /// The open key file, if it exists. It detects a change by any other program, such as Git.
     file: Option<LockedFile>,
 }
 
@@ -40,7 +41,8 @@ impl TeamKey<'_> {
         let path = fs::canonicalize(self.path()).unwrap_or_else(|_| self.path().to_owned());
         let directory = File::open(canonical(path.parent().unwrap_or(&path)));
         let directory = directory.map_err(|error| self.io_error("write", &error))?;
-        // Some network file systems cannot lock a directory. `LockedFile` still sees a change.
+        // Only `WouldBlock` is an error, because some network file systems cannot lock a directory.
+        // `LockedFile` still detects a concurrent change there.
         if let Err(TryLockError::WouldBlock) = directory.try_lock() {
             return Err(refused(format!(
                 "another `keyhost team` command is changing {}\nhelp: wait for it to finish",
@@ -65,7 +67,7 @@ impl TeamKey<'_> {
         Ok(KeyFile::parse(&bytes, &self.block.name())?)
     }
 
-    /// Unlocks and authenticates a file.
+    /// Unlocks and authenticates a key file, and returns an editable copy.
     pub(super) fn draft(&self, file: &KeyFile) -> Result<Draft> {
         Ok(Draft {
             secrets: self.block.unlock(self.providers, file, Effort::Any)?,
@@ -109,8 +111,9 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Refuses a provider whose block was edited, since that could redirect the next secret. A
-    /// changed service differs from the one in the file, and a changed passphrase fails to decrypt.
+    /// Refuses a provider member whose block was edited, since the edit could send the next secret
+    /// to an attacker. A changed service is detected by comparing it with the one in the file, and
+    /// a changed passphrase by its failure to decrypt the member's secret.
     pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
         let Holder::Provider(key) = &member.holder else {
             return Ok(());
@@ -138,7 +141,8 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Replaces the file, after checking that the new version works for this user.
+    /// Replaces the file, after checking that this user can unlock the new version. Writes nothing
+    /// if the draft has no changes.
     pub(super) fn commit(&self, lock: &Lock, old: &Contents, draft: &Draft) -> Result<Outcome> {
         let mut outcome = Outcome::new(old, &draft.contents);
         if outcome.changes.is_empty() {

@@ -14,11 +14,12 @@ use crate::key_provider::team::error::refused;
 use crate::key_provider::team::recovery;
 
 impl TeamKey<'_> {
-    /// Creates the file, with the keys of the `recovery` block as further recovery keys. An existing
+    /// Creates the file. The keys of the `recovery` block become recovery keys too. An existing
     /// file is kept if it has the same keys, so that an interrupted setup can be repeated.
     ///
     /// # Errors
-    /// If a member is unusable, this user could not unlock the file, or another file exists.
+    /// If a member is unusable, this user could not unlock the file, or a file with other keys
+    /// exists.
     pub fn create(&self, members: &[NewMember], recovery: &[NewMember]) -> Result<Outcome> {
         let lock = self.lock()?;
         let configured = recovery::block_keys(self.providers.config)?.into_iter();
@@ -53,7 +54,8 @@ impl TeamKey<'_> {
         self.edit(|draft| self.add_members(draft, members))
     }
 
-    /// Adds recovery keys. That starts a generation, so that an old checkout cannot drop them.
+    /// Adds recovery keys, and starts a generation if any is new. An old checkout lacks the new
+    /// secret, so it cannot read the re-encrypted states and write them back without these keys.
     ///
     /// # Errors
     /// As for [`TeamKey::add`] and [`TeamKey::rotate`].
@@ -68,7 +70,7 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Starts a generation.
+    /// Starts a generation: creates a new secret, and encrypts it for the current members.
     ///
     /// # Errors
     /// If the file cannot be unlocked or written, or a provider member is changed or unreachable.

@@ -12,8 +12,9 @@ use crate::key_provider::team::error::{TeamError, refused};
 use crate::key_provider::team::file::KeyFile;
 
 impl TeamKey<'_> {
-    /// Merges another version into the file, and starts a generation. `other` is its contents and
-    /// name; without it, both versions come from the conflict in Git's index.
+    /// Merges another version into the file, and starts a generation. `other` has that version's
+    /// contents and its name for messages. With `None`, both versions come from the conflict in
+    /// Git's index.
     ///
     /// # Errors
     /// If the versions are unrelated or cannot both be unlocked, and as for [`TeamKey::remove`].
@@ -34,7 +35,7 @@ impl TeamKey<'_> {
                 ours.name, theirs.name
             )));
         }
-        let (one, two) = self.open_both(&ours, &theirs)?;
+        let (one, two) = self.unlock_both(&ours, &theirs)?;
         let mut draft = merge_generations(&one, &two);
         let (mut leaving, mut dropped, contents) = (Vec::new(), Vec::new(), &mut draft.contents);
         let sides = [
@@ -59,7 +60,7 @@ impl TeamKey<'_> {
                 }
             }
         }
-        // One side may have removed a key and added it again.
+        // A key that one side removed and then added again is not leaving.
         leaving.retain(|member| contents.ids().all(|id| id != member.holder.id()));
         self.check_departure(&leaving, &Vec::from_iter(&contents.members), confirm)?;
         dropped.extend(leaving.iter().map(|member| member.holder.removal()));
@@ -70,8 +71,9 @@ impl TeamKey<'_> {
         self.commit(&lock, &ours.contents, &draft)
     }
 
-    /// Unlocks both versions. An ancestor of the other version is opened with that one's secrets.
-    fn open_both(&self, ours: &KeyFile, theirs: &KeyFile) -> Result<(Draft, Draft)> {
+    /// Unlocks both versions. If one is an ancestor of the other, the descendant already has its
+    /// secret, so this user need not be a member of the ancestor.
+    fn unlock_both(&self, ours: &KeyFile, theirs: &KeyFile) -> Result<(Draft, Draft)> {
         let ancestor_position =
             |file: &KeyFile, of: &Contents| of.position(&file.contents.current().reference);
         let open = |file: &KeyFile, known: &Draft| match ancestor_position(file, &known.contents) {
@@ -85,7 +87,8 @@ impl TeamKey<'_> {
             let two = self.draft(theirs)?;
             return Ok((open(ours, &two)?, two));
         }
-        // With the same generation on both sides, this user may be a member of only one.
+        // If both versions have the same current generation, this user may be a member of only one.
+        // So try theirs if ours cannot be unlocked.
         let one = (self.draft(ours)).or_else(|error| {
             let two = self.draft(theirs).ok();
             let two = two.filter(|two| ancestor_position(ours, &two.contents).is_some());
@@ -95,8 +98,8 @@ impl TeamKey<'_> {
         Ok((one, two))
     }
 
-    /// Adds a member to the merged list. Of two entries for one provider, the one that matches its
-    /// block wins.
+    /// Adds a member to the merged list. If both versions list the same provider, the first entry
+    /// stays unless it no longer matches the provider's block.
     fn keep_member(&self, members: &mut Vec<Member>, member: &Member, secrets: &[Secret]) {
         let id = member.holder.id();
         match members.iter_mut().find(|known| known.holder.id() == id) {
@@ -109,7 +112,8 @@ impl TeamKey<'_> {
     /// One side of a conflict, from Git's index.
     fn staged(&self, stage: u8, side: &str) -> Result<KeyFile> {
         let name = self.block.name();
-        // A merge would keep the member whose addition is being reverted.
+        // Refuse during `git revert`, because merging would keep the member whose addition is being
+        // reverted.
         if git::is_reverting(self.path()) {
             return Err(refused(format!(
                 "a revert cannot undo a change of {name}\nhelp: restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
@@ -158,8 +162,8 @@ fn merge_generations(one: &Draft, two: &Draft) -> Draft {
     draft
 }
 
-/// Whether the other side has removed a key, or all keys with its name, in a generation that this
-/// side has not seen.
+/// Whether `other` has removed `holder`, or all keys with the holder's name, in a generation that
+/// `side` does not have.
 fn is_removed(holder: &Holder, side: &Contents, other: &Contents) -> bool {
     let Removal { id, name } = holder.removal();
     let has_name = other.holders().any(|it| it.name() == name);

@@ -22,7 +22,7 @@ pub struct NewMember(pub(super) Candidate);
 #[derive(Clone, Debug)]
 pub(super) enum Candidate {
     Key(NamedKey),
-    /// A key with a name that the user chose, which replaces its existing name.
+    /// A key with a name that the user chose. If the file already lists the key, it is renamed.
     Named(NamedKey),
     Provider(Address),
 }
@@ -36,7 +36,7 @@ impl NewMember {
     /// A public key, named after its comment.
     ///
     /// # Errors
-    /// If it is malformed or cannot decrypt.
+    /// If the key is malformed, or is of a type that cannot be used for encryption.
     pub fn key(text: &str) -> Result<Self> {
         let key = Key::parse(text.trim());
         let key = key.map_err(|error| refused(format!("cannot use the key\n  {error}\n{HELP}")))?;
@@ -46,12 +46,12 @@ impl NewMember {
     /// The public keys in a file.
     ///
     /// # Errors
-    /// If it has none, or one that is malformed or cannot decrypt.
+    /// If the file has no key, or a key that is malformed or cannot be used for encryption.
     pub fn keys(bytes: &[u8], path: &Path) -> Result<Vec<Self>> {
         let keys = Key::parse_file(bytes, &shown_text::path(path));
         let keys = keys.map_err(|error| refused(format!("{error}\n{HELP}")))?;
         let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
-        // These file names do not identify the key's owner.
+        // These file names do not identify the key's owner, so they are not used as its name.
         let is_generic = stem.starts_with("id_") || stem == "-" || path.starts_with("/dev");
         let stem = if is_generic { "" } else { stem };
         let is_own_file = keys.len() == 1 && path.extension() == Some("pub".as_ref());
@@ -102,7 +102,8 @@ impl NewMember {
     }
 }
 
-/// Joins the words of a comment or file name with hyphens.
+/// Turns a comment or file name into a key name by joining its words with hyphens. Returns `None`
+/// if the result is not a valid name.
 fn sanitize(text: &str) -> Option<String> {
     let words = text.split(|character| !is_name_character(character));
     let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();

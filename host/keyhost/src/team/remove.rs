@@ -14,7 +14,8 @@ use crate::key_provider::team::unlock::{Effort, has_private_key};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
 
-/// Asks the user whether the departing members have lost access to these provider members.
+/// Asks the user whether the departing members have lost access to the key providers that remain
+/// members. The argument has the addresses of those providers.
 pub type Confirm<'a> = &'a dyn Fn(&[String]) -> bool;
 
 impl TeamKey<'_> {
@@ -32,8 +33,9 @@ impl TeamKey<'_> {
         let (leaving, staying): (Vec<_>, Vec<_>) =
             members.partition(|member| is_removed(member.holder.id()));
         self.check_departure(&leaving, &staying, confirm)?;
-        // A departing member may be unreachable, and this user must not unlock the file through
-        // one.
+        // Unlock the file only through a member that stays. A departing provider may be
+        // unreachable, and a user with only a departing member's credentials must not generate the
+        // next secret.
         let secret = (self.block).try_members(self.providers, &file.name, &staying, Effort::Any);
         let secret = secret.map_err(|error| match error {
             TeamError::Locked { reasons, .. } => refused(format!(
@@ -56,8 +58,9 @@ impl TeamKey<'_> {
         self.commit(&lock, &file.contents, &draft)
     }
 
-    /// Departing members must not learn the next secret, either by generating it themselves or
-    /// through a shared provider member.
+    /// Refuses a removal that leaves no member, or after which a departing member could learn the
+    /// next secret: by running this command, or through access to a key provider that remains a
+    /// member.
     pub(super) fn check_departure(
         &self,
         leaving: &[&Member],

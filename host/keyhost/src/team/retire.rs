@@ -62,8 +62,9 @@ impl<'a> TeamKey<'a> {
 }
 
 impl Retirement<'_> {
-    /// The directory that has to be examined: the repository of the configuration at `config`, or
-    /// of the working directory if the configuration was named rather than found.
+    /// The directory that has to be examined. If the configuration at `config` was found by
+    /// searching (`is_found`), this is the root of its repository. If the user named the
+    /// configuration, it is the root of the working directory's repository.
     pub fn repository(config: &Path, is_found: bool) -> PathBuf {
         let top = relative(&Lookup::new(Environment::current(), Some(config), is_found).top());
         match top.as_os_str().is_empty() {
@@ -91,7 +92,8 @@ impl Retirement<'_> {
         }
     }
 
-    /// Examines the states of one entry, if they can use the file. May return a warning.
+    /// Examines the states of one inventory entry, if they may be encrypted with the key file.
+    /// Returns a warning if they cannot be checked but need not block the retirement.
     pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
         let (name, key) = (module_name(&canonical(&entry.directory)), self.key);
         let find_use = |found: Result<(&Agent, Unit)>| {
@@ -111,7 +113,8 @@ impl Retirement<'_> {
             self.examine_location(inventory, &location, &name)
         });
         let error = examined.err()?;
-        // This user may have no access to another team's backend.
+        // The module has its own key, and this user may have no access to another team's backend.
+        // So the failure is only a warning.
         if usage == Use::OnRequest {
             let (cause, file) = (error.to_string(), key.block.name());
             let cause = cause.lines().next().unwrap_or_default();
@@ -135,7 +138,8 @@ impl Retirement<'_> {
     }
 
     /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
-    /// earlier generation is waiting to be retired, in which case they are an error.
+    /// earlier generation is not retired yet, in which case [`Retirement::finish`] reports the
+    /// fallbacks as an error.
     pub fn remaining_fallbacks(&self) -> Option<&[String]> {
         (self.draft.contents.accepted().next().is_none()).then_some(&self.fallbacks)
     }
@@ -216,8 +220,8 @@ impl Retirement<'_> {
         Ok(())
     }
 
-    /// Whether the state of a module that has another key is still encrypted with an earlier
-    /// generation, or possibly with a fallback that is being removed.
+    /// For a module that is configured with another key: whether its state is still encrypted with
+    /// an earlier generation of this team key, or possibly with a fallback that is being removed.
     fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
         let mut accepted = self.draft.contents.accepted();
         if accepted.any(|it| Some(it.reference) == status.readers.generation) {

@@ -33,8 +33,9 @@ pub struct Setup {
 }
 
 impl Setup {
-    /// Adds a team key that takes over from the state's current method. `text` is the source of the
-    /// configuration of `providers`, which has no team key yet. `file` is an HCL expression.
+    /// Adds a team key that replaces the state's current method, which becomes the fallback. `text`
+    /// is the source of the configuration of `providers`, which has no team key yet. `file` is an
+    /// HCL expression for the key file's path.
     ///
     /// # Errors
     /// If one key file cannot represent the current readers, or the text cannot be edited.
@@ -83,7 +84,8 @@ impl Setup {
     }
 }
 
-/// Whether outsiders can forge the configuration's states, so that a team key would be better.
+/// Whether the states are encrypted with an `age` block. Anyone who knows its public keys can forge
+/// such a state, so a team key would be safer.
 pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
     let target = providers.config.target(&TargetName::State);
     target.is_ok_and(|target| {

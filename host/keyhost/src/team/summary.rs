@@ -15,7 +15,7 @@ use crate::key_provider::team::unlock::Effort;
 pub struct Summary {
     /// The file's name.
     pub file: String,
-    /// Whether this user could authenticate the file without a prompt or request.
+    /// Whether this user could authenticate the file without a prompt or a network request.
     pub verified: bool,
     /// The members, who can unlock the file.
     pub members: Vec<KeySummary>,
@@ -59,7 +59,7 @@ impl TeamKey<'_> {
     /// Describes the file, even for a user who is not a member.
     ///
     /// # Errors
-    /// If it is malformed, or known not to be authentic.
+    /// If the file is unreadable or malformed, or is known not to be authentic.
     pub fn summary(&self) -> Result<Summary> {
         let file = KeyFile::read(self.path())?;
         match self.block.unlock(self.providers, &file, Effort::Silent) {

@@ -1,4 +1,5 @@
-//! Tests of the rules that only a writer with a secret can break, and of the file's parser.
+//! Tests of the key file's parser, and of the rules that only a writer who knows a secret can
+//! break. They write the file directly, because `keyhost team` refuses such changes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -68,7 +69,7 @@ fn an_outsider_cannot_append_a_generation() {
 }
 
 #[test]
-fn a_recovery_key_needs_a_new_generation() {
+fn adding_a_recovery_key_needs_a_new_generation() {
     with_team(|key, mut draft| {
         key.add_recovery(&[NewMember::key(SAFE).expect("key")])
             .expect("added");
@@ -155,7 +156,7 @@ fn normalized(bytes: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn a_modified_file_opens_only_if_the_change_is_whitespace() {
+fn a_modified_file_authenticates_only_if_the_change_is_whitespace() {
     with_team(|key, draft| {
         let (original, mut random) = (fs::read(key.path()).expect("read"), Random::new(Some(1)));
         let mut random_below = |limit: usize| {

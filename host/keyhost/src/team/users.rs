@@ -13,15 +13,18 @@ use crate::unit::resolver::Unit;
 /// How a module's configurations relate to a key file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
-    /// Its own configuration or a parent decrypts its states with the file.
+    /// The module's own configuration, or that of a parent directory, decrypts its states with the
+    /// key file.
     Direct,
-    /// Only a parent has the file, and that key is used only with `--migrate-from parent`.
+    /// Only the configuration of a parent directory has the key file, and the module uses that key
+    /// only with `--migrate-from parent`.
     OnRequest,
     None,
 }
 
 impl TeamKey<'_> {
-    /// With `in_any_variant`, the result also holds for other workspaces and variables.
+    /// How a unit uses this key file. With `in_any_variant`, a `file` attribute that depends on the
+    /// workspace or a variable counts as a use, because another value could select this file.
     pub(super) fn use_by(&self, agent: &Agent, unit: &Unit, in_any_variant: bool) -> Use {
         let own = agent.session(&unit.loaded);
         if self.is_used_by(&own, in_any_variant) {

@@ -12,15 +12,15 @@ use crate::key_provider::team::file::KeyFile;
 const MAXIMUM_CAUSES: usize = 10;
 
 impl TeamKey<'_> {
-    /// Unlocks and authenticates the file. With the contents and name of a trusted `base`, it also
-    /// checks the changes since then, and describes them.
+    /// Unlocks and authenticates the file. If `base` gives the contents and name of a trusted
+    /// earlier version, also checks the changes since that version, and describes them.
     ///
     /// # Errors
     /// If the file is not authentic, or is not a valid successor of the base.
     pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
         let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
         let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
-        // This also proves that the file has the secret of each generation that it lists.
+        // Unlocking also proves that the file has the secret of each generation that it lists.
         self.draft(&file)?;
         let Some(base) = base else {
             return Ok(Vec::new());

@@ -9,7 +9,8 @@ use crate::error::Result;
 use crate::key_provider::chain::Chain;
 use crate::key_provider::providers::KeyProviders;
 
-/// Prefixes of placeholders that another tool should have replaced, and that tool.
+/// Prefixes of secret references that another tool should have resolved, each with that tool's
+/// name.
 const REFERENCES: [(&str, &str); 5] = [
     ("op://", "`op run` or `op read`"),
     ("keeper://", "`ksm exec`"),
@@ -18,7 +19,8 @@ const REFERENCES: [(&str, &str); 5] = [
     ("${{", "GitHub Actions"),
 ];
 
-/// Warns once about stray bytes. They are not trimmed, because existing keys depend on them.
+/// Warns once per passphrase about whitespace or invisible characters that are probably unintended.
+/// They are not trimmed, because existing keys depend on them.
 pub(in crate::key_provider) fn warn_about_stray_bytes(
     providers: &KeyProviders<'_>,
     chain: &Chain<'_>,
@@ -41,7 +43,7 @@ pub(in crate::key_provider) fn warn_about_stray_bytes(
 
 pub(super) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()> {
     for (address, name, value) in passphrases(chain) {
-        // `docker run --env-file` keeps the quotes around a value.
+        // `docker run --env-file` keeps the quotes around a value, so look past an opening quote.
         let value = value.trim_start().trim_start_matches(['"', '\'']);
         if let Some((prefix, tool)) = REFERENCES
             .iter()

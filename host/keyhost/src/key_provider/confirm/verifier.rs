@@ -1,7 +1,7 @@
 //! Recognizes the last confirmed secret by a 16-bit check value, stored in the cache.
 //!
-//! The bits come from a key of the configured provider, so testing a guess against them costs as
-//! much as testing it against a state.
+//! The check value is computed from a key of the configured provider, so testing a guessed secret
+//! against it costs as much as testing the guess against a state.
 
 use std::path;
 
@@ -25,7 +25,8 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    /// Erases a verifier of another derivation or an older format, which may be cheaper to attack.
+    /// Reads the secret's verifier from the cache. A verifier for another derivation or in an older
+    /// format is erased instead, because it may be cheaper to attack.
     pub(super) fn read(
         providers: &KeyProviders<'_>,
         secret: &KeySecret,
@@ -33,7 +34,7 @@ impl Verifier {
     ) -> Option<Self> {
         let (cache, name) = (
             &providers.blocks.components.cache,
-            note_name(providers.config, secret),
+            cache_key(providers.config, secret),
         );
         let bytes = cache.note(name).filter(|bytes| !bytes.is_empty())?;
         let derivation = provider.and_then(|provider| derivation(providers, provider));
@@ -53,7 +54,8 @@ impl Verifier {
         found.is_some_and(|found| check(&found.key) == self.check)
     }
 
-    /// If this fails, the next command reads the secret twice again.
+    /// Stores a verifier for a confirmed secret. A failure is harmless: the next command confirms
+    /// the secret by reading its source again.
     pub(super) fn write(
         providers: &KeyProviders<'_>,
         secret: &KeySecret,
@@ -71,7 +73,7 @@ impl Verifier {
             .blocks
             .components
             .cache
-            .set_note(note_name(providers.config, secret), &bytes);
+            .set_note(cache_key(providers.config, secret), &bytes);
         Some(())
     }
 }
@@ -80,7 +82,7 @@ fn derivation(providers: &KeyProviders<'_>, provider: &Address) -> Option<String
     Some(providers.explain(provider, &Purpose::Encrypt).ok()?.0)
 }
 
-fn note_name(config: &Config, secret: &KeySecret) -> Digest {
+fn cache_key(config: &Config, secret: &KeySecret) -> Digest {
     let directory = config.directory().join(".");
     let directory = directory
         .canonicalize()
@@ -89,7 +91,8 @@ fn note_name(config: &Config, secret: &KeySecret) -> Digest {
     Digest::of(format!("{} in {}", secret.variable, directory.display()).as_bytes())
 }
 
-/// Depends only on the key, so a process that already has the key learns nothing from it.
+/// Computes the check value. It depends only on the key, so a process that already has the key
+/// learns nothing from it.
 fn check(key: &Secret) -> [u8; 2] {
     let input = Zeroizing::new([b"keyhost verifier".as_slice(), key.expose()].concat());
     let [first, second, ..] = *Digest::of(&input).as_bytes();

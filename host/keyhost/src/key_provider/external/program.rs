@@ -10,7 +10,7 @@ use keyhost_secrets::{shown_text, terminal};
 use serde::Deserialize;
 use zeroize::Zeroizing;
 
-/// How long a program may take, as in OpenTofu.
+/// How long a program may run. OpenTofu has the same timeout.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The only version of both protocols.
@@ -23,7 +23,8 @@ const MAXIMUM_HEADER_LENGTH: usize = 4 << 10;
 pub(crate) struct Protocol<T> {
     pub(crate) name: &'static str,
     pub(crate) magic: &'static str,
-    /// Returns only static error messages, because the body holds secrets.
+    /// Parses the response body. Its errors are static strings, because the body holds secrets that
+    /// must not be quoted.
     pub(crate) parse_body: fn(&[u8]) -> Result<T, &'static str>,
 }
 
@@ -53,7 +54,7 @@ pub(crate) enum ProgramError {
     Invalid(String, &'static str, &'static str),
 }
 
-/// The first line of a response. Later versions may have more fields.
+/// The first line of a response. Unknown fields are ignored, because later versions may add some.
 #[derive(Deserialize)]
 struct Header {
     magic: String,
@@ -61,8 +62,8 @@ struct Header {
 }
 
 impl<T> Protocol<T> {
-    /// Runs a program and parses its response of at most `maximum` bytes. Its standard error may
-    /// contain secrets, so it is shown only on a terminal.
+    /// Runs a program and parses its response of at most `maximum` bytes. The program's standard
+    /// error may contain secrets, so it is shown only on a terminal.
     pub(crate) fn call(
         &self,
         command: &mut Command,
@@ -78,7 +79,7 @@ impl<T> Protocol<T> {
                 return Err(ProgramError::TooLong(name.clone(), maximum));
             }
             append(&mut output, bytes);
-            // A wrong header stops the program at once.
+            // Check the header as it arrives, so that a wrong one stops the program at once.
             self.body(&output).map(drop).map_err(invalid)
         };
         let command = command.stdin(Stdio::piped());

@@ -54,7 +54,7 @@ pub fn is_external_response(output: &[u8]) -> bool {
 }
 
 fn parse_body(body: &[u8]) -> Result<Response, &'static str> {
-    // OpenTofu ignores whatever follows the first value.
+    // Read only the first JSON value, because OpenTofu ignores whatever follows it.
     let body = Body::deserialize(&mut serde_json::Deserializer::from_slice(body)).map_err(|_| {
         "expected a JSON object with only `keys.encryption_key`, `keys.decryption_key` and `meta.external_data` after the header"
     })?;
@@ -71,7 +71,8 @@ fn parse_body(body: &[u8]) -> Result<Response, &'static str> {
     })
 }
 
-/// Go decodes bytes from base64 with line breaks, or from a list. An empty key counts as none.
+/// Parses a key in the forms that Go's JSON decoder accepts for bytes: base64, which may contain
+/// line breaks, or a list of numbers. An empty key counts as absent.
 fn parse_key(json: Option<&RawValue>) -> Result<Option<Secret>, &'static str> {
     let Some(json) = json.map(RawValue::get) else {
         return Ok(None);

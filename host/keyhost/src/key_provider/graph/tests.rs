@@ -63,7 +63,7 @@ fn derivation(change: impl FnOnce(&mut Pbkdf2)) -> Vec<Step> {
     steps.steps
 }
 
-/// Appends `with`, and the XOR of its key with the previous one.
+/// Appends the step `with`, then a step that XORs its key with the key of the last of `steps`.
 fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
     let mut all = Made::default();
     let mut last = None;
@@ -75,8 +75,8 @@ fn xored(mut steps: Vec<Step>, with: Step) -> Vec<Step> {
     all.steps
 }
 
-/// The PBKDF2 and XOR rules of "Keys that may encrypt" in `docs/threat-model.md`, on both sides of
-/// each bound.
+/// Tests the PBKDF2 and XOR rules of "Keys that may encrypt" in `docs/threat-model.md`, at each
+/// minimum and just below it.
 #[test]
 fn only_strong_keys_may_encrypt() {
     let given = || vec![Step::Given(0)];
@@ -199,7 +199,7 @@ fn a_key_that_encrypts_depends_on_every_secret() {
     }
 }
 
-/// A derivation clears only `Weakness::Passphrase`.
+/// A derivation clears `Weakness::Passphrase`, but must not hide that an input was left out.
 #[test]
 fn a_missing_input_stays_a_weakness_after_a_passphrase_is_stretched() {
     let mut graph = DerivationGraph::default();
@@ -279,9 +279,8 @@ fn a_recipe_yields_the_expected_key_and_description() {
     );
 }
 
-/// A long recipe neither produces a long description nor overflows the stack.
 #[test]
-fn many_steps_are_bounded() {
+fn a_long_recipe_gets_a_short_description_and_does_not_overflow_the_stack() {
     let mut steps = Made::default();
     let mut last = steps.add(Step::Given(0));
     for _ in 0..30_000 {

@@ -60,7 +60,7 @@ const CONNECTION: &[Row] = &[
     ("max_retries", Number, "How often to retry a request after a transient failure: 0 to 10."),
 ];
 
-/// The attributes of a block whose component may use any of `schemes`.
+/// The host's attributes for a block whose component may use any of `schemes`.
 pub(super) fn of(schemes: &[Scheme]) -> Vec<Attribute> {
     let mut all = from_rows(&[(
         "key_length",
@@ -125,7 +125,7 @@ pub(super) fn string<'a>(attributes: &'a Map<String, Value>, name: &str) -> Opti
         .filter(|value| !value.is_empty())
 }
 
-/// Whether an attribute has a value other than an empty string or list.
+/// Whether an attribute has a value other than `null`, an empty string or an empty list.
 pub(super) fn is_set(settings: &Settings, name: &str) -> bool {
     let is_empty = |value: &Value| {
         value.is_null() || *value == "" || value.as_array().is_some_and(Vec::is_empty)

@@ -45,8 +45,9 @@ impl BlockAttributes {
         }
     }
 
-    /// The grant that approves exactly these requests for this block. Defaults are left out,
-    /// because they belong to the release.
+    /// The grant that approves exactly these requests for this block. It records only the
+    /// attributes that the block sets, because a new release of the component may have other
+    /// defaults.
     pub(super) fn grant(&self, protocol: &Protocol) -> Service {
         let mut attributes = protocol.given.attributes.clone();
         attributes.retain(|name, _| self.attributes.iter().any(|(other, _)| other == name));
@@ -57,8 +58,8 @@ impl BlockAttributes {
         grant
     }
 
-    /// Whether another workspace may name another key in the body, because the name comes from an
-    /// attribute that is not a constant.
+    /// Whether the key's name in the request body may differ between workspaces, because it comes
+    /// from an attribute that is not a constant.
     pub(super) fn has_variable_key(&self, protocol: &Protocol) -> bool {
         let keys = keys_in_body(&protocol.service);
         let is_in_key = |value: &Value| {

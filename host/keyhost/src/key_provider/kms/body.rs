@@ -20,7 +20,8 @@ pub(super) fn wrap(service: &Service, encoded_key: &Secret) -> Secret {
     )
 }
 
-/// Validates the fields that come from stored metadata, and adds the fixed ones.
+/// Builds the body of an unwrap request from the fixed fields and the fields from stored metadata,
+/// which it validates first.
 pub(super) fn unwrap(service: &Service, stored: &[(String, String)]) -> Result<String, Error> {
     let names: Vec<_> = stored.iter().map(|(name, _)| name).collect();
     let stored = stored.iter().cloned();
@@ -38,7 +39,7 @@ pub(super) fn unwrap(service: &Service, stored: &[(String, String)]) -> Result<S
     Ok(format!("{open}{}{close}", Value::from_iter(all)))
 }
 
-/// Adds the credential of the scheme `body-token`.
+/// Adds the token to a request body, for the authentication scheme `body-token`.
 pub(super) fn with_token(body: &Secret, token: &Secret) -> Result<Secret, Error> {
     let token = token.expose().trim_ascii();
     let needs_no_escape = |byte: &u8| byte.is_ascii_graphic() && !b"\"\\".contains(byte);

@@ -24,7 +24,7 @@ use crate::key_provider::cache::lock;
 type TokenCache = Arc<Mutex<Option<Token>>>;
 
 pub(super) enum Credentials {
-    /// A client certificate or a local proxy may still authenticate the request.
+    /// No credentials. A client certificate or a local proxy may still authenticate the request.
     None,
     Token(Secret),
     Renewable(Source, TokenCache),
@@ -100,7 +100,8 @@ impl Credentials {
         Ok(Self::Renewable(source, cache))
     }
 
-    /// Returns a token. If the service has `rejected` the cached one, gets a new one.
+    /// Returns the token, or `None` for credentials without one. A renewable token is replaced if
+    /// it is due for renewal or equals `rejected`, the token that the service has just refused.
     pub(super) fn token(
         &self,
         client: &Client,
@@ -154,14 +155,15 @@ impl Credentials {
                 format!("the login at {}", login.shown_url())
             }
             Self::Cloud(source) => source.identity(),
-            // Some services use a secret as the user name.
+            // The user name is not shown, because some services use a secret as the user name.
             Self::Basic(_) => "the `username` and `password` attributes".to_owned(),
             Self::Signer(signer) => signer.identity(),
         })
     }
 }
 
-/// Identical logins share one token per process, because a credential may be single-use.
+/// Returns the token cache of a block's login. Blocks with identical logins share one cache per
+/// process, because the login's credential may be valid only once.
 fn login_cache(settings: &Settings) -> TokenCache {
     static CACHES: Mutex<BTreeMap<String, TokenCache>> = Mutex::new(BTreeMap::new());
     let login = &settings.attributes["login"];
@@ -179,7 +181,7 @@ fn login_cache(settings: &Settings) -> TokenCache {
 }
 
 impl Basic {
-    /// Returns `None` if neither part is set.
+    /// Returns `None` if neither the user name nor the password is set.
     pub(super) fn new(
         username: Option<&str>,
         password: Option<Secret>,

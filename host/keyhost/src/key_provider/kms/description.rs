@@ -13,7 +13,8 @@ use super::fields::{self, normalize};
 use super::interface::Interface;
 use super::{fixed, signer};
 
-/// The field of the key in the wrap request, and in the unwrap response.
+/// The allowed pairs of field names for the data key: in the wrap request, and in the unwrap
+/// response.
 const KEY_FIELDS: [(&str, &str); 9] = [
     ("plaintext", "plaintext"),
     ("value", "value"),
@@ -26,15 +27,17 @@ const KEY_FIELDS: [(&str, &str); 9] = [
     ("plaintext", "result"),
 ];
 
-/// How many of [`KEY_FIELDS`] the v1 interface supports. It treats the rest as ordinary names.
+/// How many of the first [`KEY_FIELDS`] the v1 interface supports. A v1 component may use the other
+/// names for ordinary fields.
 const V1_KEY_FIELD_COUNT: usize = 3;
 
-/// The objects that enclose the wrap and the unwrap request.
+/// The allowed pairs of names for a JSON object that encloses the fields of the wrap request and of
+/// the unwrap request.
 const REQUEST_OBJECTS: [(&str, &str); 2] = [("Key", "Key"), ("encryptRequest", "decryptRequest")];
 
 const RESPONSE_OBJECTS: [&str; 2] = ["data", "Key"];
 
-/// Headers that select a tenant, and carry no credential.
+/// The headers that a component may set. They select a tenant, and carry no credential.
 const HEADERS: [&str; 3] = ["Bluemix-Instance", "X-Kms-Key-Ring", "X-Vault-Namespace"];
 
 const MAX_HEADER: usize = 256;
@@ -48,7 +51,8 @@ const MEDIA_TYPES: [(&str, &str); 1] = [(
 /// The body field in which the host sends the token of the scheme `body-token`.
 pub(super) const TOKEN_FIELD: &str = "token";
 
-/// Returns the URLs and the key's encoding. `attributes` are those that the component sees.
+/// Validates a service description, and returns its URLs and the data key's encoding. `attributes`
+/// are the attributes that the component sees.
 pub(super) fn check(
     service: &Service,
     interface: Interface,
@@ -134,7 +138,8 @@ fn check_headers(service: &Service) -> Result<(), Error> {
     }
 }
 
-/// Query parameters count as fields of both requests, because many servers merge the two.
+/// Validates the names and sizes of the request fields. Query parameters count as fields of both
+/// requests, because many servers merge the query with the body.
 fn check_fields(
     service: &Service,
     endpoints: &Endpoints,
@@ -167,8 +172,8 @@ fn check_fields(
     Ok(())
 }
 
-/// Returns the allowed pairs for an error message, unless both values are unset or form such a
-/// pair.
+/// Returns `None` if `wrap` and `unwrap` are both unset or form one of the `known` pairs. Otherwise
+/// returns the list of known pairs, for an error message.
 fn expected_pairs(
     wrap: &Option<String>,
     unwrap: &Option<String>,

@@ -69,7 +69,8 @@ impl Endpoints {
         })
     }
 
-    /// The unwrap URL for a key version, which comes from untrusted metadata.
+    /// The unwrap URL for a key version. The version comes from untrusted metadata, so it is
+    /// validated.
     pub fn unwrap_url(&self, version: Option<&str>) -> Result<String, Error> {
         let Some(version) = version else {
             return Ok(self.unwrap.to_string());
@@ -89,13 +90,14 @@ impl Endpoints {
             .collect()
     }
 
-    /// Whether `text` is made of whole segments of the wrap URL.
+    /// Whether `text` occurs in the wrap URL as one or more whole segments.
     pub(super) fn mentions(&self, text: &str) -> bool {
         let delimited = |text: &str| format!("/{}/", text.replace([':', '?', '&', '='], "/"));
         !text.is_empty() && delimited(self.wrap.as_str()).contains(&delimited(text))
     }
 
-    /// The two segments before a `{version}` that the wrap URL has no counterpart for.
+    /// If the unwrap URL inserts a `{version}` segment that the wrap URL lacks, returns the two
+    /// segments before it. These should be the key's collection and name, as in `/keys/NAME`.
     pub(super) fn before_inserted_version(&self) -> Option<(&str, &str)> {
         let count = |url: &Url| url.path().matches('/').count();
         self.versioned
@@ -127,7 +129,8 @@ impl Endpoints {
     }
 }
 
-/// Refuses a stored version that could be more than a version, such as a path.
+/// Accepts only a short alphanumeric key version, so that stored metadata cannot inject a path or a
+/// query.
 pub(super) fn check_version_text(version: &str) -> Result<(), Error> {
     if !(1..=MAX_VERSION).contains(&version.len())
         || !version.bytes().all(|byte| byte.is_ascii_alphanumeric())
@@ -139,19 +142,21 @@ pub(super) fn check_version_text(version: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// The unwrap segments that correspond to a wrap segment, `VERB` or `NAME:VERB`.
+/// The segments that the unwrap URL may have in place of a wrap URL's `VERB` or `NAME:VERB`
+/// segment. There are none if the segment has no known verb.
 fn opposites(segment: &str) -> impl Iterator<Item = String> {
     let (name, verb) = segment.split_at(segment.rfind(':').map_or(0, |colon| colon + 1));
     let pairs = VERBS.iter().filter(move |(wrap, _)| *wrap == verb);
     pairs.map(move |(_, opposite)| format!("{name}{opposite}"))
 }
 
-/// The first of [`opposites`], which is the usual one.
+/// The usual unwrap segment for a wrap segment, which is the first of [`opposites`].
 pub(super) fn opposite(segment: &str) -> Option<String> {
     opposites(segment).next()
 }
 
-/// Makes `path` address the same version as `wrap`. Returns whether it had a placeholder.
+/// Removes `{version}` from the unwrap URL's `path`, or replaces it with the version in `wrap`, so
+/// that both address the same key version. Returns whether `path` had the placeholder.
 fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<bool, Error> {
     let misplaced = || {
         Rule::Version.violated("{version} must be one whole segment of the unwrap URL, between the key's name and the final verb")
@@ -174,7 +179,8 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
         [.., "versions", number, _] if number.parse::<u64>().is_ok() => path[index] = number,
         _ => return Err(misplaced()),
     }
-    // A key that is named like a verb must not be mistaken for the verb.
+    // The verb after `{version}` must be the segment in which the URLs differ. If both URLs end in
+    // the same segment, that segment is the name of a key that is named like a verb.
     match wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
         true => Err(misplaced()),
         false => Ok(true),
@@ -220,7 +226,8 @@ fn parse(text: &str) -> Result<Url, Error> {
     {
         return Err(Rule::Urls.violated("the URL must not have an empty, `.` or `..` segment"));
     }
-    // The parser leaves braces in a host name or query as they are.
+    // The parser percent-encodes braces only in the path, so a literal `{version}` must be in the
+    // host name or the query.
     match url.as_str().contains(PLACEHOLDER) {
         true => Err(Rule::Version.violated("{version} must be a segment of the URL's path")),
         false => Ok(url),

@@ -7,9 +7,10 @@ use keyhost_secrets::shown_text;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Rule {
-    /// The component declares no secret attribute and none of the host's.
+    /// The component declares neither a secret attribute nor an attribute that the host reserves.
     Attributes,
-    /// Cloud credentials are reserved for bundled components.
+    /// The component uses a known authentication scheme that it declares. The Google and Azure
+    /// schemes are reserved for bundled components.
     Authentication,
     /// The host generates the data key.
     DataKey,
@@ -21,11 +22,12 @@ pub enum Rule {
     Headers,
     /// The data key travels in a known field and encoding.
     KeyField,
-    /// The two URLs differ only in verb and version.
+    /// The wrap and unwrap URLs differ only in the verb and the key version.
     Urls,
-    /// The wrap URL must have an encryption verb, because the component sees its response.
+    /// The wrap URL has an encryption verb. The component sees the response from that URL, so the
+    /// URL must not decrypt.
     Verbs,
-    /// A version stays within its own path segment.
+    /// A key version from stored metadata stays within its own path segment.
     Version,
     /// The description is JSON with known properties and values.
     Description,

@@ -9,7 +9,8 @@ use super::error::{Error, Rule};
 const MAX_FIELDS: usize = 32;
 const MAX_NAME: usize = 64;
 
-/// The total size of a request's values. Google allows 64 KiB of associated data.
+/// The maximum total size of a request's string values, in bytes. It leaves room for the 64 KiB of
+/// associated data that Google allows.
 const MAX_VALUES: usize = 256 << 10;
 
 /// A string without its quotes, or the JSON of any other value.
@@ -54,13 +55,14 @@ pub(super) fn check_names(names: &[&String]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Go's JSON decoder ignores case, and protobuf's accepts both `a_b` and `aB`.
+/// Removes case and separators, so that names that a server may treat as equal compare equal. Go's
+/// JSON decoder ignores case, and protobuf's accepts both `a_b` and `aB`.
 pub(super) fn normalize(name: &str) -> String {
     name.replace(['_', '-'], "").to_ascii_lowercase()
 }
 
-/// Whether a field or an attribute of this name selects a key. A bare `key` may also hold a
-/// wrapped key, so it counts only where the caller knows that it does not.
+/// Whether a field or an attribute of this name selects a key. The name `key` does not match,
+/// because such a field may hold the wrapped key. Callers that can rule this out use `selects_key`.
 pub(super) fn names_key(name: &str) -> bool {
     const ENDINGS: [&str; 8] = [
         "keyalias", "keyarn", "keyid", "keylabel", "keyname", "keypath", "keyuri", "keyurl",

@@ -60,8 +60,8 @@ pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
     Ok(())
 }
 
-/// An inserted `{version}` must follow the key's name. Otherwise, as in `/keys/{version}/decrypt`,
-/// it would be a name itself.
+/// Checks that a `{version}` that only the unwrap URL has follows the key's name. Otherwise, as in
+/// `/keys/{version}/decrypt`, stored metadata could name another key through it.
 pub(super) fn check_version(
     service: &Service,
     endpoints: &Endpoints,
@@ -82,19 +82,22 @@ pub(super) fn check_version(
         .violated("{version} must follow the key's name, as in /keys/NAME/{version}/decrypt"))
 }
 
-/// The values that stored metadata may repeat: those of the wrap request, or of another grant of
-/// the same block. This is needed because the v1 interface cannot declare fixed fields, and neither
-/// interface can declare part of a JWE header as fixed.
+/// The values that stored metadata may supply for an unwrap field: the field's value in the wrap
+/// request, or in another grant of the same block. This check is needed because the v1 interface
+/// cannot declare fixed fields, and neither interface can declare part of a JWE header as fixed.
 #[derive(Clone, Debug)]
 pub(super) struct ApprovedValues {
     fields: Vec<(String, String)>,
-    /// Normalized names of fields that may have any version, as `{version}` may.
+    /// The normalized names of the fields in which stored metadata may give any well-formed key
+    /// version, as it may for `{version}` in the URL.
     versions: Vec<String>,
 }
 
 impl ApprovedValues {
     pub(super) fn new(service: &Service, interface: Interface) -> Self {
-        // The service resolves a version such as `0` or `latest`, so no grant has the stored one.
+        // The service resolves an alias such as `0` or `latest` to an actual version, which is
+        // stored but appears in no grant. So only a positive number in a v1 component's wrap
+        // request restricts the stored version.
         let allows_any_version = |(name, value): &(String, Value)| {
             let is_number = value
                 .as_str()
@@ -142,7 +145,7 @@ impl ApprovedValues {
                 check_version_text(value)?;
             }
             let approved = self.of(name);
-            // A field may also name the operation.
+            // A field may name the operation, so `decrypt` matches an approved `encrypt`.
             let is_match = |other: &&str| other == value || opposite(other).as_ref() == Some(value);
             if !approved.is_empty() && !approved.iter().any(is_match) {
                 return Err(Rule::FixedFields.violated(format!(
@@ -151,7 +154,8 @@ impl ApprovedValues {
                 )));
             }
         }
-        // Some services otherwise take the key from the ciphertext.
+        // Without a field that names the key, some services use the key that the ciphertext names,
+        // which may not be the approved one.
         let selects = |name: &str| selects_key(name) && !self.of(name).is_empty();
         if !fields.iter().any(|(name, _)| selects(name))
             && let Some(name) = service.unwrap_field_names.iter().find(|name| selects(name))
@@ -163,7 +167,8 @@ impl ApprovedValues {
     }
 }
 
-/// The members of a JWE's protected header (RFC 7516), which select its key and algorithm.
+/// Decodes the `protected` field, if there is one, as a JWE protected header (RFC 7516). Its
+/// members select the key and algorithm, so they are checked like fields.
 fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Error> {
     let Some((_, encoded)) = fields
         .iter()
@@ -201,7 +206,7 @@ mod tests {
         pairs.iter().map(owned).collect()
     }
 
-    /// Returns the fields that would be sent.
+    /// Returns the fields that would be sent, or `None` if the stored fields are refused.
     fn enforce(wrap: &[(&str, &str)], stored: &[(&str, &str)]) -> Option<Vec<(String, String)>> {
         let mut service = Service::default();
         service.wrap_fields = pairs(wrap);
@@ -215,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stored_field_keeps_the_value_of_the_wrap_request() {
+    fn a_stored_field_that_differs_from_the_wrap_request_is_refused() {
         let wrap = [("key_id", "main"), ("mode", "gcm"), ("op", "encrypt")];
         let stored = [
             ("keyId", "main"),
@@ -254,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_jwe_header_selects_no_other_key_or_algorithm() {
+    fn a_jwe_header_with_another_key_or_algorithm_is_refused() {
         for (header, is_accepted) in [
             (r#"{"kid":"main","enc":"A256GCM"}"#, true),
             (r#"{"kid":"other","enc":"A256GCM"}"#, false),

@@ -23,7 +23,8 @@ pub fn requests(
     Some((service, wrap, unwrap))
 }
 
-/// Reads a `login` attribute and a response to it. Returns the error that the user would see.
+/// Parses a `login` attribute and a response to that login. Returns the error text that the user
+/// would see.
 pub fn login(attribute: &str, response: &[u8]) -> Option<String> {
     let attribute = serde_json::from_str(attribute).ok()?;
     login::parse_all(&attribute, response).err()

@@ -1,8 +1,9 @@
 //! Which `kms` grants a block may use.
 //!
-//! A grant names its block and that block's attributes. An upgrade therefore cannot redirect a
-//! block to a server that was approved for another block, or for another workspace. Older grants
-//! name neither, and are bound or withdrawn when the component's digest changes.
+//! A grant is bound to a block: it records the block's name and attributes. An upgrade of the
+//! component therefore cannot redirect a block to a server that was approved for another block, or
+//! for another workspace. Older grants record neither. When the component's digest changes, each of
+//! them is either bound to the blocks that use it or withdrawn.
 
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
@@ -14,7 +15,7 @@ use super::component::KmsComponent;
 use super::fixed::keys_in_body;
 use super::protocol::Protocol;
 
-/// The grants of a component, as one block sees them.
+/// A component's grants, and the subset that one block may use.
 pub(crate) struct BlockGrants {
     attributes: BlockAttributes,
     all: Vec<Service>,
@@ -33,7 +34,8 @@ impl BlockGrants {
         own.retain(|grant| may_belong_to(grant, address.name()));
         for other in block::addresses(config, address.kind()).filter(|other| *other != address) {
             if own.iter().any(|grant| grant.block.is_none()) {
-                // If the other block cannot be evaluated, any unnamed grant may be its own.
+                // Drop the grants without a block name that match the other block's requests. If
+                // that block cannot be evaluated, any of them may belong to it, so drop all.
                 let other = block::configure(config, other, component).ok();
                 own.retain(|grant| {
                     grant.block.is_some()
@@ -69,8 +71,9 @@ impl BlockGrants {
         })
     }
 
-    /// The grants under which the block may have written data earlier. If its key depends on the
-    /// workspace, a grant for another key is another workspace's.
+    /// The grants under which the block may have written data earlier. If the block's key depends
+    /// on the workspace, a grant for another key belongs to another workspace. Such a grant is left
+    /// out, unless it is `unwrap_only` and names this block.
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
         let (keys, is_variable) = (
             keys_in_body(&protocol.service),
@@ -82,7 +85,8 @@ impl BlockGrants {
         })
     }
 
-    /// Lets stored metadata repeat the wrap fields of the [`BlockGrants::earlier`] grants.
+    /// Approves the wrap field values of the [`BlockGrants::earlier`] grants for use in stored
+    /// metadata.
     pub(super) fn approve_earlier_values(&self, protocol: &mut Protocol) {
         let earlier = self.earlier(protocol).collect::<Vec<_>>();
         if let Some(values) = &mut protocol.approved_values {
@@ -97,7 +101,8 @@ pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
         .any(|grant| is_same(grant, required))
 }
 
-/// A block that has a grant for its current attributes cannot use a less specific one.
+/// The grants that may approve the requests of the block in `required`. If any grant records the
+/// block's current attributes, grants that record no attributes do not count.
 fn usable<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
     let name = required.block.as_deref().unwrap_or_default();
     let own = grants
@@ -121,10 +126,11 @@ pub(super) fn is_unbound(grant: &Service) -> bool {
 }
 
 /// Binds each unbound grant to the blocks that use it. `used` has the [`BlockAttributes::grant`] of
-/// each block. Returns the new grants, and the unbound ones that no block uses.
+/// each block. Returns the updated list of grants, and the unbound grants that no block uses.
 ///
-/// An unused grant may belong to another workspace, so it is withdrawn. If it has wrap fields, it
-/// stays as `unwrap_only`, since stored metadata may still have its values.
+/// An unused grant is withdrawn, because it may belong to another workspace and must not approve
+/// this one's requests. If it has wrap fields, it stays as `unwrap_only`, since stored metadata may
+/// still have its values.
 pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<Service>) {
     let (mut bound, mut withdrawn) = (Vec::new(), Vec::new());
     for grant in grants {

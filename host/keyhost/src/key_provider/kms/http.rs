@@ -21,7 +21,8 @@ pub(super) const JSON: &str = "application/json";
 
 const MAX_PEM: usize = 4 << 20;
 
-/// Below the minute after which OpenTofu kills a key provider.
+/// The largest `timeout_seconds`. OpenTofu kills a key provider after 60 seconds, and the error
+/// should arrive first.
 const MAX_TIMEOUT_SECONDS: u16 = 50;
 
 pub(super) struct HttpTransport {
@@ -137,7 +138,8 @@ impl HttpTransport {
         ))
     }
 
-    /// A later header replaces an earlier one, so the operator's headers take precedence.
+    /// The headers that hold no secret. A later header replaces an earlier one of the same name, so
+    /// the operator's headers come last.
     fn public_headers(&self, url: &str) -> Vec<(String, String)> {
         let media_type = match url == self.wrap_url {
             true => &self.service.wrap_media_type,
@@ -167,7 +169,8 @@ impl Transport for HttpTransport {
         };
         let first = token(None)?;
         let response = self.send(url, body, first.as_ref())?;
-        // OpenBao reports an expired token as 403.
+        // The token may have expired, so retry once with a new one. OpenBao reports an expired
+        // token as 403 rather than 401.
         if matches!(response.status, 401 | 403) {
             let renewed = token(first.as_ref())?;
             if renewed != first {

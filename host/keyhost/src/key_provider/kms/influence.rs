@@ -10,8 +10,8 @@ impl KmsComponent {
     /// Whether another value of an attribute changes or prevents a request. `others` are values to
     /// try besides generated ones, and `stored` is example metadata for the unwrap request.
     ///
-    /// Returns `None` if the component does not see the attribute, accepts no other value, or
-    /// may have a reason to ignore it.
+    /// Returns `None` if the result is inconclusive: the component does not see the attribute,
+    /// accepts no other value, or may legitimately ignore the attribute.
     #[doc(hidden)]
     pub fn reaches_request(
         &self,
@@ -21,7 +21,8 @@ impl KmsComponent {
         stored: Option<&str>,
     ) -> Option<bool> {
         let value = attributes.get(name).filter(|_| self.sees(name))?;
-        // A default may be overridden by another attribute, and an option may only label metadata.
+        // An optional attribute may legitimately have no effect: another attribute may override its
+        // default, or its value may only be copied into the metadata as a label.
         let is_label = stored.is_some_and(|stored| stored.contains(&value.to_string()));
         let is_required = self.declared.attribute(name)?.required;
         let must_have_effect = is_required || !is_label && !self.is_default(name, value);
@@ -48,7 +49,7 @@ impl KmsComponent {
     }
 }
 
-/// Nearby values, which are likely to pass the same validation.
+/// Values that differ only slightly from `value`, so that the component is likely to accept them.
 fn variations(value: &Value) -> Vec<Value> {
     match value {
         Value::Bool(flag) => vec![(!flag).into()],
@@ -86,8 +87,8 @@ fn variations(value: &Value) -> Vec<Value> {
     }
 }
 
-/// Replaces one character with another of its class, so that digits, hexadecimal and case stay
-/// valid.
+/// Replaces the character at `index` with another of its class, so that a number, a hexadecimal
+/// string or a lowercase or uppercase name stays valid.
 fn change_character(text: &str, index: usize) -> String {
     let replacement = match text.as_bytes()[index] {
         b'1' => '2',

@@ -1,4 +1,4 @@
-//! Calls a component through either interface, and converts the results to the same types.
+//! Calls a KMS component through the v1 or v2 interface, and converts the results to common types.
 
 use std::collections::BTreeMap;
 

@@ -137,7 +137,8 @@ impl Login {
         )
     }
 
-    /// Builds the request. Also returns every value in it, since any of them may be secret.
+    /// Builds the request. Also returns the strings in its query, body and headers, for redaction,
+    /// since any of them may be secret.
     fn request(
         &self,
         now: SystemTime,
@@ -215,13 +216,13 @@ impl Login {
                 .ok_or_else(|| missing("token", path, "token_field"))?,
         };
         let lifetime = self.expires_in_field.as_ref().map(|path| {
-            // Some services quote the number.
+            // Some services send the number as a string, so quotes are removed.
             let text = find(path).and_then(|json| str::from_utf8(json).ok());
             let seconds = text.and_then(|text| text.trim_matches('"').parse::<f64>().ok());
             let lifetime = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
             lifetime.ok_or_else(|| missing("number of seconds", path, "expires_in_field"))
         });
-        // Vault reports a token that never expires as 0.
+        // Vault reports a lifetime of 0 for a token that never expires, so that means no renewal.
         let lifetime = lifetime.transpose()?.filter(|lifetime| !lifetime.is_zero());
         let renew_at = lifetime
             .and_then(|lifetime| sent.checked_add(lifetime - RENEWAL_MARGIN.min(lifetime / 2)));
@@ -238,7 +239,8 @@ fn collect_strings(value: &Value, strings: &mut Vec<Secret>) {
     }
 }
 
-/// Reads `body` as a successful and as a failed response to a login. Sends nothing.
+/// For fuzzing and tests: parses `body` as both a successful and a failed response to the login in
+/// `attribute`, and returns all error text that the user would see. Sends nothing.
 pub(super) fn parse_all(attribute: &Value, body: &[u8]) -> Result<(), String> {
     // A fuzzer must not choose files to read.
     if attribute.pointer("/jwt/private_key_file").is_some() {

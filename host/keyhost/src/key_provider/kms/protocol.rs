@@ -34,7 +34,8 @@ pub struct Protocol {
     pub(super) endpoints: Endpoints,
     pub(super) encoding: Encoding,
     pub(super) key_length: usize,
-    /// Only for third-party components.
+    /// The values that stored metadata may supply. `None` for bundled components, whose stored
+    /// values the host does not restrict.
     pub(super) approved_values: Option<ApprovedValues>,
 }
 
@@ -51,7 +52,7 @@ pub struct WrappedKey {
 }
 
 impl Protocol {
-    /// The record that the operator approves.
+    /// The description of the service, which the operator approves with a `kms` grant.
     pub fn service(&self) -> &Service {
         &self.service
     }
@@ -70,7 +71,8 @@ impl Protocol {
         )
     }
 
-    /// Generates and wraps a data key. The caller must unwrap it once before using it.
+    /// Generates and wraps a data key. Before using the key, the caller must unwrap it once to
+    /// check that the metadata recovers it.
     pub fn wrap(&self, transport: &dyn Transport) -> Result<WrappedKey, Error> {
         if self.key_length < MINIMUM_LENGTH {
             return Err(Error::Configuration(format!(
@@ -101,7 +103,7 @@ impl Protocol {
         })
     }
 
-    /// Recovers the data key of untrusted metadata.
+    /// Recovers the data key from `stored` metadata, which is untrusted.
     pub fn unwrap(&self, transport: &dyn Transport, stored: &str) -> Result<Secret, Error> {
         let (url, body, _) = self.unwrap_request(stored)?;
         self.send_unwrap(transport, &url, body)

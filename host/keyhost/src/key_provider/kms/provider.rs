@@ -72,8 +72,8 @@ fn require_grant(protocol: &Protocol, grants: &BlockGrants) -> Result<()> {
     })
 }
 
-/// The attributes that the host reads. A credential for a scheme that the component did not choose
-/// would be ignored, and is refused.
+/// Returns the settings without the component's attributes. Refuses a credential for a scheme that
+/// the component did not choose, because it would be silently ignored.
 fn host_settings(
     component: &KmsComponent,
     scheme: Scheme,
@@ -140,8 +140,9 @@ impl KmsProvider {
         let message = format!(
             "cannot {operation} the data key with {url}\n  {error}\n  identity: {identity}"
         );
-        // Never `AccessDenied`, which permits encrypt-only use: the component wrote the
-        // metadata, so only an unwrap shows that it holds the key.
+        // Never return `AccessDenied`, which would let the user encrypt without a successful
+        // unwrap. The component wrote the metadata, so only an unwrap proves that the key can be
+        // recovered from it.
         ProviderError::Failed(with_help(&message, Some(help)))
     }
 }

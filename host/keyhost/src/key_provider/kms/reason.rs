@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::key_provider::weakness::MINIMUM_LENGTH;
 
-/// Where services put the reason for an error.
+/// JSON pointers to the fields in which services put the reason for an error.
 const REASONS: [&str; 11] = [
     "/error/message",
     "/error/error_msg",
@@ -34,8 +34,9 @@ pub(super) enum Hidden<'a> {
     /// Anything that could encode a key or a token, because the host does not know the key yet.
     /// Values from the service's description are public, and stay visible.
     AnyKey(&'a Service),
-    /// Anything that could be a token. A login's values include ordinary words such as a role's
-    /// name, so they are masked where possible, and the rest of the reason stays.
+    /// Anything that could be a token. Every value of a login counts as a credential, even an
+    /// ordinary word such as a role's name. These values are therefore masked where possible,
+    /// instead of causing the whole reason to be withheld.
     Login,
 }
 
@@ -69,7 +70,8 @@ pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> R
     let mut redactions = Redactions::default();
     for secret in secrets {
         redactions.remember(secret);
-        // A JWT's prefix also occurs in ciphertexts, so its encodings would match by accident.
+        // Skip the encodings of a JWT, which starts with `eyJ`. Some ciphertexts have the same
+        // prefix, and would match by accident.
         if secret.len() >= MINIMUM_LENGTH && !secret.expose().starts_with(b"eyJ") {
             redactions.remember(&encode(secret, Encoding::Base64));
             redactions.remember(&encode(secret, Encoding::Base64Url));
@@ -83,7 +85,8 @@ fn could_encode_key(word: &str, service: &Service) -> bool {
     runs.any(|run| run.len() >= MIN_ENCODED_KEY && !is_resource_name(run, service))
 }
 
-/// Whether `run` consists of parts of the request, and perhaps a project number or key version.
+/// Whether `run` is a path made only of public parts of the wrap request, and perhaps a project
+/// number or key version.
 fn is_resource_name(run: &str, service: &Service) -> bool {
     let is_number = |part: &str| part.parse::<u64>().is_ok();
     let is_public = |part: &str| {
@@ -146,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn the_name_of_a_key_version_is_shown() {
+    fn a_key_version_path_is_shown_unless_it_could_encode_a_key() {
         let name = "projects/acme/locations/global/keyRings/tofu/cryptoKeys/state";
         let mut service = Service::default();
         service.wrap_url = format!("https://cloudkms.googleapis.com/v1/{name}:encrypt");

@@ -38,7 +38,8 @@ impl Response {
         }
     }
 
-    /// Returns the body of a successful wrap response that contains no secret.
+    /// Returns the body of a successful wrap response, for the component to read. Fails if the body
+    /// contains the data key or a credential.
     pub(super) fn for_component(&self, key: &Secret) -> Result<String, Error> {
         let body = serde_json::from_slice::<Map<_, _>>(self.success(Hidden::Key(key))?);
         let text = Value::from(body.map_err(|_| not_an_object())?).to_string();
@@ -136,8 +137,8 @@ fn not_an_object() -> Error {
     Error::Response("expected a JSON object".to_owned())
 }
 
-/// Reads `body` as each kind of response, and returns all text that the component or the
-/// user would see.
+/// For fuzzing and tests: parses `body` as each kind of response, and returns all text that the
+/// component or the user would see.
 pub fn parse_all(body: &[u8], key: &Secret, token: &Secret) -> String {
     let mut service = Service::default();
     service.key_field = "plaintext".to_owned();

@@ -51,8 +51,9 @@ impl Review {
         let (mut all, mut withdrawn) = (configured.kms_grants.clone(), Vec::new());
         let mut approved = all.clone();
         if is_upgrade {
-            // The previous release is gone, so it is unknown which block or workspace used which
-            // unbound grant. Such a grant is no evidence that the requests are unchanged.
+            // The previous release is no longer installed, so it is unknown which block or
+            // workspace used which unbound grant. Unless there is only one grant and one block,
+            // such a grant does not show that the block's requests were already approved.
             approved
                 .retain(|grant| !grants::is_unbound(grant) || (all.len(), blocks.len()) == (1, 1));
             (all, withdrawn) = grants::bind(&all, &required);
@@ -75,7 +76,7 @@ impl Review {
             text += &format!("{address} sends data keys and credentials here ({status}):\n");
             text += &summary::review(&component, &protocol);
         }
-        // Another workspace may need a grant that no block uses here.
+        // Grants that no block uses are kept and reported, because another workspace may need them.
         let is_used = |grant: &Service| {
             let mut required = required.iter();
             required.any(|required| grants::is_granted(std::slice::from_ref(grant), required))

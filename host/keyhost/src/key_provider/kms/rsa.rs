@@ -12,7 +12,8 @@ use super::error::Error;
 pub(super) struct RsaKey(RsaKeyPair);
 
 impl RsaKey {
-    /// Reads PKCS #8 or PKCS #1 from PEM, and ignores the text around it. Errors call it `name`.
+    /// Reads a PKCS #8 or PKCS #1 key from PEM, and ignores the text around it. Error messages
+    /// refer to the key as `name`.
     pub(super) fn from_pem(name: &str, pem: &Secret) -> Result<Self, Error> {
         let invalid = |cause: &str| Error::Configuration(format!("{name} {cause}"));
         if memchr::memmem::find(pem.expose(), b"ENCRYPTED").is_some() {
@@ -29,7 +30,8 @@ impl RsaKey {
                 "is JSON\nhelp: pass the PEM inside it, as in `private_key = jsondecode(file(PATH)).private_key`",
             ));
         }
-        // A key in HCL is often indented, and one copied from JSON has `\n` for each line break.
+        // Normalize the lines: a key in HCL is often indented, and a key copied from JSON has a
+        // literal `\n` for each line break.
         let text = str::from_utf8(pem).unwrap_or_default();
         let lines = text
             .lines()

@@ -80,7 +80,7 @@ impl Scheme {
     }
 
     /// Whether only bundled components may use the scheme. Its tokens authorize any request, so a
-    /// third-party component must not direct them.
+    /// third-party component must not choose the requests that carry them.
     pub(super) fn is_reserved(self) -> bool {
         matches!(self, Self::Google | Self::Azure)
     }
@@ -96,7 +96,8 @@ impl Scheme {
         }
     }
 
-    /// Ambient cloud credentials go only to their vendor's KMS.
+    /// Refuses a host that is not the KMS of the scheme's vendor, so that cloud credentials from
+    /// the environment go nowhere else.
     pub(super) fn check_host(self, host: &str) -> Result<(), Error> {
         let is_known = match self {
             Self::Google => host == "cloudkms.googleapis.com",

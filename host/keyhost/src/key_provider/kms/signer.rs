@@ -61,7 +61,8 @@ impl Signer {
     }
 }
 
-/// Refuses anything but the vendor's requests, if the service uses a signer.
+/// If the service's authentication scheme signs requests, refuses any request other than the
+/// vendor's own wrap and unwrap.
 pub(super) fn check_requests(service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
     let scheme = service.authentication.as_str();
     let api = match scheme {

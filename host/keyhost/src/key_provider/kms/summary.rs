@@ -16,7 +16,8 @@ const DELIMITERS: [char; 5] = ['/', ':', '?', '&', '='];
 pub(super) struct Row {
     label: String,
     value: String,
-    /// Whether the value would normally come from the operator's attributes.
+    /// Whether [`review`] marks the parts of the value that did not come from the operator's
+    /// attributes.
     is_markable: bool,
 }
 
@@ -145,7 +146,7 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     rows
 }
 
-/// Reports older grants that an upgrade could not bind to a block.
+/// Describes the older grants that an upgrade withdrew, because it could not bind them to a block.
 pub(super) fn unbound(grants: &[Service]) -> String {
     let line = |grant| {
         let name = grant_name(grant);

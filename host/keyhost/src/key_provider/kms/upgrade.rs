@@ -24,7 +24,8 @@ pub struct Upgrade {
     pub needs_edit: bool,
     /// Whether some block will send nothing until the operator runs `keyhost pin`.
     pub needs_pin: bool,
-    /// Earlier values in stored metadata that only the installed release sends.
+    /// Field values that stored metadata may hold from earlier grants, and that the new release
+    /// would no longer send. Data with these values would become unreadable.
     pub lost_values: Vec<String>,
 }
 
@@ -32,7 +33,8 @@ impl Upgrade {
     /// Compares the requests of two releases. Reads no secret and sends no request. `old` is absent
     /// if the installed release is unavailable or is not a KMS component.
     ///
-    /// Fails if older grants have to be bound, and a block works with neither release.
+    /// Fails if there are unbound grants and a block works with neither release, because it is then
+    /// unknown which of those grants the block uses.
     pub fn new(
         config: &Config,
         configured: &ComponentConfig,
@@ -104,8 +106,9 @@ impl Upgrade {
     }
 }
 
-/// An earlier grant shows that data with its values may exist. That data becomes unreadable if
-/// the new release takes the field from the block instead of the metadata.
+/// Lists the field values of earlier grants that the new release would no longer send. Data with
+/// these values may exist, and becomes unreadable if the new release takes the field from the block
+/// instead of the metadata.
 fn lost_values(before: &Protocol, grants: &BlockGrants, after: &Protocol) -> Vec<String> {
     let is_stored = |protocol: &Protocol, name: &str| {
         let mut names = protocol.service.unwrap_field_names.iter();
@@ -126,7 +129,8 @@ fn lines(protocol: &Protocol) -> Vec<String> {
     summary::rows(protocol).iter().map(Row::text).collect()
 }
 
-/// Keeps the unchanged lines too, since a field means nothing without its request.
+/// A line diff of the two summaries. Unchanged lines are kept, to show which request a changed
+/// field belongs to.
 fn diff(before: &Protocol, after: &Protocol) -> String {
     let (old, new) = (lines(before), lines(after));
     let (mut old, mut new) = (&old[..], &new[..]);
@@ -141,7 +145,8 @@ fn diff(before: &Protocol, after: &Protocol) -> String {
         };
         text += &format!("{sign}{}", &line[1..]);
     }
-    // Long values are shortened, so the lines may not show every difference.
+    // Also name the changed attributes: long values are shortened, so the lines may not show every
+    // difference.
     text + &format!(
         "  changed: {}\n",
         before.service.differences(&after.service).join(", ")

@@ -20,7 +20,7 @@ pub(crate) const MAXIMUM_RECOVERY_KEYS: usize = 20;
 pub(crate) const MAXIMUM_GENERATIONS: usize = 1_000;
 pub(crate) const MAXIMUM_REMOVALS: usize = 10_000;
 
-/// In bytes.
+/// The longest name of a key, in bytes.
 pub(crate) const MAXIMUM_NAME_LENGTH: usize = 64;
 
 #[derive(Clone, Default)]
@@ -39,10 +39,11 @@ pub(crate) struct Generation {
     pub(crate) removed: Vec<Removal>,
 }
 
-/// Lets a merge distinguish a removal on one side from an addition on the other.
+/// The record that a member or recovery key was removed. It lets a merge distinguish a removal on
+/// one branch from an addition on the other.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Removal {
-    /// A fingerprint or an address.
+    /// A key's fingerprint, or a provider's address.
     pub(crate) id: String,
     pub(crate) name: String,
 }
@@ -135,7 +136,9 @@ impl Contents {
         }
     }
 
-    /// The recovery entry for a data key, or `None` if it would have no recipient.
+    /// The metadata entry that encrypts a data key to the recovery keys and, with
+    /// `include_members`, to the members' public keys. Returns `None` if it would have no
+    /// recipient.
     pub(crate) fn recovery_entry(
         &self,
         key: &Secret,
@@ -228,7 +231,8 @@ pub(crate) fn is_name_character(character: char) -> bool {
     character.is_alphanumeric() || "@._+-".contains(character)
 }
 
-/// A name must not look like an option or an address on the command line.
+/// Whether `text` is a valid name for a key. A name must not look like an option or an address on
+/// the command line.
 pub(crate) fn is_name(text: &str) -> bool {
     (1..=MAXIMUM_NAME_LENGTH).contains(&text.len())
         && text.chars().all(is_name_character)

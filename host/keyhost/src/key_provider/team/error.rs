@@ -20,7 +20,7 @@ pub enum TeamError {
     #[error("cannot {action} {file}\n  {cause}")]
     #[non_exhaustive]
     Io {
-        /// What failed.
+        /// The operation that failed: `read` or `write`.
         action: &'static str,
         /// The file.
         file: String,
@@ -51,7 +51,7 @@ pub enum TeamError {
     Locked {
         /// The key file.
         file: String,
-        /// Why each kind of member failed.
+        /// Why each attempt to unlock the file failed.
         reasons: Vec<String>,
     },
     /// Data is from a generation that is newer than the file.
@@ -67,7 +67,8 @@ pub enum TeamError {
         /// The file's current generation.
         current: u32,
     },
-    /// Data is from a generation of another branch or file.
+    /// Data is from a generation that the file does not list, such as one from another Git branch
+    /// or another key file.
     #[error(
         "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged\nhelp: update your checkout; to combine two branches, run `keyhost team merge`"
     )]
@@ -98,7 +99,7 @@ pub enum TeamError {
         "{0} can read it, but is not in the key file\nhelp: update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
     )]
     UnlistedReader(String),
-    /// A team key is configured for data that `rekey` does not reach.
+    /// A team key is configured for data that `keyhost rekey` does not re-encrypt.
     #[error(
         "{0} can protect only states and plans\n  `keyhost rekey` does not reach other data, so `keyhost team retire` would lock it\nhelp: use a passphrase or a KMS key here"
     )]
@@ -133,7 +134,7 @@ impl TeamError {
     }
 }
 
-/// Refuses a change to the key file.
+/// The error for a refused change to the key file.
 pub(crate) fn refused(message: impl AsRef<str>) -> crate::Error {
     TeamError::Refused(message::arrange(message.as_ref())).into()
 }
@@ -143,7 +144,8 @@ fn locked(file: &str, reasons: &[String]) -> String {
         "cannot unlock {file} as any of its members\n  {}",
         reasons.join("\n  ")
     );
-    // A user who could not be prompted may still be a member.
+    // A user who could not be prompted may still be a member, so the help on becoming one is left
+    // out.
     match terminal::UNAVAILABLE
         .lines()
         .all(|line| text.contains(line))

@@ -14,7 +14,7 @@ use super::error::TeamError;
 use super::secrets::{self, LENGTH, Label, Secrets};
 use crate::error::{Result, failure};
 
-/// In bytes.
+/// The largest key file, in bytes.
 pub const MAXIMUM_SIZE: usize = 8 << 20;
 
 pub(super) const HEADER: &str = "keyhost team key v1";
@@ -47,7 +47,8 @@ impl KeyFile {
         let history = history.ok_or_else(modified)?;
         let earlier = history.expose().chunks(LENGTH).map(Secret::from);
         let all: Secrets = earlier.chain([current.clone()]).collect();
-        // An attacker who lacks an earlier secret cannot create a file that lists its generation.
+        // Check that each generation's ID derives from its secret, so that an attacker who lacks an
+        // earlier secret cannot create a file that lists that generation.
         let ids = all.iter().map(secrets::id).collect::<Result<Vec<_>>>()?;
         let generations = self.contents.generations.iter();
         match generations.map(|it| it.reference.id).eq(ids) {

@@ -12,11 +12,12 @@ use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::readers::RECOVERY_KEY;
 
-/// A longer description of a service is stored as its digest. In bytes.
+/// The longest description of a service, in bytes. A longer one is stored as its digest.
 const MAXIMUM_SERVICE_LENGTH: usize = 300;
 
 impl Member {
-    /// Encrypts a secret under a new key of the provider, which has passed its round trip.
+    /// Encrypts the team's secret under a new key of the provider, after checking that this user
+    /// can recover that key.
     pub(crate) fn for_provider(
         providers: &KeyProviders<'_>,
         address: &Address,
@@ -24,7 +25,8 @@ impl Member {
     ) -> Result<Self> {
         let services = describe_services(providers, address)?;
         let mut output = providers.confirmed(address, |address| providers.new_key(address))?;
-        // A recovery key decrypts states, but must not unlock the file.
+        // Drop the recovery entry: a recovery key may decrypt states, but must not unlock the key
+        // file.
         output.metadata.remove(RECOVERY_KEY);
         Ok(Self {
             secret: Label::Member.seal(&output.keys.encryption_key, secret.expose())?,
@@ -55,8 +57,9 @@ impl ProviderKey {
 }
 
 impl Team {
-    /// Describes the `age` blocks among the members whose recipients were edited, which has no
-    /// effect by itself. Other providers cannot be compared without their credentials.
+    /// Reports each member that is an `age` block whose recipients were edited. Such an edit has no
+    /// effect until the block is added to the team again. Other providers are not checked, because
+    /// that would need their credentials.
     pub(crate) fn changed_age_members(&self, providers: &KeyProviders<'_>) -> Result<Vec<String>> {
         let mut problems = Vec::new();
         for ProviderKey {

@@ -11,13 +11,14 @@ use crate::error::{Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::readers::RECOVERY_KEY;
 
-/// The size limit for an entry, in bytes. Real entries are far smaller.
+/// The size limit for the team key's metadata entry, in bytes. Real entries are far smaller.
 const MAXIMUM_SIZE: usize = 1 << 10;
 
-/// Derived from a generation's secret.
+/// A generation's ID, which is derived from its secret.
 pub(crate) type Id = [u8; 16];
 
-/// Identifies a generation. Two branches can have the same number.
+/// Identifies a generation. The number is not enough, because two Git branches can each start a
+/// generation with the same number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct GenerationRef {
     pub(crate) number: u32,
@@ -76,7 +77,8 @@ impl Entry {
         parse().ok_or(TeamError::ModifiedMetadata)
     }
 
-    /// The entry to store, which also authenticates the recovery entry.
+    /// Returns the JSON to store. Its MAC also covers `recovery`, the recovery entry of the same
+    /// data.
     pub(super) fn serialize(&self, secret: &Secret, recovery: Option<&str>) -> Result<String> {
         let fields = Fields {
             generation: self.reference.number,

@@ -1,4 +1,5 @@
-//! Parses a team key file. Errors never quote it, because the wrong file may hold a secret.
+//! Parses a team key file. Errors never quote the input, because a file that was given by mistake
+//! may hold a secret.
 
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -20,11 +21,11 @@ use super::metadata::GenerationRef;
 /// The maximum number of blocks in the chain of a provider member.
 const MAXIMUM_SERVICES: usize = 64;
 
-/// The error is the cause, for [`TeamError::Malformed`].
+/// A parse result. The error becomes the `cause` of [`TeamError::Malformed`].
 type Parsed<T> = Result<T, String>;
 
 impl KeyFile {
-    /// `name` is the file's name in messages.
+    /// Parses a key file without authenticating it. `name` is the file's name in messages.
     pub(crate) fn parse(bytes: &[u8], name: &str) -> Result<Self, TeamError> {
         let malformed = |cause: String| TeamError::Malformed {
             place: name.to_owned(),
@@ -43,7 +44,8 @@ impl KeyFile {
         };
         let (contents, history, mac) = parser.file().map_err(malformed)?;
         let mut covered = lines(text);
-        // After a trailing comment, the MAC would have to cover itself.
+        // The MAC covers all lines but the last, which should be the `mac` line. If a comment
+        // follows, the `mac` line is covered too, so authentication fails.
         covered.next_back();
         Ok(Self {
             name: name.to_owned(),
@@ -87,7 +89,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             Some(_) => return Err(format!("it does not start with `{HEADER}`")),
         }
         let mut contents = Contents::default();
-        // Checking after each entry stops before the costly part of an oversized file.
+        // The limits are checked after each entry, so that an oversized file is refused before all
+        // of its keys are parsed.
         let check = |contents: &Contents| {
             (contents.exceeded_limit()).map_or(Ok(()), |excess| Err(format!("it has {excess}")))
         };
@@ -114,7 +117,8 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         Ok((contents, history, mac))
     }
 
-    /// Returns whether another generation must follow.
+    /// Parses one generation and appends it to `all`. Returns whether another must follow, which is
+    /// the case until the current generation is reached.
     fn generation(&mut self, all: &mut Vec<Generation>) -> Parsed<bool> {
         let fields: Vec<_> = self.require("generation")?.splitn(3, ' ').collect();
         let reference = || {
@@ -207,7 +211,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         }
     }
 
-    /// The rest of the next line, if that starts with the keyword.
+    /// If the next line starts with `keyword`, consumes it and returns the text after the keyword.
     fn take(&mut self, keyword: &str) -> Option<&'a str> {
         let (number, line) = *self.lines.peek()?;
         let rest = line.strip_prefix(keyword)?.strip_prefix(' ')?;

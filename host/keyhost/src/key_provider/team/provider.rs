@@ -32,7 +32,7 @@ impl<'a> TeamProvider<'a> {
         })
     }
 
-    /// Refuses the metadata of a plan unless it has the current generation.
+    /// Refuses the metadata of a plan unless it uses the current generation.
     pub(in crate::key_provider) fn check_plan(&self, stored: &StoredMetadata) -> Result<()> {
         let reference = self.entry(stored)?.0.reference;
         match reference == self.team.file.contents.current().reference {
@@ -41,7 +41,8 @@ impl<'a> TeamProvider<'a> {
         }
     }
 
-    /// The stored entry and the index of its generation. Fails if that generation may not decrypt.
+    /// The stored entry and the index of its generation. Fails if the generation is unknown, or is
+    /// retired and retired generations are not allowed.
     pub(super) fn entry(&self, stored: &StoredMetadata) -> Result<(Entry, usize)> {
         let text = metadata::require(self.metadata_key, stored).map_err(|cause| {
             let address = self.team.block.address.clone();

@@ -10,8 +10,8 @@ use crate::key_provider::KeyProviders;
 use crate::key_provider::chain::Chain;
 use crate::key_provider::output::Output;
 
-/// Adds the recovery entry to a new key's metadata. With a team key, the file lists its
-/// recipients, and the team's entry authenticates it.
+/// Adds the recovery entry to a new key's metadata. If the chain has a team key, the recipients
+/// come from the key file, and the MAC in the team key's metadata covers the recovery entry.
 pub(in crate::key_provider) fn add_entry(
     providers: &KeyProviders<'_>,
     chain: &Chain<'_>,
@@ -35,7 +35,8 @@ pub(in crate::key_provider) fn add_entry(
         .into());
     }
     let provider = TeamProvider::new(providers, &node.address)?;
-    // If the key also needs another secret, an entry for the members would let them bypass it.
+    // Members are recipients only if the team key is the chain's only secret. Otherwise they could
+    // use the recovery entry to bypass the other secret.
     let include_members = chain.nodes().filter(|node| node.adds_secret()).count() == 1;
     let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
     let Some(recovery) = contents.recovery_entry(key, include_members, &prompter)? else {

@@ -47,7 +47,7 @@ impl Label {
         mac::hmac(&key, message.as_bytes(), HashFunction::Sha256).map_err(failure)
     }
 
-    /// Compares in constant time.
+    /// Whether `mac` is the MAC of `message`. The comparison takes constant time.
     pub(super) fn verifies(self, secret: &Secret, message: &str, mac: &[u8]) -> Result<bool> {
         Ok(Secret::new(self.mac(secret, message)?) == Secret::from(mac))
     }

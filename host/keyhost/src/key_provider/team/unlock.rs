@@ -1,4 +1,5 @@
-//! Gets a team's secret from the first member that this user can act as.
+//! Unlocks a team key file: tries its members, cheapest first, until this user can decrypt one
+//! member's copy of the secret.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,12 +28,13 @@ pub struct Unlocked(Arc<Mutex<Attempts>>);
 #[derive(Default)]
 struct Attempts {
     secrets: BTreeMap<Id, Secret>,
-    /// Keyed by directory and block too, because another block may have other credentials.
+    /// Failed unlocks by generation, configuration directory and block address. A failure applies
+    /// only to its block, because another block may have other credentials.
     failures: BTreeMap<(Id, PathBuf, String), TeamError>,
 }
 
 impl Unlocked {
-    /// Lets the next request prompt again.
+    /// Forgets the failed unlocks, so that the next request tries again and may prompt.
     pub(crate) fn forget_failures(&self) {
         lock(&self.0).failures.clear();
     }
@@ -41,9 +43,11 @@ impl Unlocked {
 /// The cost of unlocking through a member, cheapest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Effort {
-    /// Neither a prompt nor a request.
+    /// Needs neither a prompt nor a network request.
     Silent,
+    /// May prompt, but sends no network request.
     Prompt,
+    /// May prompt and send network requests.
     Any,
 }
 
@@ -61,7 +65,8 @@ impl Effort {
 }
 
 impl TeamBlock {
-    /// Authenticates a key file and returns its secrets. A generation is unlocked only once.
+    /// Authenticates a key file and returns its secrets. The secret of the current generation is
+    /// cached, so it is decrypted only once.
     pub(crate) fn unlock(
         &self,
         providers: &KeyProviders<'_>,
@@ -90,7 +95,8 @@ impl TeamBlock {
         Ok(secrets)
     }
 
-    /// Decrypts the secret of one of the members. It is not authenticated yet.
+    /// Decrypts one member's copy of the current secret. The caller must still authenticate the
+    /// file with it.
     pub(crate) fn try_members(
         &self,
         providers: &KeyProviders<'_>,
@@ -127,7 +133,7 @@ impl TeamBlock {
     }
 }
 
-/// Whether this user has the private key of one of the members. It never prompts.
+/// Whether this user has the private key of one of the members. Never prompts.
 pub(crate) fn has_private_key(block: &TeamBlock, members: &[&Member]) -> bool {
     private_keys(block).fit(&age_files(members))
 }

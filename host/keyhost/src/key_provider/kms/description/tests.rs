@@ -40,7 +40,7 @@ fn urls(wrap: &str, unwrap: &str) -> Value {
 }
 
 #[test]
-fn each_rule_refuses_its_descriptions() {
+fn an_invalid_description_is_refused_with_the_rule_that_it_violates() {
     #[rustfmt::skip]
     let cases = [
         (json!({ "key_id": null, "headers": null }), None),
@@ -102,7 +102,7 @@ fn queries_and_versions_have_the_same_rules_in_both_interfaces() {
 }
 
 #[test]
-fn the_v1_interface_keeps_its_ordinary_field_names() {
+fn a_v1_component_may_use_field_names_that_v2_restricts() {
     let changes = json!({ "wrap_fields": { "message": "a", "id": "k" }, "unwrap_fields": ["id"] });
     assert_eq!(violation(&changes, Interface::V1), None);
 }

@@ -16,7 +16,7 @@ use crate::key_provider::kms::rsa::RsaKey;
 
 const DEFAULT_LIFETIME: u64 = 300;
 
-/// In seconds. Yandex and Google accept no longer lifetime.
+/// The longest lifetime of a JWT, in seconds. Yandex and Google refuse longer ones.
 const MAX_LIFETIME: u64 = 3600;
 
 pub(super) struct Jwt {
@@ -100,7 +100,7 @@ impl Jwt {
         })
     }
 
-    /// Returns the name of the request's field, and a new JWT.
+    /// Returns the name of the request field that carries the JWT, and a newly signed JWT.
     pub(super) fn sign(&self, now: SystemTime) -> Result<(String, String), Error> {
         let now = now.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let mut claims = Value::Object(self.claims.clone());

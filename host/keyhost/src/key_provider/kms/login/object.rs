@@ -1,4 +1,5 @@
-//! Reads the nested attributes of `login`. Unlike Serde's errors, these never quote a value.
+//! Reads the nested attributes of `login`. Serde is not used, because its errors quote values,
+//! which may be credentials.
 
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value};
@@ -44,7 +45,8 @@ impl<'a> Object<'a> {
         self.read(name, "must be an object", Value::as_object)
     }
 
-    /// Converts numbers and booleans as HCL does, and leaves out `null`.
+    /// Reads a map of strings. Numbers and booleans become strings, as in HCL, and `null` entries
+    /// are left out.
     pub(super) fn strings(&self, name: &str) -> Result<Option<Vec<(String, String)>>, Error> {
         let string = |(name, value): (&String, &Value)| match value {
             Value::String(text) => Some((name.clone(), text.clone())),

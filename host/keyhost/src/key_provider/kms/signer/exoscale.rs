@@ -34,7 +34,8 @@ pub(in super::super) fn is_host(host: &str) -> bool {
 }
 
 impl ApiKey {
-    /// The key and its secret come from one source, so that a typo never selects another identity.
+    /// Reads the API key and its secret, either both from the block or both from the environment.
+    /// Mixing the two would let a typo select another identity.
     pub(super) fn find(settings: &Settings) -> Result<Self, Error> {
         let variable = |name| {
             env::var(name)
@@ -62,7 +63,8 @@ impl ApiKey {
             .duration_since(UNIX_EPOCH)
             .unwrap_or_default()
             .as_secs();
-        // The two empty lines are the signed query values and headers.
+        // The two empty lines are the query values and the headers to sign, of which there are
+        // none.
         let (start, end) = (format!("POST {}\n", url.path()), format!("\n\n\n{expires}"));
         let message = Secret::new([start.as_bytes(), body, end.as_bytes()].concat());
         let signature = mac::hmac(&self.secret, message.expose(), HashFunction::Sha256)

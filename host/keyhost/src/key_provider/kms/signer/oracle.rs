@@ -23,8 +23,8 @@ pub(super) const API: Api = Api {
     fields: &["ciphertext", "encryptionAlgorithm", "keyId", "keyVersionId"],
 };
 
-/// The realm domains of Oracle's SDK 2.195. A pattern would be unsafe, since anyone can register
-/// such a domain with another number.
+/// The realm domains that version 2.195 of Oracle's SDK lists. Matching `oraclecloudN.com` for any
+/// number would be unsafe, since anyone can register an unused one.
 #[rustfmt::skip]
 const DOMAINS: [&str; 19] = [
     "oraclecloud.com", "oraclecloud.eu", "oraclegovcloud.com", "oraclegovcloud.uk",
@@ -34,7 +34,8 @@ const DOMAINS: [&str; 19] = [
     "oraclecloud42.com", "oraclecloud51.com", "oraclecloud52.com",
 ];
 
-/// The parts of a key's ID, as attributes and as keys of a profile.
+/// The parts of an API key's ID. Each has its name as a block attribute, and its name in a profile
+/// of `~/.oci/config`.
 const ID_PARTS: [(&str, &str); 3] = [
     ("tenancy_ocid", "tenancy"),
     ("user_ocid", "user"),
@@ -48,7 +49,8 @@ pub(in super::super) struct ApiKey {
 }
 
 /// Whether `host` has the form `VAULT-crypto.kms.REGION.DOMAIN`, optionally with `oci` before the
-/// domain. Customers control the responses of other hosts in these domains.
+/// domain. Other hosts in these domains are refused, because Oracle's customers control their
+/// responses.
 pub(in super::super) fn is_host(host: &str) -> bool {
     let mut starts = DOMAINS
         .iter()
@@ -60,7 +62,8 @@ pub(in super::super) fn is_host(host: &str) -> bool {
 }
 
 impl ApiKey {
-    /// All parts come from one source, so that a typo never selects another identity.
+    /// Reads the API key, either entirely from the block or entirely from a profile. Mixing the two
+    /// would let a typo select another identity.
     pub(super) fn find(settings: &Settings) -> Result<Self, Error> {
         let mut names = ID_PARTS
             .iter()
@@ -98,7 +101,8 @@ impl ApiKey {
     }
 
     fn from_profile(profile: &str) -> Result<Self, Error> {
-        // Paths in the environment and in the file do not depend on the configuration's directory.
+        // Use default settings, so that paths from the environment and from the profile are not
+        // resolved against the configuration's directory.
         let settings = Settings::default();
         let path = env::var("OCI_CONFIG_FILE")
             .ok()
@@ -157,7 +161,7 @@ impl ApiKey {
             signed.each_ref().map(|(name, _)| *name).join(" "),
             self.id,
         );
-        // The client sets the host and the length.
+        // `host` and `content-length` are left out, because the HTTP client sets them.
         let headers = signed
             .into_iter()
             .filter(|(name, _)| matches!(*name, "date" | "content-type" | "x-content-sha256"));

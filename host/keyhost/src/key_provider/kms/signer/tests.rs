@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::key_provider::kms::rsa::RsaKey;
 
-/// Recorded from the vendors' SDKs by `signatures.py`.
+/// A vendor's test vectors, which `signatures.py` recorded from that vendor's SDK.
 fn vectors(vendor: &str) -> Vec<Value> {
     let all = include_str!("../../../../tests/data/signatures.json");
     let mut all: Value = serde_json::from_str(all).expect("JSON");
@@ -88,7 +88,7 @@ fn a_private_key_is_accepted_with_common_formatting_changes() {
 }
 
 #[test]
-fn only_the_kms_hosts_of_a_vendor_are_known() {
+fn only_the_kms_hosts_of_a_vendor_are_accepted() {
     assert!(exoscale::is_host("api-ch-gva-2.exoscale.com"));
     for host in [
         "api-x.exoscale.com.example",
