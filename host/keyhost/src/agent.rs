@@ -1,8 +1,8 @@
 //! The agent behind `keyhost exec`. It reads each secret once and derives each key once, for a
 //! command and all of its descendants.
 //!
-//! An [`Agent`] holds the configurations and their keys, a [`Server`] offers it on a Unix socket,
-//! and a [`Client`] sends requests there. [`crate::tofu`] connects OpenTofu to it.
+//! An [`Agent`] holds the configurations and their keys, a [`Server`] serves the agent on a Unix
+//! socket, and a [`Client`] sends requests there. [`crate::tofu`] connects OpenTofu to the agent.
 
 pub(crate) mod checks;
 pub(crate) mod client;

@@ -9,8 +9,9 @@ use keyhost_secrets::secret::Secret;
 ///
 /// The methods that return a [`Reply`] are the prompts of age and SSH private keys and of age
 /// plugins. By default keyhost shows these itself, through pinentry or on the terminal, so a
-/// service should return [`Reply::Refuse`]. They may be called from any thread, and must not
-/// request a key: the caller holds locks. A plugin's text is not sanitized.
+/// service should return [`Reply::Refuse`]. The methods may be called from any thread, and must not
+/// request a key, because keyhost holds locks while it calls them. A plugin's text is not
+/// sanitized.
 pub trait Callbacks: Send + Sync {
     /// Shows a warning. It contains no secret.
     fn warn(&self, _message: &str) {}
@@ -21,10 +22,11 @@ pub trait Callbacks: Send + Sync {
         false
     }
 
-    /// Requests the passphrase of a private key, or a plugin's PIN. It must be UTF-8.
+    /// Requests the passphrase of a private key, or a plugin's PIN. The reply must be UTF-8.
     ///
-    /// A private key gets three attempts. Once unlocked, it stays so for the whole process. After a
-    /// refusal or three wrong passphrases, the process does not ask for it again for up to a minute.
+    /// A private key gets three attempts. Once unlocked, it stays unlocked until the process exits.
+    /// After a refusal or three wrong passphrases, the process does not ask for that key's
+    /// passphrase again for up to a minute.
     fn request_passphrase(&self, _description: &str) -> Reply<Secret> {
         Reply::Default
     }
@@ -39,14 +41,14 @@ pub trait Callbacks: Send + Sync {
         Reply::Default
     }
 
-    /// Shows a plugin's message, such as a request to touch a hardware key. keyhost prints it only
-    /// for [`Reply::Default`].
+    /// Shows a plugin's message, such as a request to touch a hardware key. keyhost prints the
+    /// message itself only if this returns [`Reply::Default`].
     fn display_message(&self, _message: &str) -> Reply<()> {
         Reply::Default
     }
 }
 
-/// The default callbacks.
+/// The default callbacks, which discard warnings and leave all prompts to keyhost.
 pub(crate) struct Unattended;
 
 impl Callbacks for Unattended {}

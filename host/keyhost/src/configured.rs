@@ -23,7 +23,7 @@ pub(crate) struct Configured {
 }
 
 impl Configured {
-    /// Starts with an empty block.
+    /// Creates a configured component whose block is empty.
     pub(crate) fn new(address: Address, component: &Component, descriptor: &Descriptor) -> Self {
         Self {
             address,
@@ -39,7 +39,7 @@ impl Configured {
         self.block.given(&self.component, &self.graph)
     }
 
-    /// The secret strings that the component described during a call.
+    /// The secret strings that the component described during a call, for the host to compute.
     pub(crate) fn secret_strings(&self, made: Made) -> SecretStrings {
         SecretStrings::new(
             self.graph.clone(),

@@ -31,7 +31,7 @@ pub use keyhost_policy::host_name::HostName;
 /// and there are several.
 ///
 /// # Errors
-/// [`Error::Config`] if there is none.
+/// [`Error::Config`] if no type is named and no helper is configured.
 pub fn helper_address(config: &Config, named: Option<&str>) -> Result<Option<Address>> {
     let plugin = PluginKind::CredentialsHelper;
     if let Some(kind) = named {
@@ -171,11 +171,12 @@ impl<'a> Credentials<'a> {
         Ok(hosts)
     }
 
-    /// Moves the tokens that the contract 0.1.0 helper named `from` stored to this helper.
+    /// Moves tokens to this helper from a legacy helper, which implemented version 0.1.0 of the
+    /// plugin contract. `from` is the name of the legacy helper's `component` block.
     ///
-    /// `key` selects the old key provider, and trusts it even if its stored metadata is weak.
-    /// The result for a host is `false` if it already has a newer token, which is kept. A token
-    /// that fails stays where it is.
+    /// `key` selects the old key provider, and trusts it even if its stored metadata is weak. The
+    /// result for a host is `false` if it already has a newer token, which is kept. A token that
+    /// fails to migrate stays in the legacy bucket.
     ///
     /// # Errors
     /// [`Error`] if the store or an old key is unavailable.
@@ -217,7 +218,8 @@ impl<'a> Credentials<'a> {
         LegacyTokens { services, name }
     }
 
-    /// Skips names that are not normalized hosts, because others may write to the store.
+    /// Lists the hosts in a bucket. Names that are not normalized host names are skipped, because
+    /// other users or programs may write to the store.
     fn hosts_in(&self, bucket: &str) -> Result<Vec<HostName>> {
         let names = self.services.storage.keys(bucket)?;
         let host = |name: &String| {
@@ -235,7 +237,7 @@ impl<'a> Credentials<'a> {
         Ok(self.services.storage.exists(&self.bucket, host.as_str())?)
     }
 
-    /// A store without an encryption method cannot hold any tokens.
+    /// Whether the store has an encryption method. Without one, it cannot hold any tokens.
     fn has_encrypted_store(&self) -> bool {
         self.services.config().has_target(&TargetName::Storage)
     }

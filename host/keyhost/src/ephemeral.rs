@@ -81,8 +81,8 @@ impl<'a> EphemeralResources<'a> {
             .collect()
     }
 
-    /// Returns the configured ephemeral resource components whose names pass `filter`. Only the
-    /// files of components that pass it are read.
+    /// Returns the configured ephemeral resource components whose names pass `filter`. The files of
+    /// the other components are not read.
     pub fn components(&self, filter: impl Fn(&str) -> bool) -> Result<Vec<&'a ComponentConfig>> {
         let config = self.services.config();
         let mut components = Vec::new();

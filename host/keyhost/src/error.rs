@@ -49,7 +49,7 @@ pub enum Error {
     /// A component was refused before it ran.
     #[error("{place}: {cause}")]
     Refused {
-        /// File, line and column of its block.
+        /// The file, line and column of the component's block.
         place: String,
         /// The reason for the refusal.
         cause: Refused,
@@ -60,15 +60,15 @@ pub enum Error {
     /// A component failed to describe itself, or rejected its block.
     #[error("{user} cannot be used\n  {cause}")]
     Unusable {
-        /// The component or the block.
+        /// The name of the component, or the address of its block.
         user: String,
         /// The underlying error.
         cause: CallError,
     },
-    /// A component refused, failed, or was stopped.
+    /// A call to a component returned an error, trapped, or was stopped at a limit.
     #[error("{user} failed to {action}\n  {cause}")]
     Call {
-        /// The component or its block.
+        /// The name of the component, or the address of its block.
         user: String,
         /// The attempted operation.
         action: String,
@@ -78,13 +78,13 @@ pub enum Error {
     /// A lease expired while its values were in use.
     #[error("{user} expired while its values were in use\nhelp: give it a longer lifetime")]
     Ended {
-        /// The block.
+        /// The address of the ephemeral resource.
         user: String,
     },
     /// A lease is too short, or closing it timed out.
     #[error("{0}")]
     Lease(String),
-    /// A component violated the contract.
+    /// A key provider's component violated the plugin contract.
     #[error("the component \"{}\" violated the contract for {address}\n  {breach}", address.kind())]
     Contract {
         /// The key provider.
@@ -112,7 +112,8 @@ pub enum Error {
         /// The reason that the key is weak.
         weakness: Weakness,
     },
-    /// The store's method uses a key provider whose keys anyone with its public keys could forge.
+    /// The store's method uses a key provider that encrypts to public keys, so anyone who has those
+    /// could forge the store's key.
     #[error(
         "{0} cannot protect the store\n  anyone with its public keys could replace the store's key\n\
          help: use a passphrase or a symmetric KMS key in the storage block's method"
@@ -201,7 +202,7 @@ pub enum Error {
         /// The underlying error.
         cause: String,
     },
-    /// The method's ciphertext would not decrypt again.
+    /// The method failed the round-trip check: it could not decrypt its own ciphertext.
     #[error("{method} cannot decrypt what it just encrypted")]
     Unproven {
         /// The method.
@@ -238,7 +239,7 @@ pub enum Error {
     Team(#[from] TeamError),
 }
 
-/// An error between the agent and its clients, where only the message travels.
+/// Creates an error that has only a message, like the errors that the agent sends to its clients.
 pub(crate) fn failure(message: impl ToString) -> Error {
     Error::Run {
         message: message.to_string(),

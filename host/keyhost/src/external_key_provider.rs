@@ -59,8 +59,8 @@ pub enum ExternalError {
     Foreign(String),
 }
 
-/// The data stays unparsed until its size and shape are known, because a tree of small JSON values
-/// takes a hundred times the memory of its source.
+/// OpenTofu's request. `external_data` stays unparsed until its size and shape are known, because a
+/// tree of small JSON values takes a hundred times the memory of its source.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Request<'a> {
@@ -106,7 +106,7 @@ pub fn read_request(input: impl Read) -> Result<Purpose, ExternalError> {
                 column: error.column(),
             },
         })?;
-    // serde also deserializes a struct from an array.
+    // Reject an array, which serde would also accept for a struct.
     if bytes.trim_ascii_start().starts_with(b"[") {
         return Err(ExternalError::Shape(shape));
     }
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_metadata_means_decryption() {
+    fn a_request_with_stored_metadata_is_for_decryption() {
         let text = r#"{"external_data":{"format_version":1,"metadata":{"key_provider.a.b":"{\"x\": 1e3}"}}}"#;
         let Ok(Purpose::Decrypt(stored)) = read(text) else {
             panic!("not decrypt");

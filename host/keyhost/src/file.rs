@@ -31,7 +31,7 @@ pub fn replace(path: &Path, content: Content<'_>, access: Access) -> io::Result<
         Access::OwnerOnly => atomic::OWNER_ONLY,
         Access::Kept(mode) => mode,
     };
-    // Set explicitly, so that the umask does not apply.
+    // Set the mode explicitly, so that the umask does not apply.
     let set_mode = |file: &File| file.set_permissions(Permissions::from_mode(mode));
     let (_, warning) = atomic::replace(path, content, set_mode, || Ok(()))?;
     Ok(Vec::from_iter(warning))

@@ -1,11 +1,11 @@
 //! Encrypts OpenTofu states and plans with keys from sandboxed key providers.
 //!
-//! Load a [`Config`] and create its [`KeyProviders`]. Every other task starts from those two, and
-//! none needs another keyhost crate.
+//! Load a [`Config`] and create its [`KeyProviders`]. Every other task starts from those two
+//! values, and no task needs another keyhost crate.
 //!
 //! | Task | Use |
 //! |---|---|
-//! | Load a configuration | [`Config`] and [`Inputs`]; [`lookup::find`] and [`Context`] for that of a module |
+//! | Load a configuration | [`Config`] and [`Inputs`]; [`lookup::find`] and [`Context`] for a module's configuration |
 //! | Encrypt or decrypt a state or plan | [`StateEncryption`], [`Contents`], [`Kind`] |
 //! | Generate a key, or recover one | [`KeyProviders::new_key`], [`KeyProviders::decryption_key`] |
 //! | Decrypt with a recovery key | [`RecoveryIdentity`] |
@@ -46,7 +46,7 @@
 //!
 //! # Generate a key and recover it
 //!
-//! Store the metadata beside the data that the key encrypts. It contains no secret.
+//! Store the metadata beside the data that the key encrypts. The metadata contains no secret.
 //!
 //! ```
 //! # use std::sync::Arc;

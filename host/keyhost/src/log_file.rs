@@ -19,8 +19,8 @@ const VARIABLE: &str = "KEYHOST_LOG_FILE";
 /// one.
 const MAXIMUM_SIZE: u64 = 1 << 20;
 
-/// Appends a message to the file that `KEYHOST_LOG_FILE` names. Only the first failure is passed to
-/// `warn`.
+/// Appends a message to the file that `KEYHOST_LOG_FILE` names. Only the first failure in this
+/// process is passed to `warn`.
 pub fn append(text: &str, warn: impl FnOnce(&str)) {
     static WARNED: Once = Once::new();
     let Some(path) = env_path::get(VARIABLE) else {
@@ -37,7 +37,8 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     let line = format!("{} {} {text}\n", time(), process::id());
     let mut file = open(path)?;
     if file.metadata()?.len() + line.len() as u64 > MAXIMUM_SIZE {
-        // Another process may have rotated the log in the meantime.
+        // Rename the log only if it is still the file that was opened, because another process may
+        // have rotated it in the meantime.
         let (full, current) = (file.metadata()?, fs::symlink_metadata(path)?);
         if (full.dev(), full.ino()) == (current.dev(), current.ino()) {
             let mut old = path.as_os_str().to_owned();

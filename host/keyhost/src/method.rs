@@ -12,7 +12,7 @@ use crate::error::{Error, Result};
 pub use external::read_external_answer;
 pub(crate) use keys::{KeyLookup, NewKey, new_key};
 
-/// Decrypts data, and consumes it only on success.
+/// Decrypts `data`. On failure, `data` is unchanged, so that another method can be tried.
 pub(crate) fn open(method: &Method, data: &mut Vec<u8>, find: KeyLookup<'_>) -> Result<Secret> {
     let key = |source| keys::stored(source, find);
     match method {

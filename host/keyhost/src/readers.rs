@@ -13,8 +13,10 @@ use crate::key_provider::team::metadata::GenerationRef;
 /// The metadata key under which the data key is wrapped to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
 
-/// Bounds the work and output that untrusted metadata can cause.
+/// The maximum number of metadata entries whose recipients are collected. This bounds the work and
+/// output that untrusted metadata can cause.
 const MAXIMUM_ENTRIES: usize = 16;
+/// The maximum total size of an envelope's metadata, in bytes. Larger metadata gives no readers.
 const MAXIMUM_SIZE: usize = 4 << 20;
 
 /// The age recipients of one data key.
@@ -25,7 +27,7 @@ pub struct Readers {
     pub recipients: Vec<Recipient>,
     /// The recipients of the `recovery` block.
     pub recovery: Vec<Recipient>,
-    /// The generation of a team key. Its file decides who else can read.
+    /// The generation of a team key. The team's key file determines who else can read the data.
     #[serde(skip)]
     pub(crate) generation: Option<GenerationRef>,
 }
@@ -81,8 +83,9 @@ impl Readers {
         recipients.chain(recovery).collect()
     }
 
-    /// Whether `new` is known to have other readers. Older metadata gives only the number of its
-    /// age keys. With a team key, only another generation has other readers.
+    /// Whether `new` is known to have different readers. Older metadata records only how many age
+    /// keys it has, so those are compared by count. If both sides have a team key, the readers
+    /// differ only if the generations do.
     pub fn differs_from(&self, new: &Self) -> bool {
         if let (Some(old), Some(new)) = (self.generation, new.generation) {
             return old != new;
@@ -130,7 +133,8 @@ pub(crate) fn recipients_of(entry: &str) -> Option<Vec<Recipient>> {
     parse(entry).map(|(recipients, _)| recipients)
 }
 
-/// Returns the recipients, and the number of leading ones that are members of a team key.
+/// Returns the recipients of a key wrapped with age, and how many at the start of that list are
+/// members of a team key.
 #[cfg(feature = "age")]
 fn parse(entry: &str) -> Option<(Vec<Recipient>, usize)> {
     crate::recovery::check_size(entry).ok()?;

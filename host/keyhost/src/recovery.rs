@@ -1,7 +1,7 @@
 //! Recovery keys: age recipients that can decrypt every data key, whichever provider generated it.
 //!
-//! The public keys suffice to forge a state that a recovery identity accepts, so the identity is
-//! never looked up: pass it to
+//! The public keys suffice to forge a state that a recovery identity accepts, so keyhost never
+//! looks for an identity on its own. Pass it to
 //! [`KeyProviders::with_recovery_identity`](crate::KeyProviders::with_recovery_identity).
 
 #[cfg(not(feature = "age"))]
@@ -25,7 +25,8 @@ use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::output::{DecryptionKey, Output};
 use crate::readers::{RECOVERY_KEY, Recipient};
 
-/// The largest recovery entry, in bytes. It fits a team of 500 RSA keys.
+/// The maximum size of the recovery entry in the metadata, in bytes. It fits a team of 500 RSA
+/// keys.
 pub(crate) const MAXIMUM_SIZE: usize = 768 << 10;
 
 /// The private key of a recovery recipient. Clones share the unlocked key.
@@ -49,7 +50,7 @@ impl RecoveryIdentity {
     /// [`RecoveryIdentity::load_with`] to answer them.
     ///
     /// # Errors
-    /// [`Error::Recovery`] if it has no usable key.
+    /// [`Error::Recovery`] if the file has no usable key.
     pub fn load(&self) -> Result<()> {
         self.load_with(Arc::new(Unattended))
     }
@@ -58,7 +59,7 @@ impl RecoveryIdentity {
     /// later. An identity that is not loaded in advance uses the callbacks of the key providers.
     ///
     /// # Errors
-    /// [`Error::Recovery`] if it has no usable key.
+    /// [`Error::Recovery`] if the file has no usable key.
     pub fn load_with(&self, callbacks: Arc<dyn Callbacks>) -> Result<()> {
         self.identities
             .load_with(&prompter(callbacks))
@@ -97,7 +98,8 @@ pub fn recipients(config: &Config) -> Result<Vec<Recipient>> {
         .unwrap_or_default())
 }
 
-/// Adds a copy of a new key for the recovery recipients to its metadata.
+/// Encrypts a new key to the recovery recipients, if there are any, and adds the result to the
+/// key's metadata.
 pub(crate) fn wrap(
     config: &Config,
     output: &mut Output,
@@ -128,7 +130,8 @@ fn load(config: &Config) -> Result<Option<Recipients>> {
     };
     let recipients =
         Recipients::new(&block.recipients, block.recipients_file.as_deref()).map_err(invalid)?;
-    // Nobody would notice a skipped key until it was needed.
+    // A skipped recipient is an error, because nobody would notice it until that key was needed for
+    // recovery.
     match recipients.skipped().first() {
         Some(reason) => Err(invalid(reason)),
         None => Ok(Some(recipients)),

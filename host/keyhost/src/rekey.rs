@@ -22,11 +22,11 @@ use crate::state::fallbacks;
 use crate::tofu::messages::NO_MATCH;
 use crate::tofu::{Access, Migration, Module, OtherMethod, is_unencrypted};
 
-/// How often a state is rewritten at most. An apply can replace the state between the write and its
-/// verification.
+/// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
+/// can replace the state between the write and its verification.
 const ATTEMPTS: usize = 3;
 
-/// A state that was read back with its new key.
+/// The result of re-encrypting a state.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Rekeyed {
@@ -36,9 +36,10 @@ pub struct Rekeyed {
     pub after: Readers,
     /// The method that the state was moved to, if its key no longer comes from keyhost.
     pub migrated_to: Option<OtherMethod>,
-    /// Whether its team key still accepts an earlier generation.
+    /// Whether the state's team key still accepts an earlier generation.
     pub needs_retire: bool,
-    /// Whether its team key has a fallback that accepts data from outside the team.
+    /// Whether the state has a team key, and the configuration has a fallback that accepts data
+    /// from outside the team.
     pub has_forgeable_fallback: bool,
 }
 
@@ -46,7 +47,7 @@ pub struct Rekeyed {
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RekeyError {
-    /// The backend's locking is off, and this setting turns it on.
+    /// The backend's locking is off. The string names the setting that turns it on.
     #[error(
         "the backend does not lock, so rekeying could overwrite a concurrent apply\nhelp: set `{0}` in the backend block, or stop all other runs and pass --allow-unlocked"
     )]
@@ -63,7 +64,7 @@ pub enum RekeyError {
 
 /// The encryption that the rewritten state must have.
 enum Goal {
-    /// The key with this metadata.
+    /// Encryption with the keyhost key that has this metadata.
     Key(StoredMetadata),
     Other(OtherMethod),
 }
@@ -80,14 +81,17 @@ impl Module<'_> {
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
         let list = ["state", "list", "-no-color"];
         let goal = self.goal(workspace);
-        // Opening a missing state for writing can create it, and it needs no key.
+        // Opening a missing state for writing can create it, so a state that may be missing is read
+        // first. A missing state needs no key, so an error in `goal` is returned only after that
+        // read.
         let may_create = self
             .unlisted_workspaces()
             .iter()
             .any(|name| name == workspace)
             || workspace == workspace::DEFAULT
                 && self.location.site.backend.creates_default_state();
-        // With another method, the write may request no key. This read shows that `tofu` does.
+        // Also read first when migrating to another method. The write may then request no key, so
+        // only this read shows that `tofu` calls the agent.
         if (may_create || !matches!(goal, Ok(Goal::Key(_))))
             && self
                 .observe(workspace, &self.read_only(), &list, lock_timeout)?
@@ -139,7 +143,7 @@ impl Module<'_> {
     /// state and creates the new key.
     ///
     /// # Errors
-    /// If either of those fails.
+    /// If the state cannot be decrypted or the new key cannot be created.
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
         let read = self.read(workspace, &self.read_only())?;
         if read.has_no_state() {
@@ -182,7 +186,8 @@ impl Module<'_> {
         })
     }
 
-    /// Creates the key before `tofu` takes the lock, because that may prompt.
+    /// Determines the encryption that the state must get. A new key is created here, before `tofu`
+    /// takes the lock, because creating it may prompt the user.
     fn goal(&self, workspace: &str) -> Result<Goal> {
         let (agent, migration, unit) = (
             self.runner.agent(),

@@ -36,9 +36,9 @@ impl<'a> Services<'a> {
         storage_key::open(&self.providers, &self.storage)
     }
 
-    /// Like [`Self::sealed`], but never creates a key while `bucket` has entries.
+    /// Like [`Self::sealed`], but fails instead of creating a key if `bucket` already has entries.
     pub(crate) fn sealed_for_reading(&self, bucket: &str) -> Result<SealedStorage> {
-        storage_key::require_for(&*self.storage, bucket)?;
+        storage_key::require_key_for_entries(&*self.storage, bucket)?;
         self.sealed()
     }
 

@@ -22,8 +22,9 @@ use crate::key_provider::KeyProviders;
 use crate::method::{self, NewKey};
 use crate::readers::{RECOVERY_KEY, Readers};
 
-/// The prefix of a store's key in plaintext form. A store may use the same method as states, so an
-/// attacker who can write a state could replace it with the store's encrypted key.
+/// The prefix that marks a plaintext as a store's key. A store may use the same method as states,
+/// so an attacker who can write a state could replace it with the store's encrypted key. The prefix
+/// lets keyhost refuse to return that key as a state.
 pub(crate) const STORAGE_KEY_PREFIX: &str = "{\"keyhost_storage_key\":\"";
 
 /// The plaintext of a state or plan, and how it was decrypted.
@@ -73,7 +74,7 @@ pub struct Rotated {
 /// The details of a decrypted file that re-encryption reuses.
 #[derive(Default)]
 struct Source {
-    /// Set if the plaintext has been parsed as a state.
+    /// The serial and lineage, if the plaintext has been parsed as a state.
     identity: Option<Identity>,
     wrapping: Wrapping,
 }
@@ -90,7 +91,7 @@ impl<'a> StateEncryption<'a> {
         Self { target, providers }
     }
 
-    /// The target.
+    /// The target whose methods are used.
     pub fn target(&self) -> &Target {
         &self.target
     }
@@ -165,7 +166,8 @@ impl<'a> StateEncryption<'a> {
             &self.providers.blocks.external_metadata_keys(),
         );
         let find = |address: &Address| match self.target.name {
-            // A store's key also protects new data.
+            // The store's key also protects new data, so `lasting_key` refuses to decrypt it with a
+            // key that an attacker could know.
             TargetName::Storage => self.providers.lasting_key(address, &metadata),
             TargetName::Plan => (self.providers.check_plan(address, &metadata))
                 .and_then(|()| self.providers.decryption_key(address, &metadata)),
@@ -183,7 +185,7 @@ impl<'a> StateEncryption<'a> {
             self.refuse_storage_key(&plaintext, kind)?;
             match envelope.verified_identity(plaintext.expose(), kind) {
                 // An external method need not authenticate, so it may return garbage for the
-                // ciphertext of another method.
+                // ciphertext of another method. Go on to the next method.
                 Err(error) if matches!(method, Method::External(_)) => {
                     attempts.push((address.clone(), error.into()));
                 }
@@ -213,8 +215,10 @@ impl<'a> StateEncryption<'a> {
         key.is_none_or(|key| wrapping.agent_finds_metadata(&names::metadata_key(address), key))
     }
 
-    /// A store may use the same method as states. Its key must not be revealed as a state, and a
-    /// state must not become its key, which the state's author would then know.
+    /// Refuses a plaintext that looks like a store's key, unless the target is the store. A store
+    /// may use the same method as states. Decrypting its key as a state would reveal the key.
+    /// Encrypting such a plaintext as a state would let its author install a known key in the
+    /// store.
     fn refuse_storage_key(&self, plaintext: &Secret, kind: Kind) -> Result<()> {
         let is_storage_key = plaintext
             .expose()
@@ -272,11 +276,13 @@ impl<'a> StateEncryption<'a> {
             return Ok(Sealed::Unencrypted(plaintext));
         }
         if self.target.name == TargetName::Storage {
-            // Recovery never decrypts the token store, so the copy would only expose it.
+            // A recovery identity is never used to decrypt the store, so a recovery copy of its key
+            // would only expose the tokens to the recovery recipients.
             new_key.metadata.remove(RECOVERY_KEY);
         }
         let encrypted_data = method::seal(named, plaintext, &new_key)?;
-        // Under `keyhost exec`, `tofu` requests the keys of these methods from the agent.
+        // Under `keyhost exec`, `tofu` requests the keys of these methods from the agent, so the
+        // metadata also needs a copy under the name that the agent reads.
         let is_for_agent = matches!(method, Method::AesGcm { .. })
             && method.key_provider().is_some()
             && self.target.name != TargetName::Storage;

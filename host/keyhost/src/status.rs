@@ -28,27 +28,29 @@ pub struct Status {
     pub exists: bool,
     /// Whether the state is encrypted.
     pub encrypted: bool,
-    /// The method with which this user decrypted it.
+    /// The method with which this user decrypted the state.
     pub method: Option<String>,
     /// The key providers, by the names under which the state stores their metadata.
     pub providers: Vec<String>,
-    /// The age recipients, according to that unauthenticated metadata.
+    /// The age recipients, according to the state's unauthenticated metadata.
     #[serde(flatten)]
     pub readers: Readers,
     /// How the state differs from the configuration. Empty if it matches.
     pub problems: Vec<String>,
     /// The backend's type and the state's location in it.
     pub location: String,
-    /// By key provider, the version of its KMS key, if the metadata names one.
+    /// The version of each key provider's KMS key, if the metadata names one.
     pub key_versions: BTreeMap<String, String>,
-    /// The team key, if the state has one of the configured file's generations.
+    /// The team key, if the state was encrypted with a generation that the configured key file
+    /// contains.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub team: Option<TeamStatus>,
-    /// How many of the last `problems` are caused by fallback settings, which `rekey` does not fix.
+    /// How many entries at the end of `problems` are caused by fallback settings, which `rekey`
+    /// does not fix.
     #[doc(hidden)]
     #[serde(skip)]
     pub fallback_problems: usize,
-    /// Whether a fallback or another configuration decrypted it.
+    /// Whether a fallback or another configuration decrypted the state.
     #[serde(skip)]
     pub(crate) has_other_key: bool,
 }
@@ -61,7 +63,7 @@ pub struct TeamStatus {
     pub file: String,
     /// The state's generation.
     pub generation: u32,
-    /// The generation that encrypts.
+    /// The current generation, which encrypts new data.
     pub current: u32,
     /// The earlier generations that are not retired.
     pub accepted: Vec<u32>,
@@ -80,7 +82,8 @@ impl Module<'_> {
         let unit = self.unit(workspace)?;
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
-        // An attacker can also plant a state in a workspace that has none.
+        // Report forgeable fallbacks even if the workspace has no state, because an attacker could
+        // plant one there.
         if !self.runner.encryption.is_drill {
             let providers = session.providers();
             let forgeable = fallbacks::forgeable(providers)?;
@@ -173,8 +176,9 @@ impl Module<'_> {
 }
 
 impl Status {
-    /// Whether its only problem is that this user cannot decrypt it. A cancelled prompt or a missing
-    /// key says nothing about how the state was written.
+    /// Whether the state's only problem is that this user cannot decrypt it. That can result from a
+    /// cancelled prompt or a missing key, so it does not show that the state differs from the
+    /// configuration.
     #[doc(hidden)]
     pub fn is_only_undecryptable(&self) -> bool {
         self.encrypted && self.method.is_none() && self.problems.len() == 1
@@ -187,7 +191,8 @@ impl Status {
         else {
             return;
         };
-        // Members who joined after the last write decrypt the state through the key file.
+        // Add the members who joined after the last write. They are not in the state's metadata,
+        // but can decrypt the state through the key file.
         let joined = contents.readers().without(&self.readers).recipients;
         self.readers.recipients.extend(joined);
         self.team = Some(TeamStatus {
@@ -200,8 +205,9 @@ impl Status {
     }
 }
 
-/// Azure stores the version in a field, and OpenBao and Vault in the ciphertext's prefix. AWS and
-/// Google keep it inside an opaque ciphertext.
+/// Returns the KMS key version of each metadata entry that reveals one. Azure stores the version in
+/// a field, and OpenBao and Vault in the ciphertext's prefix. AWS and Google keep it inside an
+/// opaque ciphertext, so their entries are omitted.
 fn key_versions(metadata: &StoredMetadata) -> BTreeMap<String, String> {
     let version = |text: &str| {
         let entry: Value = serde_json::from_str(text).ok()?;

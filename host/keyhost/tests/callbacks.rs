@@ -45,8 +45,8 @@ impl Callbacks for Embedder {
     }
 }
 
-/// A configuration whose `age` provider has a passphrase-protected identity.
-/// Each test needs its own, because the process remembers unlocked keys and refusals.
+/// A configuration whose `age` provider has a passphrase-protected identity. Each test needs its
+/// own identity, because the process remembers unlocked keys and refusals.
 struct Fixture {
     directory: TempDir,
     config: Config,
@@ -86,7 +86,7 @@ encryption {{
         KeyProviders::new(&self.config, Cache::none(), Arc::new(NoLog)).with_callbacks(embedder)
     }
 
-    /// A new key, which is checked by unlocking the identity.
+    /// Generates a key. Its round-trip check unlocks the identity, which causes the prompt.
     fn new_key(&self, embedder: &Arc<Embedder>) -> keyhost::Result<Output> {
         self.providers(embedder).new_key(&address())
     }
@@ -127,7 +127,7 @@ fn a_refusal_denies_access_and_is_remembered() {
 }
 
 #[test]
-fn a_callback_gets_three_attempts() {
+fn unlocking_fails_after_three_wrong_passphrases() {
     let embedder = Embedder::new(&["one", "two", "three", PASSPHRASE]);
     let error = Fixture::new().new_key(&embedder).expect_err("locked");
     assert!(error.to_string().contains("wrong passphrase"), "{error}");

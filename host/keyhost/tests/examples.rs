@@ -43,13 +43,13 @@ encryption {{
 }
 
 #[test]
-fn a_state_is_decrypted() {
+fn the_decrypt_state_example_prints_the_plaintext() {
     let state = run("decrypt_state", "a.tfstate");
     assert!(state.starts_with("{\"version\":4,"), "{state}");
 }
 
 #[test]
-fn a_new_key_round_trips() {
+fn the_new_key_example_recovers_its_key() {
     let output = run("new_key", "key_provider.static.a");
     assert_eq!(output, "32 bytes, round-trips: true\n");
 }

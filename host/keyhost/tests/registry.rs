@@ -1,4 +1,4 @@
-//! An embedder's provider in the registry: caching and the round-trip check.
+//! Tests caching and the round-trip check with key providers that an embedder registers.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -39,7 +39,7 @@ key_provider "xor" "one_way" {
 
 type Calls = Arc<Mutex<Vec<&'static str>>>;
 
-/// A KMS whose ciphertext is the key itself.
+/// A fake KMS whose ciphertext is the key itself.
 struct Kms {
     behaviour: &'static str,
     calls: Calls,
@@ -156,7 +156,7 @@ fn a_key_that_does_not_round_trip_is_refused_even_for_encrypt_only_use() {
 }
 
 #[test]
-fn encrypt_only_use_is_reported_and_never_serves_a_session() {
+fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
     with_providers(|providers, _| {
         for (name, reason) in [
             ("denied.it", "forbidden"),
@@ -185,7 +185,7 @@ fn encrypt_only_use_is_reported_and_never_serves_a_session() {
 }
 
 #[test]
-fn a_provider_with_public_keys_gives_no_lasting_key() {
+fn lasting_key_refuses_a_provider_with_public_keys() {
     with_providers(|providers, _| {
         let lasting = |name| {
             let output = providers.new_key(&address(name)).expect("a key");
@@ -197,7 +197,7 @@ fn a_provider_with_public_keys_gives_no_lasting_key() {
 }
 
 #[test]
-fn metadata_is_bounded() {
+fn metadata_over_the_size_limit_is_refused() {
     with_providers(|providers, _| {
         providers.new_key(&address("large.it")).expect("a key");
         let error = providers
@@ -211,7 +211,7 @@ fn metadata_is_bounded() {
 }
 
 #[test]
-fn an_explanation_contacts_no_service() {
+fn explaining_a_key_makes_no_kms_call() {
     with_providers(|providers, calls| {
         let explained = providers.explain(&address("xor.denied_good"), &Purpose::Encrypt);
         let (new, _) = explained.expect("an explanation");
@@ -220,7 +220,8 @@ fn an_explanation_contacts_no_service() {
     });
 }
 
-/// A second derivation would return equal bytes in another allocation.
+/// The test compares addresses, because a second derivation would return equal bytes in another
+/// allocation.
 #[test]
 fn a_pbkdf2_key_is_derived_once() {
     with_providers(|providers, _| {

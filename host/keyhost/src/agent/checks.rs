@@ -1,4 +1,4 @@
-//! Checks at `tofu`'s first key request, before it has changed anything.
+//! Checks that run at `tofu`'s first key request, before `tofu` has changed anything.
 
 use std::sync::Arc;
 
@@ -24,7 +24,8 @@ use crate::unit::resolver::Unit;
 use crate::unit::survey::Survey;
 
 impl Agent {
-    /// All units share one `TF_ENCRYPTION`, which may allow more than a unit's configuration.
+    /// Refuses a unit, or warns, if `TF_ENCRYPTION` allows unencrypted data that the unit's own
+    /// configuration does not. The two can differ because all units share one `TF_ENCRYPTION`.
     pub(super) fn check_plaintext(
         &self,
         unit: &Unit,
@@ -78,8 +79,9 @@ impl Agent {
         Ok(())
     }
 
-    /// Refuses to read an unidentified dependency without a team key if any loaded configuration
-    /// has one. The dependency may use that team key, so it must not be read with a forgeable key.
+    /// Refuses to read the state of an unidentified Terragrunt dependency without a team key, if
+    /// any loaded configuration has one. The dependency may use that team key, so its state must
+    /// not be read with a key that an outsider could forge.
     pub(super) fn check_dependency(&self, unit: &Unit) -> Result<()> {
         let has_team = |loaded: &Arc<Loaded>| self.session(loaded).has_team();
         match unit.site.origin == Origin::Dependency
@@ -110,8 +112,9 @@ impl Agent {
         Ok(())
     }
 
-    /// A value from the environment or the command line reaches every configuration. If they have
-    /// different sources for the variable, it is right for at most one of them.
+    /// Refuses to encrypt with a supplied secret that may be meant for another configuration. A
+    /// value from the environment or the command line reaches every configuration. If those declare
+    /// different sources for the variable, the value is right for at most one of them.
     pub(super) fn check_given_secrets(&self, session: &Session, address: &Address) -> Result<()> {
         let mut results = lock(&session.given_secrets);
         for secret in given_secrets(session.providers(), address)? {
@@ -140,7 +143,8 @@ impl Agent {
         Ok(())
     }
 
-    /// Whether the user started the command in this configuration's directory, or named it.
+    /// Whether the user started the command in or below this configuration's directory, or the
+    /// command names a module that uses this configuration.
     fn is_selected_by_user(&self, session: &Session) -> bool {
         let is_start = session.identity() == self.root().identity();
         lock(&self.named).as_deref() == Some(session.identity())
@@ -148,7 +152,8 @@ impl Agent {
     }
 }
 
-/// Whether `tofu` would save a plan unencrypted. If its arguments are not known, it may.
+/// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
+/// assumes that it saves a plan.
 fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: Plaintext) -> bool {
     let is_encrypted_by_module = || {
         let methods = Outline::read(&unit.site.working, &Inputs::default()).plan;
@@ -162,7 +167,9 @@ fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: Plaintext) -> b
         }
 }
 
-/// Refuses a saved plan unless it, and the state that it is for, have the readers of the `new` key.
+/// Refuses a saved plan if the `stored` metadata, which comes from the plan or its state, lists
+/// different readers from the `new` key. A configuration without a `plan` block is refused too,
+/// because the plan then has no key to compare.
 pub(super) fn check_saved_plan(
     unit: &Unit,
     stored: Option<&StoredMetadata>,
@@ -181,8 +188,8 @@ pub(super) fn check_saved_plan(
 }
 
 /// Fails if the module's own `encryption` block can decrypt the state now, but could not after a
-/// write with the key of `provider` and metadata under `written_keys`. `None` means that the write
-/// includes every metadata key that the block needs.
+/// write with the key of `provider` and metadata under `written_keys`. If `written_keys` is `None`,
+/// the write includes every metadata key that the block needs.
 pub(crate) fn check_own_block(
     unit: &Unit,
     provider: &Address,
@@ -200,7 +207,9 @@ pub(crate) fn check_own_block(
             return Ok(());
         }
         Some(_) => "it or the configuration changed after `keyhost exec` started".to_owned(),
-        // In any other backend, keyhost cannot read such a state without a migration.
+        // The block uses one of OpenTofu's key providers. Only a local state needs checking: in any
+        // other backend, keyhost cannot read a state that this block encrypted unless the user
+        // requests a migration.
         None => match unit.site.backend.local_metadata(&unit.workspace) {
             Some(stored) if stored.contains_key(&own.metadata_key) => {
                 "it encrypted the state with a key provider of OpenTofu".to_owned()

@@ -36,7 +36,7 @@ pub struct Client {
     caller: Caller,
 }
 
-/// The caller's variables can be secret.
+/// Omits `caller`, whose variables can be secret.
 impl fmt::Debug for Client {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         (formatter.debug_struct("Client"))
@@ -62,7 +62,7 @@ impl Client {
         }
     }
 
-    /// Sets the workspace. It defaults to that of the working directory.
+    /// Sets the workspace. The default is the workspace that is selected in the working directory.
     #[must_use]
     pub fn workspace(mut self, name: &str) -> Self {
         self.caller.workspace = Some(name.to_owned());
@@ -85,7 +85,7 @@ impl Client {
         matches!(self.send(Operation::Presence), Ok(Some(_)))
     }
 
-    /// The agent's key for new data and, when decrypting, the key of the stored data.
+    /// Returns the agent's key for new data and, when decrypting, the key of the stored data.
     ///
     /// # Errors
     /// [`Error::Run`] with the agent's message.
@@ -148,7 +148,8 @@ impl Client {
         self.send_with(operation, &mut Payload::default())
     }
 
-    /// If the agent handles the request, the response's payload replaces the request's.
+    /// Sends a request with `payload`. If the agent handles the request, `payload` is replaced with
+    /// the payload of the response.
     pub(crate) fn send_with(
         &self,
         operation: Operation,
@@ -178,8 +179,8 @@ impl Client {
         }
     }
 
-    /// After the agent stops, another user could listen at its path, but not in a directory that is
-    /// private to this user.
+    /// Whether only this user has access to the socket's directory. In any other directory, another
+    /// user could listen at the socket's path after the agent stops.
     fn is_socket_private(&self) -> bool {
         let directory = self
             .socket
@@ -235,7 +236,7 @@ impl RemoteKeys for Client {
 }
 
 impl KeyProviders<'_> {
-    /// Gets the keys from an agent for as long as it serves this configuration.
+    /// Gets keys from `agent` for as long as that agent serves this configuration.
     #[must_use]
     pub fn with_agent(mut self, agent: Option<Client>) -> Self {
         self.remote = agent.map(|client| Arc::new(client) as _);

@@ -1,4 +1,4 @@
-//! The last fallback of every target.
+//! Decrypts data for the external method that is the last fallback of every target.
 //!
 //! `tofu` tries one key per metadata name, so on its own it cannot read data after a method was
 //! renamed, or try a second configuration. It passes the ciphertext here instead, and rewrites a
@@ -34,7 +34,8 @@ struct Decrypted {
 }
 
 impl Agent {
-    /// Decrypts the data of a module's local state as it would for `tofu`.
+    /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
+    /// try for `tofu`.
     pub(crate) fn decrypt_local(
         &self,
         directory: &Path,
@@ -65,8 +66,9 @@ impl Agent {
         } = resolved;
         let session = &self.session(&unit.loaded);
         if call.target == TargetName::State {
-            // `tofu` never shows an external provider the metadata of its built-in ones.
-            self.remember(caller, call, local_metadata(unit).as_ref());
+            // `tofu` never passes the metadata of its built-in key providers to an external
+            // provider, so read that metadata from the local state file.
+            self.record_metadata(caller, call, local_metadata(unit).as_ref());
         }
         let candidates: Vec<_> = self.record(caller, |activity| {
             let stored = activity
@@ -150,7 +152,9 @@ impl Agent {
             lookup,
             unit,
         } = resolved;
-        // Only decryption with the location's own key proves that a saved plan belongs to it.
+        // `tofu` applies a saved plan to the backend that the plan names. Only decryption with this
+        // location's own key proves that the plan is for this location, so no other configuration
+        // is tried.
         if unit.may_use_other_location(caller) {
             return (Vec::new(), false);
         }
@@ -162,14 +166,16 @@ impl Agent {
         let (is_dependency, own) = (unit.site.origin == Origin::Dependency, &unit.loaded.variant);
         let others = self.resolver.predecessors(lookup, unit);
         let others = others.iter().map(|other| self.session(other));
-        // Anyone who has a parent's key, or only its public keys, could otherwise plant a state.
+        // A state that is enforced or has a team key does not accept a parent configuration's key
+        // by default. Anyone who has that key, or only its public keys, could otherwise plant a
+        // state.
         let (allowed, skipped): (Vec<_>, Vec<_>) = others.partition(|other| {
             let variant = &other.loaded().variant;
             let is_own = variant.identity == own.identity && variant.variables == own.variables;
             match (call.keys, session.has_team()) {
                 (Keys::WithParents, _) => true,
-                // This excludes even its own earlier version, which may accept a retired
-                // generation.
+                // With a team key, even an earlier load of the unit's own configuration is
+                // excluded, because it may accept a retired generation.
                 (_, true) => is_dependency && !is_own && other.has_team(),
                 (_, false) => !is_enforced || is_dependency || is_own,
             }
@@ -179,8 +185,9 @@ impl Agent {
         (allowed, has_skipped)
     }
 
-    /// The first key that another configuration finds for the metadata. Without a server, the
-    /// process that gets the data has no metadata, so the key provider has to choose.
+    /// Returns the first key that another configuration recovers from the `stored` metadata.
+    /// Without a server, the last fallback runs in a process that receives the ciphertext but no
+    /// metadata, so the key provider's process has to choose the key.
     pub(super) fn other_key(
         &self,
         resolved: &Resolved<'_>,
@@ -197,8 +204,9 @@ impl Agent {
         })
     }
 
-    /// AES-GCM authenticates the data, so trying a wrong key is harmless. The error lists why each
-    /// method failed with the newest metadata.
+    /// Tries each AES-GCM method of the target with each candidate metadata. AES-GCM authenticates
+    /// the data, so trying a wrong key is harmless. The error lists why each method failed with the
+    /// newest metadata.
     fn try_methods(
         &self,
         session: &Session,
@@ -219,7 +227,8 @@ impl Agent {
                 Keys::Recovery if !session.providers().has_recovery_identity() => {
                     Err(Error::Recovery("no recovery identity was given".to_owned()))
                 }
-                // Unlike the shared key, this one does not fall back to the key provider.
+                // Unlike `shared_decryption_key`, `decryption_key` does not fall back from the
+                // recovery identity to the key provider.
                 Keys::Recovery => session.providers().decryption_key(address, stored),
                 _ => self.stored_key(session, &call.target, address, stored),
             };
@@ -244,7 +253,8 @@ impl Agent {
 fn methods(session: &Session, target: &TargetName) -> Result<Vec<NamedMethod>> {
     let config = session.config();
     let mut names = vec![session.target_or_state(target)];
-    // The named data sources of a unit are not in `TF_ENCRYPTION`, so they arrive as the default.
+    // `TF_ENCRYPTION` does not list a unit's named remote state data sources, so `tofu` uses the
+    // default remote target for them. Try their methods too.
     if *target == TargetName::Remote(String::new()) {
         names.extend(
             config

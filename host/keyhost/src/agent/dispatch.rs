@@ -1,4 +1,4 @@
-//! Routes a request.
+//! Routes each request to the agent's handler for its operation.
 
 use std::sync::atomic::Ordering;
 
@@ -106,13 +106,15 @@ impl Agent {
                 self.check_given_secrets(&session, &address)?;
                 let (output, recovery) =
                     providers.confirmed(&address, |address| providers.generate(address))?;
-                // The caller decides whether it accepts an encrypt-only key, and warns about it.
+                // Decline if the key is encrypt-only. The caller then generates a key itself,
+                // decides whether to accept it, and warns about it.
                 if !matches!(recovery, Recovery::Verified) {
                     return Ok(Response::Declined);
                 }
                 new(output)
             }
-            // With the metadata from the key file, that key would reveal the team's secret.
+            // This provider serves only as a member of a team key. A caller could send the member's
+            // metadata from the key file, and the returned key would reveal the team's secret.
             Operation::StoredKey(address, _) | Operation::LastingKey(address, _)
                 if providers.is_only_member(&parse(address.clone())?) =>
             {
@@ -166,7 +168,8 @@ impl Agent {
         }
         let has_own_block = || {
             let outline = Outline::read(&unit.site.working, &Inputs::default());
-            // A `state` target in `TF_ENCRYPTION` replaces the block's.
+            // The module's own `encryption` block encrypts the state only if `TF_ENCRYPTION` has no
+            // `state` target, which would replace the block's target.
             outline.state_provider.is_some() && !self.root().config().has_target(&TargetName::State)
         };
         if !(matches!(call.role, Role::Probe) && has_own_block()) {
@@ -194,7 +197,8 @@ impl Agent {
         let Some(address) = helper_address(config, helper)? else {
             return Ok(Response::Declined);
         };
-        // A helper owns its key providers, so it reaches the session's cache through the socket.
+        // `Credentials` takes ownership of its key providers, so it cannot borrow the session's. It
+        // reaches the session's cached keys through the socket instead.
         let client = self.socket.get().map(|socket| {
             Client::new(socket.clone(), session.identity()).calling_as(caller.clone())
         });

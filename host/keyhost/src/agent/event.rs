@@ -12,32 +12,32 @@ use crate::key_provider::metadata::StoredMetadata;
 pub struct Event {
     /// The absolute path of the directory in which `tofu` ran.
     pub directory: PathBuf,
-    /// Its workspace.
+    /// The workspace that `tofu` used.
     pub workspace: String,
-    /// The kind of data.
+    /// The target that the request was for, such as the state or the plan.
     pub target: TargetName,
-    /// What happened.
+    /// The type of event, with its details.
     pub kind: EventKind,
 }
 
-/// What happened in an [`Event`].
+/// The type of an [`Event`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EventKind {
     /// `tofu` received the key with this metadata for new data.
     NewKey(StoredMetadata),
-    /// Existing data has this metadata. It is not authenticated.
+    /// Existing data has this metadata, which is not authenticated.
     Stored(StoredMetadata),
     /// The agent itself decrypted the data.
     #[non_exhaustive]
     Decrypted {
         /// The method that succeeded, as `method.TYPE.NAME`.
         method: String,
-        /// The configuration that declares it.
+        /// The configuration that declares `method`.
         config: PathBuf,
-        /// Whether that is the primary method of the module's own configuration.
+        /// Whether `method` is the primary method of the module's own configuration.
         is_current: bool,
     },
-    /// No method decrypts the data, for this reason.
+    /// No method decrypts the data. The string is the error message.
     Failed(String),
 }

@@ -67,15 +67,17 @@ impl Options {
         self
     }
 
-    /// Sets the user interface. It replaces that of the key providers.
+    /// Sets the callbacks for warnings and prompts. They replace any callbacks that the
+    /// [`Options::providers`] factory sets.
     #[must_use]
     pub fn callbacks(mut self, callbacks: Arc<dyn Callbacks>) -> Self {
         self.callbacks = callbacks;
         self
     }
 
-    /// Whether clients inherit this process's `KEYHOST_VAR_` variables, which is the default.
-    /// Turn it off if you remove them, or a client can test guesses of their values.
+    /// Declares whether clients inherit this process's `KEYHOST_VAR_` variables. The default is
+    /// `true`. Pass `false` if you remove the variables from the clients' environment. Otherwise a
+    /// client can guess a value, and learn from the agent's response whether the guess is right.
     #[must_use]
     pub fn shares_environment(mut self, enabled: bool) -> Self {
         self.shares_environment = enabled;
@@ -83,14 +85,15 @@ impl Options {
     }
 
     /// Gets keys from the agent that started this process, if it serves the configuration. That
-    /// agent has inputs that it removed from the environment.
+    /// agent may hold inputs that it removed from this process's environment.
     #[must_use]
     pub fn uses_enclosing_agent(mut self, enabled: bool) -> Self {
         self.uses_enclosing_agent = enabled;
         self
     }
 
-    /// Makes the whole process give up its terminal when a request finds it in the background.
+    /// Makes the whole process release its controlling terminal if it is in the background when a
+    /// request arrives.
     #[doc(hidden)]
     #[must_use]
     pub fn releases_terminal(mut self) -> Self {

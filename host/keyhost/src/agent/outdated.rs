@@ -1,7 +1,7 @@
 //! Tells the user to restart when a configuration changes under a running agent.
 //!
-//! The agent withholds its secrets from files written after it started, and the command's
-//! `TF_ENCRYPTION` is fixed.
+//! A restart is needed because the agent withholds its secrets from files written after it started,
+//! and because the running command's `TF_ENCRYPTION` cannot be updated.
 
 use std::path::{Path, PathBuf};
 
@@ -16,8 +16,9 @@ use crate::unit::error::shown;
 const HELP: &str = "exit the shell, or end the command, and start `keyhost exec` again";
 
 impl Agent {
-    /// The changed file that keeps the agent from serving a configuration, if there is one. It warns
-    /// once, until the configuration has been served again.
+    /// Returns the changed file that keeps the agent from serving a configuration, if there is one,
+    /// and warns about it. The warning is not repeated until the configuration has been served
+    /// again.
     pub(super) fn report_change(&self, config: &Path) -> Option<PathBuf> {
         let file = identity(&self.resolver.loader.changed_file(config)?);
         if lock(&self.outdated).insert(identity(config)) {
@@ -30,8 +31,9 @@ impl Agent {
     }
 }
 
-/// Adds the change to the causes of a failure, and replaces its help, which assumes that
-/// `TF_ENCRYPTION` is current. A failure with another cause recurs after the restart.
+/// Adds the changed `file` to the causes of `error`, and replaces the error's help, which assumes
+/// that `TF_ENCRYPTION` is current. If the failure has another cause, it recurs after the restart
+/// and shows its own help then.
 pub(crate) fn explain(error: &Error, file: &Path) -> Error {
     let message = format!(
         "{}\n  {} changed after `keyhost exec` started\nhelp: {HELP}",

@@ -17,13 +17,15 @@ use crate::error::{Blame, Error, Result, failure};
 use crate::key_provider::metadata::StoredMetadata;
 use crate::unit::caller::Caller;
 
-/// Requests from keyhost 0.1.0 have no version. They count as version 0, a subset of this one.
+/// The protocol version. Requests from keyhost 0.1.0 have no version field and count as version 0,
+/// which is a subset of this version.
 pub(crate) const VERSION: u32 = 1;
 
-/// The limit for the JSON line, which holds the metadata of a whole chain.
+/// The maximum size of the JSON line, in bytes. The line can hold the metadata of a whole chain of
+/// key providers.
 const MAXIMUM_HEADER_SIZE: usize = 8 << 20;
 
-/// The limit for a message with a state or plan.
+/// The maximum size of a message, including a state or plan in its payload, in bytes.
 pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 
 #[derive(Serialize, Deserialize)]
@@ -38,12 +40,14 @@ pub(crate) struct Request {
     pub(crate) operation: Operation,
 }
 
-/// The strings are addresses of key providers.
+/// An operation that a client requests. Each unnamed `String` field is the address of a key
+/// provider.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Operation {
     /// Checks whether the agent serves this caller.
     Presence,
-    /// The key for everything that `tofu` writes. Only version 0 sets the path.
+    /// The key for everything that `tofu` writes. The path is ignored, and only clients of protocol
+    /// version 0 set it.
     SharedKey(String, PathBuf),
     /// A new key for a single file.
     NewKey(String),
@@ -51,7 +55,7 @@ pub(crate) enum Operation {
     StoredKey(String, StoredMetadata),
     /// The key of existing data, if it is strong enough to protect new data too.
     LastingKey(String, StoredMetadata),
-    /// Why some configured recipients get no copy of new keys, one per line.
+    /// The reasons why configured recipients get no copy of new keys, one per line.
     SkippedRecipients(String),
     Credentials {
         helper: Option<String>,
@@ -80,11 +84,12 @@ pub(crate) struct Call {
 /// The keys that [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {
-    /// The keys of the unit's configuration and, unless that is enforced or has a team key, of its
-    /// parents.
+    /// The keys of the unit's configuration. The keys of parent configurations are tried too,
+    /// unless the unit's target is enforced or its state has a team key.
     #[default]
     Usual,
-    /// The keys of the unit's configuration and of its parents, without that exception.
+    /// The keys of the unit's configuration and of parent configurations, even if the unit's target
+    /// is enforced or its state has a team key.
     WithParents,
     /// Only the recovery identity.
     Recovery,
@@ -109,24 +114,26 @@ pub(crate) struct Plaintext {
 /// How `TF_ENCRYPTION` treats a plan that `tofu` saves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum NewPlans {
-    /// It encrypts the plan, or the user asked to migrate away from keyhost.
+    /// `TF_ENCRYPTION` encrypts the plan, or the user asked to migrate away from keyhost.
     #[default]
     AsRequested,
-    /// It selects the `unencrypted` method.
+    /// `TF_ENCRYPTION` selects the `unencrypted` method.
     Unencrypted,
-    /// It has no `plan` target, so only the module's own `plan` block can encrypt the plan.
+    /// `TF_ENCRYPTION` has no `plan` target, so only the module's own `plan` block can encrypt the
+    /// plan.
     Absent,
 }
 
 /// How `TF_ENCRYPTION` treats a `terraform_remote_state` that has no method of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum RemoteDefault {
-    /// It requires encryption, or the command reads no remote state.
+    /// `TF_ENCRYPTION` requires encryption, or the command reads no remote state.
     #[default]
     Encrypted,
-    /// It also accepts unencrypted states.
+    /// `TF_ENCRYPTION` also accepts unencrypted states.
     Unencrypted,
-    /// It has no default, so only the module's own default can require encryption.
+    /// `TF_ENCRYPTION` has no default for remote states, so only the default in the module's own
+    /// `encryption` block can require encryption.
     Absent,
 }
 
@@ -141,39 +148,44 @@ enum SerializedTarget {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Role {
-    /// The key provider of the method that encrypts, which `tofu` uses with `aad`.
+    /// The key provider of the method that encrypts. `aad` is that method's associated data.
     Write {
         aad: Vec<u8>,
         decryption: Decryption,
-        /// The names under which a state gets the metadata: this provider's, then those of the
-        /// copies. Empty if the command writes no state, or migrates it.
+        /// The metadata keys that a written state will have: first this provider's, then those of
+        /// the [`Role::Copy`] providers. Empty if the command writes no state, or migrates it.
         #[serde(default)]
         written_keys: Vec<String>,
     },
-    /// A key provider that stores the same metadata under the common name.
+    /// A key provider that stores a copy of the encrypting provider's metadata under another
+    /// metadata key, such as `COMMON_KEY`.
     Copy,
     /// The key provider of a method that only decrypts.
     Read { config: PathBuf, provider: String },
-    /// A key provider that passes stored metadata on for [`Role::Decrypt`].
+    /// A key provider that only passes stored metadata to the agent, which records it for
+    /// [`Role::Decrypt`].
     Record,
     /// The last fallback: an external method that has the agent try every applicable key.
     Decrypt,
-    /// That method's `encrypt_command`, which always fails.
+    /// The `encrypt_command` of the [`Role::Decrypt`] method. It always fails.
     Encrypt,
-    /// A key provider that only lets the agent refuse a unit that must be encrypted.
+    /// A key provider whose key is never used. Its request gives the agent a chance to refuse a
+    /// unit that must be encrypted.
     Probe,
-    /// Terragrunt's `tofu`, whose call goes to this socket instead of the agent.
+    /// The program that Terragrunt runs in place of `tofu`. Its call goes to this socket instead of
+    /// the agent.
     Relay(PathBuf),
 }
 
 /// Whether a key provider returns the key of stored data.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum Decryption {
-    /// It fails without that key.
+    /// The provider returns the key, and fails if it cannot.
     Required,
-    /// Without that key, a fallback takes over.
+    /// The provider returns the key if it can. Otherwise a fallback decrypts the data.
     Optional,
-    /// A fallback always takes over, which makes `tofu` rewrite the state.
+    /// The provider never returns the key, so a fallback decrypts the data, which makes `tofu`
+    /// rewrite the state.
     Never,
 }
 
@@ -181,8 +193,9 @@ pub(crate) enum Decryption {
 pub(crate) enum Response {
     /// The caller has another configuration, or other variables, and must derive its keys itself.
     Declined,
-    /// Like `Declined`, because the file at this path has changed. Only for [`Operation::Tofu`],
-    /// whose sender is the same program as the agent.
+    /// Like `Declined`, and the reason is that the file at this path has changed. Only
+    /// [`Operation::Tofu`] gets this response, because its sender is the same program as the agent
+    /// and so knows this variant.
     Outdated(OsString),
     Key(HexKey, StoredMetadata),
     KeyPair {
@@ -191,7 +204,7 @@ pub(crate) enum Response {
         metadata: StoredMetadata,
     },
     Text(Zeroizing<String>),
-    /// The payload holds the result.
+    /// The payload holds the decrypted data.
     Plaintext,
     Failed(String, Blame),
 }
@@ -242,7 +255,7 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
             "protocol version {version} is newer than {VERSION}\nhelp: use the same version of keyhost inside and outside `keyhost exec`"
         )));
     }
-    // The parser's own message could quote a secret.
+    // Discard the parser's error message, because it could quote a secret.
     let header =
         serde_json::from_slice(&bytes[..length]).map_err(|error| match error.is_eof() {
             true => io::ErrorKind::UnexpectedEof.into(),

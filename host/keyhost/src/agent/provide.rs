@@ -23,7 +23,8 @@ use crate::unit::caller::Caller;
 use crate::unit::error::shown;
 use crate::unit::resolver::Unit;
 
-/// How many sets of stored metadata are kept per module. `tofu` reads remote states in parallel.
+/// How many sets of stored metadata are kept per directory and workspace. One is not enough,
+/// because `tofu` reads remote states in parallel.
 const MAXIMUM_STORED: usize = 64;
 
 impl Agent {
@@ -52,12 +53,13 @@ impl Agent {
             self.check_backend(unit)?;
             self.check_given_secrets(session, &address)?;
             if let Some((own, _)) = written_keys.split_at_checked(1) {
-                // Only a server can make the copies.
+                // Without a server, `Role::Copy` providers return no metadata, so the state gets
+                // only this provider's own entry.
                 let keys = if is_serving { written_keys } else { own };
                 check_own_block(unit, &address, Some(keys))?;
             }
         }
-        self.remember(caller, call, stored.as_ref());
+        self.record_metadata(caller, call, stored.as_ref());
         if let Some(stored) = &stored {
             self.check_readers(resolved, stored)?;
         }
@@ -78,7 +80,9 @@ impl Agent {
         // `tofu` requires an encryption key even from a provider that never encrypts.
         let unused = Secret::new(random::bytes(32).map_err(failure)?);
         let (encryption, decryption, metadata) = match &call.role {
-            // This process lacks the variables of the stopped agent, so its key could differ.
+            // `Decryption::Never` means that an agent is rewriting the state, but that agent has
+            // stopped. This process lacks the agent's variables, so it could derive a different
+            // key.
             Role::Write {
                 decryption: Decryption::Never,
                 ..
@@ -112,7 +116,8 @@ impl Agent {
                 );
                 (new.keys.encryption_key, old, new.metadata)
             }
-            // Without a server, this process cannot know the key that another process returned.
+            // Copying needs a server. Without one, each provider runs in its own process, which
+            // cannot know the metadata that the encrypting provider returned.
             Role::Copy if is_serving => {
                 let address = encrypting_provider(session, &call.target, None)?;
                 (
@@ -132,7 +137,7 @@ impl Agent {
                     StoredMetadata::new(),
                 )
             }
-            // `tofu` skips an external method that has no decryption key.
+            // Return a dummy decryption key, because `tofu` skips an external method that has none.
             Role::Record => (unused.clone(), Some(unused), StoredMetadata::new()),
             _ => (unused, None, StoredMetadata::new()),
         };
@@ -143,7 +148,12 @@ impl Agent {
         })
     }
 
-    pub(super) fn remember(&self, caller: &Caller, call: &Call, stored: Option<&StoredMetadata>) {
+    pub(super) fn record_metadata(
+        &self,
+        caller: &Caller,
+        call: &Call,
+        stored: Option<&StoredMetadata>,
+    ) {
         let stored =
             stored.filter(|stored| !(stored.is_empty() && matches!(call.role, Role::Copy)));
         self.record(caller, |activity| {
@@ -157,7 +167,8 @@ impl Agent {
         });
     }
 
-    /// Defers an error, because a failing key provider would stop `tofu` from trying its fallbacks.
+    /// Like [`Self::stored_key`], but saves an error in the session for the last fallback to
+    /// report. A failing key provider would stop `tofu` from trying its fallbacks.
     pub(super) fn stored_key_or_defer(
         &self,
         session: &Session,
@@ -186,7 +197,8 @@ impl Agent {
         if *target == TargetName::Plan {
             providers.check_plan(address, stored)?;
         }
-        // Only the shared key falls back from the recovery identity to the key provider.
+        // `shared_decryption_key` is also needed with a recovery identity, because only it falls
+        // back from that identity to the key provider.
         let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
         match deferred {
             Some((metadata, error)) if metadata == *stored => Err(error),
@@ -211,7 +223,8 @@ pub(super) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
     Some(unwrap(unit.site.backend.local_metadata(&unit.workspace)?).0)
 }
 
-/// ` of DIRECTORY`, or nothing for the working directory.
+/// The suffix that names a unit in messages: ` of DIRECTORY`, or an empty string for the working
+/// directory.
 pub(super) fn module_suffix(unit: &Unit) -> String {
     match shown(unit.site.source()).as_str() {
         "." => String::new(),

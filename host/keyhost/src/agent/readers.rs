@@ -19,7 +19,8 @@ use crate::unit::resolver::Unit;
 const SETTING: &str = "refuse_reader_changes";
 
 impl Agent {
-    /// Either the state or the checkout is out of date, and only the user knows which.
+    /// Warns if the next write changes the state's readers. This is not an error: either the state
+    /// or the checkout is out of date, and only the user knows which.
     pub(super) fn warn_about_readers(
         &self,
         unit: &Unit,
@@ -28,7 +29,8 @@ impl Agent {
     ) {
         let (stored, new) = (Readers::of(stored), Readers::of(new));
         let changes = stored.changes(&new);
-        // A team key refuses a state that is ahead of the checkout.
+        // A team key needs no warning, because it already refuses a state that is newer than the
+        // checkout's key file.
         if changes.is_empty() || stored.generation.and(new.generation).is_some() {
             return;
         }
@@ -39,7 +41,8 @@ impl Agent {
         ));
     }
 
-    /// Checks the metadata that `tofu` has read for a state, under any name.
+    /// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is
+    /// the state's metadata, which `tofu` may have read from any metadata key.
     pub(super) fn check_readers(
         &self,
         resolved: &Resolved<'_>,
@@ -64,8 +67,9 @@ impl Agent {
     }
 }
 
-/// Refuses to drop a reader within one generation. A member who was added on another branch has the
-/// team's secret, so a new data key would only hide that access.
+/// Refuses a rekey that drops a reader without changing the team key's generation. A member who was
+/// added on another branch has the team's secret, so a new data key would only hide that member's
+/// access.
 fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
     let (stored, new) = (Readers::of(stored), Readers::of(new));
     match stored.without(&new).labels().first() {
@@ -93,7 +97,7 @@ impl KeyProviders<'_> {
     }
 }
 
-/// Whether a block in the provider's chain has the setting, with any value.
+/// Whether an `age` block in the provider's chain sets `refuse_reader_changes`, to any value.
 pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &Address) -> bool {
     !blocks_with_setting(providers, address).is_empty()
 }

@@ -12,8 +12,9 @@ use crate::unit::resolver::check_migration;
 use crate::unit::site::StateVariables;
 
 impl Agent {
-    /// The configuration that a request names, unless the caller has to load it itself. If it fails
-    /// to load here, the caller reports the error.
+    /// Returns the configuration that a request names, or `None` if the caller has to load it
+    /// itself. A configuration that fails to load also gives `None`, so that the caller reports the
+    /// error.
     pub(super) fn served_config(&self, request: &Request) -> Result<Option<Arc<Loaded>>> {
         let Request {
             config,
@@ -47,7 +48,7 @@ impl Agent {
             return Ok(None);
         };
         if self.is_overridden(&loaded, caller)
-            || !(is_root || self.has_inputs_of(&loaded, is_helper))
+            || !(is_root || self.needs_agent_inputs(&loaded, is_helper))
         {
             return Ok(None);
         }
@@ -64,9 +65,10 @@ impl Agent {
             && config.starts_with(lookup.top())
     }
 
-    /// Whether a configuration needs a variable that the agent's clients did not inherit. For a
-    /// credentials helper, a variable counts even if it has a `command` or `file`.
-    fn has_inputs_of(&self, loaded: &Loaded, is_helper: bool) -> bool {
+    /// Whether a configuration needs a variable that the agent has and its clients did not inherit.
+    /// For a credentials helper, a variable counts even if the client could read it from the
+    /// variable's `command` or `file`.
+    fn needs_agent_inputs(&self, loaded: &Loaded, is_helper: bool) -> bool {
         let (config, names) = (&loaded.config, self.enclosing().variables);
         names.iter().any(|name| {
             config.has_variable(name) && (is_helper || config.variable_source(name).is_none())

@@ -39,7 +39,8 @@ fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
 
 impl Agent {
     /// Like [`remove_secrets`], for every configuration that the agent has loaded. Call it after
-    /// generating `TF_ENCRYPTION`, which loads those that the command can reach.
+    /// generating `TF_ENCRYPTION`, because that loads the configurations that the command can
+    /// reach.
     pub fn remove_secrets(&self, child: &mut Command) {
         let loaded = self.resolver.loader.loaded();
         let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();

@@ -1,4 +1,4 @@
-//! Offers an agent on a Unix socket.
+//! Serves an agent on a Unix socket.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -44,8 +44,8 @@ impl Server {
         let serving = server.agent.socket.set(server.socket());
         serving.map_err(|_| failure("an agent can have only one server"))?;
         server.agent.resolver.loader.refuse_later_files();
-        // Providers revoke their logins when dropped. If the listening thread owned the agent, the
-        // process could exit before that.
+        // Providers revoke their logins when dropped. The listening thread gets a weak reference,
+        // because the process could exit without dropping the agent if that thread owned it.
         let agent = Arc::downgrade(&server.agent);
         let is_stopped = Arc::clone(&server.is_stopped);
         thread::Builder::new()
@@ -54,7 +54,7 @@ impl Server {
         Ok(server)
     }
 
-    /// The agent.
+    /// The agent that is being served.
     pub fn agent(&self) -> &Agent {
         &self.agent
     }
@@ -67,7 +67,8 @@ impl Server {
     /// Lets a command and its descendants find this server.
     pub fn configure(&self, command: &mut Command) {
         command.env(SOCKET_VARIABLE, self.socket());
-        // This fails only for a path that is not UTF-8, which no client can name either.
+        // Serializing fails only for a path that is not UTF-8. No client can name such a path
+        // either, so the error is ignored.
         let inputs = serde_json::to_string(&self.agent.enclosing());
         command.env(INPUTS_VARIABLE, inputs.unwrap_or_default());
     }
@@ -81,7 +82,8 @@ impl Drop for Server {
     }
 }
 
-/// Socket paths have a short length limit, so not every directory works.
+/// Listens in a new private directory under `XDG_RUNTIME_DIR`, the temporary directory or `/tmp`,
+/// whichever works first. Socket paths have a short length limit, so not every directory works.
 pub(crate) fn listen() -> io::Result<(TempDir, UnixListener)> {
     let listen_in = |parent: &Path| {
         let directory = tempfile::Builder::new()
@@ -111,7 +113,7 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
             stream.and_then(|stream| thread::Builder::new().spawn(move || serve(&shared, &stream)));
         if let Err(error) = started {
             agent.warn_once(&format!("the agent failed to accept a request: {error}"));
-            // Running requests will free their files and threads.
+            // Back off, so that running requests can free their file descriptors and threads.
             thread::sleep(Duration::from_millis(50));
         }
     }
@@ -126,7 +128,7 @@ fn serve(agent: &Agent, stream: &UnixStream) {
         }
         Ok((agent.handle(request, &mut payload)?, payload))
     };
-    // A client that has exited needs no response.
+    // Writing fails if the client has exited. It then needs no response, so ignore the error.
     let _ = match respond() {
         Ok((Response::Plaintext, payload)) => {
             protocol::write(stream, &Response::Plaintext, &payload)

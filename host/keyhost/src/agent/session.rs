@@ -28,7 +28,8 @@ pub struct Session {
     /// Errors held back so that `tofu` goes on to its fallbacks. The last fallback reports them
     /// without a second prompt or KMS request.
     pub(super) deferred: Mutex<BTreeMap<Address, (StoredMetadata, Error)>>,
-    /// By variable, the error that stops its supplied value from encrypting, if there is one.
+    /// The cached results of `check_given_secrets`, by variable name: the error that forbids
+    /// encrypting with the supplied value, or `None` if the value may be used.
     pub(super) given_secrets: Mutex<BTreeMap<String, Option<UnitError>>>,
 }
 
@@ -62,17 +63,17 @@ impl Session {
         &self.loaded().config
     }
 
-    /// Its key providers, which cache every key.
+    /// The configuration's key providers, which cache every key.
     pub fn providers(&self) -> &KeyProviders<'_> {
         self.cell.borrow_dependent()
     }
 
-    /// Whether it has a `state` or `plan` target.
+    /// Whether the configuration has a `state` or `plan` target.
     pub fn has_targets(&self) -> bool {
         self.loaded().has_targets()
     }
 
-    /// Whether a team key encrypts its states.
+    /// Whether a team key encrypts the configuration's states.
     pub(crate) fn has_team(&self) -> bool {
         self.providers()
             .blocks
@@ -80,7 +81,8 @@ impl Session {
             .is_some()
     }
 
-    /// The target to use when `tofu` asks for `name`. A missing one defaults to `state`.
+    /// The target to use when `tofu` asks for `name`. If the configuration has no such target, this
+    /// is `state`.
     pub(crate) fn target_or_state(&self, name: &TargetName) -> TargetName {
         match self.config().has_target(name) {
             true => name.clone(),

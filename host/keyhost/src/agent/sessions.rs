@@ -1,4 +1,4 @@
-//! The agent's state: a session per loaded configuration, and what `tofu` has requested.
+//! The agent's state: a session per loaded configuration, and a record of `tofu`'s requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -22,7 +22,7 @@ use crate::unit::lookup::Lookup;
 use crate::unit::resolver::{Resolver, Unit};
 use crate::unit::site::StateVariables;
 
-/// The oldest event is dropped beyond this number.
+/// The maximum number of events kept. Beyond it, the oldest event is dropped.
 const MAXIMUM_EVENTS: usize = 4096;
 
 /// Holds configurations and their keys. A [`Server`](super::Server) shares it with other processes.
@@ -31,12 +31,12 @@ pub struct Agent {
     pub(crate) resolver: Resolver,
     root: Arc<Session>,
     sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
-    /// Set once the agent serves other processes.
+    /// The path of the socket. It is set when a server starts.
     pub(super) socket: OnceLock<PathBuf>,
-    /// The configuration of the directory that the command names. The command's inputs are meant
-    /// for it.
+    /// The configuration of the module that the user's command names. The variables given to the
+    /// command are meant for this configuration.
     pub(crate) named: Mutex<Option<PathBuf>>,
-    /// By directory and workspace.
+    /// The record of `tofu`'s requests, by directory and workspace.
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
     pub(super) was_used: AtomicBool,
     /// The configurations whose change has been reported.
@@ -52,18 +52,18 @@ pub struct Agent {
 pub(crate) struct BackendType {
     pub(crate) program: OsString,
     pub(crate) kind: String,
-    /// The names of its settings.
+    /// The names of the backend's settings.
     pub(crate) settings: BTreeSet<String>,
 }
 
 /// A record of `tofu`'s requests in one directory and workspace.
 #[derive(Clone, Default)]
 pub(crate) struct Activity {
-    /// The stored metadata that it sent, newest first.
+    /// The stored metadata that `tofu` sent, newest first.
     pub(crate) stored: Vec<(TargetName, StoredMetadata)>,
     /// Why decryption last failed.
     pub(crate) failure: Option<String>,
-    /// Whether the agent refused it a key, with an error that names the fix.
+    /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
 }
 
@@ -109,8 +109,9 @@ impl Agent {
     /// The configuration that encrypts the module in `directory`, for its current workspace.
     ///
     /// # Errors
-    /// [`Error::Config`](crate::Error::Config) if it is invalid or belongs to another user, and
-    /// [`Error::Unit`](crate::Error::Unit) if keyhost cannot tell which one applies.
+    /// [`Error::Config`](crate::Error::Config) if the configuration is invalid or belongs to
+    /// another user, and [`Error::Unit`](crate::Error::Unit) if keyhost cannot determine which
+    /// configuration applies.
     pub fn module(&self, directory: &Path) -> Result<Arc<Session>> {
         Ok(self.session(&self.resolve(&self.caller(directory))?.loaded))
     }
@@ -128,7 +129,7 @@ impl Agent {
         &self.resolver.lookup.environment
     }
 
-    /// A process with the agent's environment that runs in `directory`.
+    /// Describes a caller that has the agent's environment and runs in `directory`.
     pub(crate) fn caller(&self, directory: &Path) -> Caller {
         Caller::new(self.environment(), directory)
     }
@@ -208,7 +209,8 @@ fn new_session(
         workspace,
         variables,
     } = &loaded.variant;
-    // The enclosing agent knows only the location that a module is initialized with.
+    // The enclosing agent knows only the backend location that a module is initialized with, so it
+    // is not used if the `states` block adds variables for a particular location.
     let is_shared = options.uses_enclosing_agent && *variables == StateVariables::default();
     let enclosing = Client::from_environment(identity)
         .filter(|_| is_shared)

@@ -28,8 +28,9 @@ pub(super) fn release_if_in_background() -> Result<()> {
     if !tcgetpgrp(&device).is_ok_and(|foreground| foreground != getpgrp()) {
         return Ok(());
     }
-    // A session leader would hang up the shell. Its process group is orphaned, so the kernel fails
-    // its reads instead of stopping it.
+    // A session leader must not detach, because that would send `SIGHUP` to the shell. It also does
+    // not need to: its process group is orphaned, so the kernel fails its reads instead of stopping
+    // it.
     if getsid(None) != Ok(getpid()) {
         detach(&device).map_err(|error| {
             failure(format!(
@@ -42,7 +43,8 @@ pub(super) fn release_if_in_background() -> Result<()> {
     Ok(())
 }
 
-/// `setsid` is the only safe equivalent, and it fails for the leader of a process group.
+/// Gives up the controlling terminal with `TIOCNOTTY`. The only alternative without `unsafe` is
+/// `setsid`, which fails for the leader of a process group.
 #[allow(unsafe_code)]
 fn detach(device: &File) -> io::Result<()> {
     // SAFETY: the descriptor is open, and this request has no argument and accesses no memory.

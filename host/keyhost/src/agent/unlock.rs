@@ -1,4 +1,4 @@
-//! Does everything that can prompt before `tofu` starts.
+//! Prepares keys before `tofu` starts, so that any prompts appear first.
 
 use std::path::Path;
 
@@ -36,7 +36,8 @@ impl Agent {
             }
             Ok(())
         };
-        // A failure here is reported when `tofu` reads the state.
+        // A failure to get the state's key is ignored here, and reported when `tofu` reads the
+        // state.
         let stored_key = || {
             let stored = local_metadata(unit)?;
             let methods = config.target(&TargetName::State).ok()?.methods;
@@ -55,8 +56,9 @@ impl Agent {
     }
 }
 
-/// Unlocks the age identities and team keys of methods that only decrypt. Their data is not
-/// available yet, but the round-trip check of a new key causes the same prompts.
+/// Unlocks the age identities and team keys of methods that only decrypt. The data that they will
+/// decrypt is not available yet, so this generates a new key instead, whose round-trip check causes
+/// the same prompts.
 fn unlock_identities(session: &Session, has_state_key: bool) {
     let config = session.config();
     let names = config.targets().filter(|name| match name {
@@ -70,7 +72,8 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
         if let Some(address) = named.method.key_provider().filter(|address| {
             address.kind() == "age" || session.providers().blocks.is_team(address)
         }) {
-            // The method may never be needed. If it is, `tofu` reports the error.
+            // Ignore a failure, because the method may never be needed. If it is needed, `tofu`
+            // reports the error.
             let _ = session.providers().session_key(address);
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::external_key_provider::names;
 
-/// The name that does not depend on the configuration.
+/// The metadata key that is the same for every configuration.
 #[deprecated(note = "these names are internal to keyhost")]
 pub const COMMON_KEY: &str = names::COMMON_KEY;
 
@@ -12,7 +12,7 @@ pub fn provider_name(method: &str) -> String {
     names::provider_name(method)
 }
 
-/// The metadata key of that provider.
+/// The metadata key of the external key provider for a method, given as `method.TYPE.NAME`.
 #[deprecated(note = "these names are internal to keyhost")]
 pub fn metadata_key(method: &str) -> String {
     names::metadata_key(method)

@@ -1,4 +1,4 @@
-//! The former public form of a renewal schedule.
+//! The deprecated public type for a scheduled renewal.
 
 use std::time::Instant;
 

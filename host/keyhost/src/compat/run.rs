@@ -117,7 +117,7 @@ impl KeyProviders<'_> {
     }
 }
 
-/// The old messages have the same JSON form as their successors.
+/// Converts between a deprecated message type and its replacement, which have the same JSON form.
 fn convert<T: DeserializeOwned>(message: impl Serialize) -> Result<T> {
     let json = serde_json::to_vec(&message).map(Zeroizing::new);
     json.and_then(|json| serde_json::from_slice(&json))

@@ -1,4 +1,4 @@
-//! Tokens that the `vault` helper of contract 0.1.0 stored.
+//! Reads the tokens that the `vault` helper stored under version 0.1.0 of the plugin contract.
 //!
 //! That helper encrypted each token directly with a key provider's key. Its tokens are in the
 //! bucket `components/NAME`, and the metadata of its keys is in `keys/NAME`.
@@ -15,22 +15,23 @@ use crate::error::{Error, Result};
 use crate::key_provider::metadata::{Purpose, StoredMetadata};
 use crate::services::Services;
 
-/// The name that the helper's `component` block had in the manual.
+/// The name that the documentation gave to the legacy helper's `component` block.
 pub(super) const DEFAULT_NAME: &str = "vault";
 
-/// The associated data of a token is this, followed by its host.
+/// The prefix of a token's associated data. The host name follows it.
 const PURPOSE: &[u8] = b"keyhost vault 1\0";
 
-/// The helper used only AES-256.
+/// The key length, in bytes. The legacy helper used only AES-256.
 const KEY_LENGTH: usize = 32;
 
-/// The record also has a MAC. It is not needed, because each token is authenticated.
+/// The stored metadata of one key. The record also has a MAC, which is ignored because each token
+/// is authenticated.
 #[derive(Deserialize)]
 struct KeyRecord {
     metadata: StoredMetadata,
 }
 
-/// The tokens of one old helper.
+/// The tokens of one legacy helper.
 pub(super) struct LegacyTokens<'a, 'config> {
     pub(super) services: &'a Services<'config>,
     pub(super) name: &'a str,
@@ -63,7 +64,8 @@ impl LegacyTokens<'_, '_> {
         if let Some(address) = chosen {
             return Ok(vec![match self.metadata(address)? {
                 Some(metadata) => providers.decryption_key(address, &metadata)?.key,
-                // A literal key left no record. A `static` provider can supply it.
+                // The helper stored no record for a literal key. The user can supply that key
+                // through a `static` provider, which needs no metadata.
                 None => {
                     providers
                         .provide(address, &Purpose::Encrypt)?
@@ -75,7 +77,8 @@ impl LegacyTokens<'_, '_> {
         let mut keys = Vec::new();
         for address in self.services.config().addresses(PluginKind::KeyProvider) {
             if let Some(metadata) = self.metadata(address)? {
-                // An attacker who can write to the store must not be able to plant a known key.
+                // `lasting_key` refuses weak metadata, with which an attacker who can write to the
+                // store could plant a known key.
                 keys.push(providers.lasting_key(address, &metadata)?.key);
             }
         }

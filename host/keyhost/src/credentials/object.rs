@@ -79,7 +79,8 @@ fn check_token_value(json: &str) -> Result<(), ObjectError> {
     check_token(&text)
 }
 
-/// Clients send the token in an HTTP header, so it must be valid there.
+/// Rejects an empty token, and one with control characters, which clients could not send in an HTTP
+/// header.
 fn check_token(text: &str) -> Result<(), ObjectError> {
     if text.is_empty() {
         return Err(ObjectError::Token("is empty"));
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_becomes_an_object() {
+    fn from_token_escapes_a_valid_token_and_rejects_invalid_ones() {
         let token = Secret::from("a\"b\\c ü".to_owned());
         let object = CredentialsObject::from_token(&token).expect("object");
         assert_eq!(

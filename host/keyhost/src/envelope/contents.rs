@@ -90,7 +90,8 @@ pub enum EnvelopeError {
     /// The file is JSON, but neither a state nor an envelope.
     #[error("the file is neither an encrypted nor an unencrypted state")]
     NotAState,
-    /// An envelope also has fields of an unencrypted state. Clients disagree on which part to use.
+    /// An envelope also has fields of an unencrypted state. It is refused because clients disagree
+    /// on which part to use.
     #[error(
         "the file has both encrypted data and plaintext state fields\n\
          help: this can result from a merge; review both parts and remove one"
@@ -99,7 +100,7 @@ pub enum EnvelopeError {
     /// The format version is not supported.
     #[error("unsupported encryption_version; expected \"{VERSION}\"")]
     Version,
-    /// This field of the envelope does not match the decrypted state.
+    /// The named field of the envelope does not match the decrypted state.
     #[error(
         "the file's {0} does not match the encrypted state\n\
          help: the file was modified after encryption; restore it from a backup"
@@ -147,16 +148,17 @@ impl Envelope {
                 .then_some(None)
                 .ok_or(EnvelopeError::Content(kind));
         }
-        let inside = Identity::of_state(plaintext)?;
-        // Every release of OpenTofu writes both fields, so a missing one has been removed.
-        let outside = self.identity.clone().unwrap_or_default();
-        if inside.serial.unwrap_or(0) != outside.serial.unwrap_or(0) {
+        let decrypted = Identity::of_state(plaintext)?;
+        // Every release of OpenTofu writes both fields, so a missing field was removed later. It is
+        // compared as zero or empty rather than skipped.
+        let claimed = self.identity.clone().unwrap_or_default();
+        if decrypted.serial.unwrap_or(0) != claimed.serial.unwrap_or(0) {
             return Err(EnvelopeError::Mismatch("serial"));
         }
-        if inside.lineage != outside.lineage {
+        if decrypted.lineage != claimed.lineage {
             return Err(EnvelopeError::Mismatch("lineage"));
         }
-        Ok(Some(inside))
+        Ok(Some(decrypted))
     }
 }
 

@@ -1,4 +1,5 @@
-//! Standard base64 in chunks. Encrypted data is as large as the state, so it is never copied whole.
+//! Encodes and decodes standard base64 in chunks, so that the encrypted data, which is as large as
+//! the state, is never copied whole.
 
 use std::io::{self, Write};
 use std::ops::Range;
@@ -29,8 +30,8 @@ pub(super) fn encode(bytes: &[u8], writer: &mut (impl Write + ?Sized)) -> io::Re
     Ok(())
 }
 
-/// Replaces `bytes` with the decoded `range`. For invalid base64, it returns `None` and leaves
-/// `bytes` partly overwritten.
+/// Decodes the base64 in `bytes[range]`, and replaces all of `bytes` with the result. For invalid
+/// base64, it returns `None` and leaves `bytes` partly overwritten.
 pub(super) fn decode_in_place(bytes: &mut Vec<u8>, range: Range<usize>) -> Option<()> {
     let (engine, mut decoded) = (engine(), vec![0; CHUNK / 4 * 3]);
     let mut length = 0;
@@ -67,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn chunks_match_the_scalar_engine() {
+    fn chunked_encoding_and_decoding_match_the_scalar_engine() {
         let chunk = CHUNK / 4 * 3;
         for length in [
             0,
@@ -90,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn every_byte_at_every_position_matches_the_scalar_engine() {
+    fn decoding_matches_the_scalar_engine_for_every_byte_at_every_position() {
         for position in 0..160 {
             for byte in 0..=u8::MAX {
                 let mut text = [b'A'; 160];

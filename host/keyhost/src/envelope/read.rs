@@ -27,25 +27,27 @@ struct Document<'a> {
     meta: Option<Entries<'a>>,
     encrypted_data: Option<Data<'a>>,
     encryption_version: Option<JsonString<'a>>,
-    /// Whether it has the `version` field of an unencrypted state.
+    /// Whether the document has the `version` field of an unencrypted state.
     has_version: bool,
-    /// Whether it has a field that only an unencrypted state has. OpenTofu matches field names
-    /// case-insensitively.
+    /// Whether the document has a field that only an unencrypted state has. Case is ignored,
+    /// because OpenTofu matches field names case-insensitively.
     has_plain_fields: bool,
 }
 
 impl<'a> Document<'a> {
     fn read(bytes: &'a [u8]) -> serde_json::Result<Self> {
-        // The parser would copy a top-level string into its error message.
+        // Reject a top-level string early, because the parser would copy it into its error message.
         if bytes.trim_ascii_start().starts_with(b"\"") {
             return Err(Error::custom("no object"));
         }
         serde_json::from_slice(bytes)
     }
 
-    /// The identity of an unencrypted state, which was read from `bytes`.
+    /// Returns the identity of an unencrypted state. `bytes` is the JSON that this document was
+    /// read from.
     fn into_state(mut self, bytes: &[u8]) -> serde_json::Result<Identity> {
-        // No base64 decoder is going to check this string.
+        // `Data` leaves validation to the base64 decoder, which never runs for an unencrypted
+        // state. Check here that the string is valid UTF-8 and valid JSON.
         if let Some(Data(data)) = &self.encrypted_data {
             str::from_utf8(data).map_err(serde_json::Error::custom)?;
             serde_json::from_slice::<IgnoredAny>(bytes)?;
@@ -104,7 +106,7 @@ impl<'de> Visitor<'de> for DocumentVisitor {
                 }
             }
             document.has_version |= name == "version";
-            // Folds case as clients do, for which `ſ` matches `s`.
+            // Fold case by Unicode rules, as OpenTofu does: the long s (`ſ`) matches `s`.
             let upper = || name.chars().flat_map(char::to_uppercase);
             let mut plain = ["VERSION", "RESOURCES", "OUTPUTS", "MODULES"].into_iter();
             document.has_plain_fields |= plain.any(|plain| upper().eq(plain.chars()));
@@ -211,7 +213,7 @@ impl<'de> Visitor<'de> for EntriesVisitor {
     }
 }
 
-/// A JSON file whose data is not decoded yet.
+/// A parsed JSON file whose `encrypted_data` is not decoded yet.
 enum Parsed {
     State(Identity),
     Envelope {
@@ -224,7 +226,8 @@ enum Parsed {
 enum EncodedData {
     /// The data's byte range in the file.
     InFile(Range<usize>),
-    /// An unescaped copy of data that had JSON escapes. OpenTofu never writes those.
+    /// An unescaped copy of data that had JSON escapes. This is rare, because OpenTofu never
+    /// escapes base64.
     Unescaped(Vec<u8>),
 }
 
@@ -234,8 +237,8 @@ impl Contents {
         Ok(Self::with_identity(bytes)?.0)
     }
 
-    /// Also returns the identity of an unencrypted state, so that encrypting it needs no second
-    /// parse.
+    /// Like [`Contents::of`], and also returns the identity of an unencrypted state, so that
+    /// encrypting it needs no second parse.
     #[doc(hidden)]
     pub fn with_identity(
         mut bytes: Zeroizing<Vec<u8>>,
@@ -331,7 +334,8 @@ fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
     })
 }
 
-/// The parser's own message could quote an unencrypted state.
+/// Reports only the category and position of a parse error, because the parser's own message could
+/// quote an unencrypted state.
 fn malformed(error: serde_json::Error) -> EnvelopeError {
     let kind = match error.classify() {
         serde_json::error::Category::Data => {
@@ -362,7 +366,7 @@ fn metadata(entries: Entries<'_>) -> Result<StoredMetadata, EnvelopeError> {
         let bytes = decode("a meta entry", &text.0)?;
         let text = String::from_utf8(bytes)
             .map_err(|_| EnvelopeError::Malformed("a meta entry is not UTF-8".to_owned()))?;
-        // Clients disagree on which of two duplicates to use.
+        // Refuse a duplicate key, because clients disagree on which of the two entries to use.
         if metadata.insert(key.0.into_owned(), text).is_some() {
             let message = "a meta entry appears twice".to_owned();
             return Err(EnvelopeError::Malformed(message));

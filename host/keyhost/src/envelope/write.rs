@@ -9,7 +9,7 @@ use serde_json::ser::{CompactFormatter, Formatter};
 use super::contents::{Envelope, VERSION};
 use super::encoding;
 
-/// The size of the write buffer, in bytes. It never holds secrets.
+/// The size of the write buffer, in bytes. The buffer never holds secrets, so it is not wiped.
 const BUFFER_SIZE: usize = 64 << 10;
 
 /// The fields in OpenTofu's order.
@@ -61,8 +61,8 @@ impl Envelope {
     }
 }
 
-/// Go's `encoding/json` writes bytes as base64, and escapes the characters that are special in HTML
-/// or JavaScript.
+/// Formats JSON like Go's `encoding/json`, which OpenTofu uses: it writes bytes as base64, and
+/// escapes the characters that are special in HTML or JavaScript.
 struct GoFormatter;
 
 impl Formatter for GoFormatter {
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn escapes_as_go_does() {
+    fn strings_are_escaped_as_in_go() {
         let envelope = Envelope {
             identity: Some(Identity {
                 serial: Some(-1),

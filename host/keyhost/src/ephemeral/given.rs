@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 pub struct AttributeError {
     /// The attribute's name.
     pub attribute: String,
-    /// The problem. It never contains the value.
+    /// A description of the problem. It never contains the attribute's value.
     pub problem: String,
 }
 

@@ -32,7 +32,7 @@ impl EphemeralResource {
         &self.0.address
     }
 
-    /// The names of its declared outputs.
+    /// The names of the resource's declared outputs.
     pub fn output_names(&self) -> impl Iterator<Item = &str> {
         let outputs = self.0.descriptor.outputs.iter();
         outputs.map(|output| output.name.as_str())
@@ -104,7 +104,7 @@ impl OpenResource {
         let started = thread::Builder::new().spawn(move || {
             let closed = self.resource.0.component.close(&self.lease.private);
             let closed = closed.map_err(|cause| self.resource.failed("close", cause));
-            // After a timeout, the receiver is gone.
+            // Sending fails after a timeout, when the receiver is gone and nobody needs the result.
             let _ = sender.send(closed);
         });
         let timed_out = || Error::Lease(format!("{user} failed to close within {CLOSE_SECONDS} s"));

@@ -17,7 +17,8 @@ pub struct Outputs {
 }
 
 impl Outputs {
-    /// Requires every declared output exactly once, and no others.
+    /// Collects the outputs of an opened resource. Fails unless it has every declared output
+    /// exactly once, and no others.
     pub(crate) fn of(
         descriptor: &Descriptor,
         opened: Opened,
@@ -75,7 +76,7 @@ fn join(parts: &[Part], strings: &SecretStrings) -> Result<Secret, String> {
         };
         joined.push(part);
     }
-    // Allocate once, because a buffer that grows leaves copies behind.
+    // Allocate once, because a buffer that grows leaves copies of the secret in freed memory.
     let mut text = Vec::with_capacity(joined.iter().map(Secret::len).sum());
     for part in &joined {
         text.extend_from_slice(part.expose());

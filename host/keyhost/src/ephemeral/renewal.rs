@@ -1,12 +1,12 @@
 //! Schedules renewals. Wall clocks jump and machines suspend or stall, so a renewal is due as soon
-//! as either the wall clock or the monotonic clock reaches it.
+//! as either the wall clock or the monotonic clock reaches the scheduled time.
 
 use std::time::{Duration, Instant};
 
 #[allow(deprecated)]
 pub use crate::compat::renewal::Renewal;
 
-/// The earliest that a lease is renewed ahead of its requested time, in seconds.
+/// The maximum time by which a renewal precedes the requested time, in seconds.
 const MAXIMUM_MARGIN: u64 = 60;
 
 /// The minimum delay between renewals, in seconds. It prevents a busy loop if a component requests
@@ -16,9 +16,9 @@ const MINIMUM_DELAY: u64 = 1;
 /// The delay before a failed renewal is retried, in seconds.
 const RETRY_AFTER: u64 = 5;
 
-/// Returns the time at which to renew a lease that requests renewal at `renew_at`. That is a minute
-/// early or halfway there, whichever is later, and at least a second from `now`. All times are in
-/// seconds since 1970.
+/// Returns the time at which to renew a lease that requests renewal at `renew_at`. The result is a
+/// minute before `renew_at` or halfway between `now` and `renew_at`, whichever is later, and at
+/// least a second from `now`. All times are in seconds since 1970.
 pub fn with_margin(renew_at: u64, now: u64) -> u64 {
     let left = renew_at.saturating_sub(now);
     let margin = (left / 2).min(MAXIMUM_MARGIN);
@@ -28,9 +28,11 @@ pub fn with_margin(renew_at: u64, now: u64) -> u64 {
 /// A planned renewal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Schedule {
-    /// In seconds since 1970.
+    /// When the renewal is due by the wall clock, in seconds since 1970.
     at: u64,
+    /// When the renewal was scheduled, by the monotonic clock.
     planned: Instant,
+    /// The delay from `planned` until the renewal is due.
     pause: Duration,
 }
 

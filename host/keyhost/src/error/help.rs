@@ -9,8 +9,8 @@ const AUTHOR: &str = "report this to the component's author";
 const RESTORE: &str = "check that this is the right file; if it is damaged, restore a backup";
 
 impl Error {
-    /// What the user can do about this kind of error. Prefer the message's own `help:` line, if it
-    /// has one.
+    /// Returns advice for this kind of error. If the message has its own `help:` line, show that
+    /// instead.
     pub fn help(&self) -> Option<&'static str> {
         Some(match self {
             Self::NoKey { cause, .. } | Self::StorageKey(cause) => return cause.help(),
@@ -56,7 +56,7 @@ impl Error {
 }
 
 impl Blame {
-    /// What the user can do about any error of this category.
+    /// Returns advice for any error of this category.
     pub fn help(self) -> Option<&'static str> {
         match self {
             Self::Configuration => {

@@ -14,8 +14,9 @@ use crate::key_provider::metadata::StoredMetadata;
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
 
-/// Limits on the wrapped keyhost metadata that is parsed: total bytes, and number of entries. Small
-/// JSON values take many times the memory of their source.
+/// Limits on the wrapped keyhost metadata that is parsed: total bytes, and number of entries. They
+/// bound memory use, because small JSON values take many times the memory of their source once
+/// parsed.
 const WRAPPED_LIMITS: (usize, usize) = (1 << 20, 100);
 
 /// The metadata that keyhost returns to OpenTofu. Each provider's metadata is a string, so that
@@ -66,7 +67,7 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
             metadata.insert(key, text);
             continue;
         };
-        // Identical copies count once.
+        // Identical copies count only once towards the size limit.
         let digest = Digest::of(external_data.get().as_bytes());
         let length = if counted.contains(&digest) {
             0
@@ -109,8 +110,9 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
 }
 
 impl Wrapping {
-    /// Restores the entries of `external` providers whose program is keyhost itself, which
-    /// [`unwrap`] has flattened.
+    /// Restores the entries that [`unwrap`] flattened but that configured `external` key providers
+    /// need, because their program is keyhost itself. `external` lists the metadata keys of the
+    /// configured `external` providers.
     pub(crate) fn restore(&self, metadata: &mut StoredMetadata, external: &[String]) {
         for (name, keys) in self
             .keyhost
@@ -140,7 +142,8 @@ impl Wrapping {
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
             return keys.contains(provider) || !is_unwrapped;
         }
-        // After a rename, the agent finds the metadata only if it is under the common name too.
+        // After a method is renamed, the agent finds the metadata only if there is a copy under
+        // `COMMON_KEY`.
         let has_copy = self
             .keyhost
             .iter()
@@ -212,8 +215,8 @@ mod tests {
         }
     }
 
-    /// OpenTofu's built-in provider and the agent can both decrypt a file that keyhost encrypted,
-    /// even after its provider and method are renamed.
+    /// OpenTofu's built-in provider reads the unwrapped entry, and the agent reads the wrapped one.
+    /// Both are still written after the provider and the method are renamed.
     #[test]
     fn metadata_is_written_for_both_opentofu_and_the_agent() {
         let agent_entry = |key: &str| {
@@ -235,8 +238,8 @@ mod tests {
         assert_eq!(next, metadata(expected));
     }
 
-    /// An attacker who can write the file could break it for the agent without affecting other
-    /// clients.
+    /// An attacker who can write the file could change only the agent's entry, so that the agent
+    /// fails to decrypt the file while other clients succeed.
     #[test]
     fn a_tampered_agent_entry_is_detected() {
         for (agent_entry, expected) in [
@@ -264,10 +267,10 @@ mod tests {
         }
     }
 
-    /// Otherwise rotation would copy an attacker's entries next to its own, and exceed the limit on
-    /// parsed entries.
+    /// Without the bound, rotation would keep an attacker's entries in the new file, which would
+    /// then exceed the limit on parsed entries.
     #[test]
-    fn injected_entries_are_bounded() {
+    fn wrapped_entries_are_bounded_in_number_and_size() {
         let empty = r#"{"external_data":{"format_version":1,"metadata":{}}}"#.to_owned();
         let many = (0..1_000).map(|number| (number.to_string(), empty.clone()));
         let (_, wrapping) = unwrap(many.collect());

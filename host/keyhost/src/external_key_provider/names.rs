@@ -1,7 +1,8 @@
 //! The names under which `tofu` stores keyhost's metadata.
 
-/// The name that does not depend on the configuration. Everything written under the agent has a
-/// copy of its metadata here, and a module's `key_provider "external" "keyhost"` uses it too.
+/// The metadata key that is the same for every configuration. A module's
+/// `key_provider "external" "keyhost"` uses it. Files that `tofu` writes through the agent get a
+/// copy of their metadata under it, unless one of the module's own methods may be using it.
 pub(crate) const COMMON_KEY: &str = "key_provider.external.keyhost";
 
 /// The name of the external key provider for a method, given as `method.TYPE.NAME`.
@@ -9,7 +10,7 @@ pub(crate) fn provider_name(method: &str) -> String {
     format!("keyhost_{}", method.rsplit('.').next().unwrap_or(method))
 }
 
-/// The metadata key of that provider.
+/// The metadata key of the external key provider for a method, given as `method.TYPE.NAME`.
 pub(crate) fn metadata_key(method: &str) -> String {
     format!("key_provider.external.{}", provider_name(method))
 }

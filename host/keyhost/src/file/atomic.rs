@@ -44,7 +44,8 @@ pub(super) fn replace(
     Ok((file, sync_directory(opened)))
 }
 
-/// The rename has happened, so a failure is only a warning.
+/// Syncs the directory to make the rename durable. The file has already been replaced, so a failure
+/// is only a warning.
 fn sync_directory(directory: io::Result<File>) -> Option<Warning> {
     let synced = directory.and_then(|directory| directory.sync_all());
     synced.err().map(Warning::NotDurable)
@@ -65,7 +66,8 @@ fn unnamed(
     Ok(None)
 }
 
-/// Uses `O_TMPFILE`. Returns `None` if the file system does not support it.
+/// Fills an unnamed file (`O_TMPFILE`) and moves it to `path`. Returns `None` if the unnamed file
+/// cannot be created or linked, as on a file system that does not support it.
 #[cfg(target_os = "linux")]
 fn unnamed(
     directory: &Path,
@@ -100,7 +102,7 @@ fn unnamed(
     Ok(Some(file))
 }
 
-/// Fills a file under a temporary name.
+/// Fills a file under a temporary name, and renames it to `path`.
 fn named(
     directory: &Path,
     path: &Path,
@@ -109,7 +111,7 @@ fn named(
     let mut file = tempfile::Builder::new()
         .prefix(PREFIX)
         .tempfile_in(directory)
-        // The original message names the temporary file, which would confuse users.
+        // Reword the error, because it names the temporary file, which would confuse users.
         .map_err(|error| {
             let kind = error.kind();
             let message = error.to_string();
@@ -183,7 +185,8 @@ mod tests {
         assert!(replace(&nowhere, &|_| Ok(()), no_op, || Ok(())).is_err());
     }
 
-    /// Not every file system can sync a directory, and the file has already been replaced.
+    /// The failure is not an error, because not every file system can sync a directory, and the
+    /// file has already been replaced.
     #[test]
     fn a_failed_directory_sync_is_a_warning() {
         assert!(sync_directory(File::open(".")).is_none());

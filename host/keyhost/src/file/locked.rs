@@ -13,7 +13,7 @@ use super::atomic::{self, Content, OWNER_ONLY};
 use super::stale;
 use super::warning::Warning;
 
-/// The mode without the file's type.
+/// The mask that removes the file type from a mode.
 const PERMISSIONS: u32 = 0o7777;
 
 /// The permissions of a written file. An existing file keeps its owner and group.
@@ -22,20 +22,21 @@ const PERMISSIONS: u32 = 0o7777;
 pub enum Access {
     /// Mode 600, even if the file exists.
     OwnerOnly,
-    /// The existing mode, or this one for a new file.
+    /// An existing file keeps its mode. A new file gets the given mode.
     Kept(u32),
 }
 
 /// A file that OpenTofu cannot lock until this value is dropped.
 ///
-/// As with all POSIX locks, closing another descriptor for the file in this process releases it.
+/// As with all POSIX locks, closing another descriptor for the file in this process releases the
+/// lock.
 #[derive(Debug)]
 pub struct LockedFile {
     /// The canonical path.
     path: PathBuf,
     file: File,
     metadata: Metadata,
-    /// Whether it was named by an inherited descriptor, such as `/dev/stdout`.
+    /// Whether the path referred to an inherited file descriptor, such as `/dev/stdout`.
     is_descriptor: bool,
 }
 
@@ -43,18 +44,19 @@ impl LockedFile {
     /// Opens and locks a file without waiting.
     ///
     /// # Errors
-    /// If it is locked, unreadable or not a regular file.
+    /// If the file is locked, unreadable or not a regular file.
     pub fn open(path: &Path) -> io::Result<Self> {
         let is_descriptor = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"]
             .iter()
             .any(|prefix| path.starts_with(prefix));
         let path = fs::canonicalize(path)?;
-        // Opening a pipe would wait for its other end.
+        // Check the type before opening, because opening a pipe would block until it has a writer.
         if !fs::metadata(&path)?.is_file() {
             return Err(io::Error::other("not a regular file"));
         }
         let file = stale::open(&path)?;
-        // OpenTofu takes this kind of lock, for writing.
+        // OpenTofu takes an exclusive `fcntl` lock on a state, so a shared one is enough to exclude
+        // it.
         if let Err(Errno::AGAIN | Errno::ACCESS) =
             fcntl_lock(&file, FlockOperation::NonBlockingLockShared)
         {
@@ -76,7 +78,7 @@ impl LockedFile {
         self.metadata.mode() & 0o044 != 0
     }
 
-    /// Whether there are hard links to it besides this name.
+    /// Whether the file has hard links other than this path.
     pub fn has_hard_links(&self) -> bool {
         self.metadata.nlink() > 1
     }
@@ -125,7 +127,8 @@ impl LockedFile {
         Ok((new, warnings))
     }
 
-    /// Replaces the file and keeps its mode. Only the owner can read the temporary file.
+    /// Replaces the file and keeps its mode. The mode is restored only after the rename, so that
+    /// only the owner can read the plaintext in the temporary file.
     ///
     /// # Errors
     /// As for [`Self::replace`].
@@ -143,7 +146,8 @@ impl LockedFile {
         Ok(self.file.metadata()?.mode() & PERMISSIONS)
     }
 
-    /// Detects concurrent changes. Not every writer takes the lock, and some restore the mtime.
+    /// Fails if the file has changed since it was opened. The lock is not enough, because not every
+    /// writer takes it. The ctime is compared too, because some writers restore the mtime.
     fn refuse_changed(&self) -> io::Result<()> {
         let fingerprint = |metadata: &Metadata| {
             (
@@ -209,7 +213,8 @@ mod tests {
             fs::write(&path, "old").expect("write");
             let original = LockedFile::open(&path).expect("open");
             assert_eq!(*original.read(10).expect("read"), b"old");
-            // File system timestamps are coarse.
+            // Wait so that the change gets a later timestamp, because file system timestamps are
+            // coarse.
             std::thread::sleep(std::time::Duration::from_millis(20));
             change();
             let now = fs::read(&path).ok();

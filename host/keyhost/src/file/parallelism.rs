@@ -8,16 +8,18 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::crypto::pbkdf2;
 use keyhost_secrets::threads::cores;
 
-/// The total size of the files that may be in memory in addition to one per core.
+/// The maximum total size of the files that the extra threads hold in memory, in bytes. Extra
+/// threads are those beyond one per core.
 const EXTRA_BYTES: u64 = 16 << 20;
 
-/// Every thread holds open files, and a process may be limited to 256 of them.
+/// The maximum number of extra threads. Every thread holds open files, and a process may be limited
+/// to 256 file descriptors.
 const MAXIMUM_EXTRA_THREADS: usize = 48;
 
 /// The number of threads with which to encrypt or decrypt `files`.
 ///
-/// That is one per core. With a `pbkdf2` key provider and small files it is more, because
-/// concurrent derivations share a core's SIMD lanes.
+/// Normally this is one thread per core. With a `pbkdf2` key provider and small files there are
+/// more, because concurrent derivations share a core's SIMD lanes.
 pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
     let cores = cores();
     let mut providers = config.addresses(PluginKind::KeyProvider);
@@ -29,7 +31,7 @@ pub fn parallelism(config: &Config, files: &[PathBuf]) -> usize {
         .flat_map(fs::metadata)
         .map(|file| match file.is_file() {
             true => file.len(),
-            // A pipe can be of any size.
+            // The size of a pipe is unknown, so assume the maximum.
             false => u64::MAX,
         });
     threads(cores, pbkdf2::lanes(), sizes.max().unwrap_or(0))

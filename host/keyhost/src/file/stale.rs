@@ -2,7 +2,8 @@
 //!
 //! OpenTofu opens a local state once and then retries the lock on that descriptor. After a rename
 //! it would lock the unlinked file, change infrastructure, and record the result where nobody can
-//! read it. It reads the state after locking, so invalid content makes it fail first.
+//! read it. OpenTofu reads the state after locking, so overwriting the old file with invalid
+//! content makes it fail before it changes anything.
 
 use std::fs::File;
 use std::io;
@@ -11,18 +12,21 @@ use std::path::Path;
 
 use super::warning::Warning;
 
-/// OpenTofu quotes an unknown version in its error.
+/// The content that overwrites a replaced file. OpenTofu quotes an unknown `encryption_version` in
+/// its error, so the user sees this message.
 const TOMBSTONE: &[u8] =
     br#"{"encryption_version":"(keyhost replaced the state while tofu was waiting; run tofu again)"}"#;
 
-/// Invalidates a replaced file, which must still be locked.
+/// Overwrites a replaced file with [`TOMBSTONE`] if a process may have it open for writing. The
+/// file must still be locked. `is_durable` says whether the rename has been synced to disk.
 pub(super) fn invalidate(old: &File, is_durable: bool) -> Option<Warning> {
     let has_writers = has_writers(old);
-    // A plain reader, such as a backup, should still see the complete old file.
+    // Without writers, leave the old file intact for readers, such as a running backup.
     if has_writers == Some(false) {
         return None;
     }
-    // A hard link or a power failure would expose the tombstone in place of a state.
+    // Overwrite only a file that can no longer be reached. Through a hard link, or after a power
+    // failure that undoes the rename, the tombstone would appear in place of a state.
     let is_gone = is_durable && old.metadata().is_ok_and(|metadata| metadata.nlink() == 0);
     let warning = if is_gone && write_tombstone(old).is_ok() {
         Warning::WriterStopped
@@ -37,12 +41,13 @@ fn write_tombstone(old: &File) -> io::Result<()> {
     let old = File::options()
         .write(true)
         .open(super::atomic::descriptor_path(old))?;
-    // Truncate last: OpenTofu takes an empty file for a new state.
+    // Write before truncating, because OpenTofu treats an empty file as a new state.
     old.write_all_at(TOMBSTONE, 0)?;
     old.set_len(TOMBSTONE.len() as u64)
 }
 
-/// Opens a file so that it can be invalidated later. Only Linux can reopen an unlinked file.
+/// Opens a file so that it can be invalidated later. Only Linux can reopen an unlinked file for
+/// writing, so other systems open it for writing now, if permitted.
 pub(super) fn open(path: &Path) -> io::Result<File> {
     if cfg!(not(target_os = "linux"))
         && let Ok(file) = File::options().read(true).write(true).open(path)
@@ -52,7 +57,8 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-/// Whether any process has the file open for writing, in which case Linux refuses a read lease.
+/// Whether any process has the file open for writing, or `None` if that cannot be determined. The
+/// test is to take a read lease, which Linux refuses while there is a writer.
 #[cfg(target_os = "linux")]
 #[allow(unsafe_code, reason = "rustix has no API for leases")]
 fn has_writers(file: &File) -> Option<bool> {
@@ -68,11 +74,12 @@ fn has_writers(file: &File) -> Option<bool> {
             _ => Ok(()),
         }
     };
-    // A broken lease raises SIGIO, which is fatal by default. SIGURG is not.
+    // If another process breaks the lease, the kernel sends SIGIO, which is fatal by default.
+    // Request SIGURG instead, which is ignored by default.
     fcntl(F_SETSIG, libc::SIGURG).ok()?;
     match fcntl(libc::F_SETLEASE, libc::F_RDLCK) {
         Ok(()) => {
-            // Closing the file also ends the lease.
+            // Ignore a failure, because closing the file also ends the lease.
             let _ = fcntl(libc::F_SETLEASE, libc::F_UNLCK);
             Some(false)
         }
@@ -93,7 +100,7 @@ mod tests {
     use super::{Warning, invalidate};
 
     #[test]
-    fn only_an_unreachable_file_with_a_writer_is_overwritten() {
+    fn a_file_with_a_writer_is_overwritten_only_if_it_is_durably_unlinked() {
         for (is_unlinked, is_durable) in [(true, true), (true, false), (false, true)] {
             let directory = tempfile::tempdir().expect("directory");
             let path = directory.path().join("state");

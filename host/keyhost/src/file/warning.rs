@@ -2,7 +2,8 @@
 
 use std::io;
 
-/// A problem that did not prevent the replacement. Its message continues the file's name.
+/// A problem that did not prevent the replacement. Its message has no subject, so print it after
+/// the file's name.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Warning {

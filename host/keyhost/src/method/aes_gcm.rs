@@ -32,7 +32,8 @@ pub(super) fn open(
     Ok(Secret::new(std::mem::take(data)))
 }
 
-/// Encrypts `plaintext`. Returns `None` if the key does not round-trip.
+/// Encrypts `plaintext`. Returns `None` if the decryption key is missing or differs from the
+/// encryption key, because the result could then not be decrypted.
 pub(super) fn seal(
     plaintext: Secret,
     new_key: &NewKey,

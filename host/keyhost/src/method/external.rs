@@ -23,7 +23,8 @@ const MAXIMUM_RESPONSE_SIZE: usize = 1 << 30;
 /// Programs may compress data, so a response may be this many times as long as the input.
 const MAXIMUM_EXPANSION: usize = 64;
 
-/// The response size that is allowed in addition to that, in bytes.
+/// The response size that is allowed in addition to [`MAXIMUM_EXPANSION`] times the input, in
+/// bytes.
 const BASE_RESPONSE_SIZE: usize = 64 << 20;
 
 /// Encrypts with a program, then decrypts the result as a check. Returns `None` if the plaintext

@@ -13,7 +13,7 @@ use crate::key_provider::round_trip::Recovery;
 /// A new key for encrypting a single file.
 #[derive(Default)]
 pub(crate) struct NewKey {
-    /// `None` if the method takes no key.
+    /// The encryption key, or `None` if the method takes no key.
     pub(super) key: Option<Secret>,
     /// The key that a reader of the file will get, if there is one.
     pub(super) decryption_key: Option<Secret>,

@@ -1,4 +1,5 @@
-//! Without the `age` feature, a `recovery` block is an error: ignoring it would lose the backup.
+//! Stubs for builds without the `age` feature. They make a `recovery` block an error, because
+//! ignoring the block would encrypt data without its recovery copy of the key.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

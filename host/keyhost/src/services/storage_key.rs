@@ -17,15 +17,16 @@ use crate::state::{STORAGE_KEY_PREFIX, StateEncryption};
 /// The bucket and name of the encrypted key, which is stored without [`SealedStorage`].
 const LOCATION: (&str, &str) = ("storage", "key");
 
-/// The name of the key's copy under the previous method, which is kept while a fallback is
-/// configured.
+/// The name of the entry that holds the store's key as the previous method encrypted it. The entry
+/// is kept while a fallback is configured.
 const PREVIOUS: &str = "key before";
 
 /// The plaintext is [`STORAGE_KEY_PREFIX`], the key in hexadecimal, and this suffix.
 const SUFFIX: &str = "\"}";
 
-/// Opens the store with the key that its own configuration file names, whatever `TF_ENCRYPTION`
-/// says. A store that was created with the merged settings still opens with them.
+/// Opens the store with the settings of its configuration file, ignoring `TF_ENCRYPTION`. If that
+/// fails, this tries the settings merged with `TF_ENCRYPTION`, so that a store created with those
+/// stays readable.
 pub(super) fn open(
     providers: &KeyProviders<'_>,
     storage: &Arc<dyn Storage>,
@@ -34,7 +35,8 @@ pub(super) fn open(
         return open_with(providers, storage);
     };
     open_with(&providers.for_config(own), storage).or_else(|error| {
-        // The file may leave a value to `TF_ENCRYPTION`.
+        // Retry with the merged settings if the file is incomplete without `TF_ENCRYPTION`, or if
+        // the store's existing key may have been encrypted with them.
         match error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
             true => open_with(providers, storage).map_err(|_| error),
             false => Err(error),
@@ -71,13 +73,15 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
             (key, true)
         }
         Ok(opened) => {
-            // Deleting a missing entry is still a write, which a read-only user may not do.
+            // Check that the entry exists, because deleting a missing entry is still a write, which
+            // a read-only user may not do.
             if !has_fallback && storage.exists(bucket, PREVIOUS)? {
                 storage.delete(bucket, PREVIOUS)?;
             }
             opened
         }
-        // The passphrase that encrypted it last may have been mistyped.
+        // The key may have been re-encrypted with a mistyped passphrase, so try the copy from
+        // before that.
         Err(error) => match storage.get(bucket, PREVIOUS)? {
             Some(previous) => unseal(&encryption, previous).map_err(|_| error)?,
             None => return Err(error),
@@ -89,10 +93,12 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
     Ok(SealedStorage::new(Arc::clone(storage), key))
 }
 
-/// Fails if `bucket` has entries but the key is gone. A new key would make them look corrupt.
-pub(super) fn require_for(storage: &dyn Storage, bucket: &str) -> Result<()> {
+/// Fails if `bucket` has entries but the key is gone. With a new key, those entries would look
+/// corrupt.
+pub(super) fn require_key_for_entries(storage: &dyn Storage, bucket: &str) -> Result<()> {
     let has_key = || storage.exists(LOCATION.0, LOCATION.1);
-    // The second check covers another process that has just stored the first entry.
+    // Check for the key again, because another process may have just created it and stored the
+    // first entry.
     if has_key()? || storage.keys(bucket)?.is_empty() || has_key()? {
         return Ok(());
     }
@@ -143,7 +149,7 @@ mod tests {
 
     use super::*;
 
-    /// A replacement key would lose everything that the old one encrypted.
+    /// With a replacement key, everything that the old key encrypted would be lost.
     #[test]
     fn a_damaged_key_is_never_replaced() {
         let key: Vec<u8> = (0..32).collect();

@@ -12,7 +12,8 @@ use crate::key_provider::team::{self, Team};
 use crate::readers::Readers;
 use crate::recovery;
 
-/// Key derivation settings. Decryption takes them from the metadata, so it reveals no difference.
+/// The key derivation settings to compare. Decryption takes them from the metadata, so it succeeds
+/// even if the configuration has changed them.
 const PARAMETERS: [&str; 5] = [
     "hash_function",
     "iterations",
@@ -57,7 +58,9 @@ impl Drift {
         old: &[(String, Value)],
     ) -> Result<Self> {
         let team = providers.blocks.team_behind(address);
-        // A KMS has nothing to compare, and this user may not be allowed to create keys with it.
+        // Create a new key only if the stored metadata has settings or recipients to compare with
+        // it. A KMS key has neither, and this user may not be allowed to create one. A team's
+        // readers come from its key file.
         let new = match (stored.recipients.is_empty() || team.is_some()) && old.is_empty() {
             true => StoredMetadata::new(),
             false => providers.provide(address, &Purpose::Encrypt)?.metadata,
@@ -94,7 +97,8 @@ impl Drift {
         let extra = self.stored.without(&self.configured).labels();
         if let (Some(stored), Some(current)) = (self.stored.generation, self.configured.generation)
         {
-            // A new member reads through the key file, so only the extra readers matter.
+            // A new member can decrypt the state through the key file without being in its
+            // metadata, so only readers that are no longer configured matter.
             if stored == current {
                 let unlisted = extra.into_iter().map(TeamError::UnlistedReader);
                 lines.extend(unlisted.map(|error| error.to_string()));

@@ -11,7 +11,8 @@ use keyhost_secrets::shown_text::sanitize;
 use crate::error::Result;
 use crate::key_provider::KeyProviders;
 
-/// The methods of a configuration that undermine a target's team key, with their targets.
+/// Returns each fallback method that lets a target with a team key accept data from outside the
+/// team, together with that target.
 pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName, String)>> {
     let mut found = Vec::new();
     for name in providers.config.targets() {
@@ -22,7 +23,7 @@ pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName,
             let is_foreign = match name {
                 // A remote state's fallbacks exist to read other teams' states, so another team key
                 // is allowed.
-                TargetName::Remote(_) => is_public(providers, &named)?,
+                TargetName::Remote(_) => is_forgeable_method(providers, &named)?,
                 _ => providers.blocks.team_of_method(&named).as_ref() != Some(&team),
             };
             if is_foreign {
@@ -33,7 +34,7 @@ pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName,
     Ok(found)
 }
 
-fn is_public(providers: &KeyProviders<'_>, named: &NamedMethod) -> Result<bool> {
+fn is_forgeable_method(providers: &KeyProviders<'_>, named: &NamedMethod) -> Result<bool> {
     match named.method.key_provider() {
         Some(address) if providers.blocks.team_behind(address).is_some() => Ok(false),
         Some(address) => providers.is_forgeable(address),
@@ -41,7 +42,7 @@ fn is_public(providers: &KeyProviders<'_>, named: &NamedMethod) -> Result<bool> 
     }
 }
 
-/// Describes one of those methods.
+/// Describes a fallback that [`forgeable`] returned.
 pub(crate) fn describe((target, method): &(TargetName, String)) -> String {
     let target = match target {
         TargetName::Remote(name) if name.is_empty() => "remote states".to_owned(),

@@ -4,7 +4,8 @@ use std::io::{self, Write};
 
 use serde::de::IgnoredAny;
 
-/// Keeps the output linear in the input, however deeply it is nested.
+/// The maximum indentation, in spaces. It keeps the output's size linear in the input's, however
+/// deeply the JSON is nested.
 const MAXIMUM_INDENT: usize = 128;
 
 /// Writes JSON with one value per line, and any other input unchanged.

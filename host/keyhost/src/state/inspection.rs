@@ -58,7 +58,8 @@ pub struct Entry {
 /// The parameters that one provider stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parameters {
-    /// The first values. For a key wrapped with age, `recipients` is complete.
+    /// The stored values, up to a limit. For a key wrapped with age, `recipients` is never
+    /// truncated.
     pub values: Map<String, Value>,
     /// The number of omitted values, not counting those nested in them.
     pub more: usize,
@@ -188,7 +189,8 @@ impl Budget {
         truncated.collect()
     }
 
-    /// The recursion is bounded, because the metadata's depth has been checked.
+    /// Truncates a value, or omits it if the budget is used up. The recursion is bounded, because
+    /// the metadata's depth has been checked.
     fn value(&mut self, value: Value) -> Option<Value> {
         if self.remaining == 0 {
             self.more += 1;
@@ -201,7 +203,8 @@ impl Budget {
                 let elements = elements.into_iter();
                 let truncated = elements.filter_map(|value| self.value(value));
                 let mut truncated: Vec<_> = truncated.collect();
-                // `collect` can reuse the original allocation, sized for all elements.
+                // Free the unused capacity: `collect` can reuse the original allocation, which is
+                // sized for all elements.
                 truncated.shrink_to_fit();
                 Value::Array(truncated)
             }
@@ -258,7 +261,8 @@ mod tests {
         );
     }
 
-    /// Uses as many entries as an envelope may have, each as large as can be read.
+    /// Uses the maximum number of entries that an envelope may have, each with more values than are
+    /// shown.
     #[test]
     fn excess_metadata_is_counted_but_omitted() {
         let flat: Vec<_> = (0..1_000).map(|number| format!("\"{number}\":0")).collect();

@@ -20,7 +20,7 @@ fn envelope(text: &str) -> Envelope {
 }
 
 #[test]
-fn a_plan_has_neither_serial_nor_lineage() {
+fn an_envelope_is_a_plan_only_if_it_has_neither_serial_nor_lineage() {
     let rest = r#""meta":{},"encrypted_data":"","encryption_version":"v0"}"#;
     assert_eq!(envelope(&format!("{{{rest}")).kind(), Kind::Plan);
     for fields in [
@@ -64,7 +64,7 @@ fn envelopes_with_plaintext_fields_or_short_data_count_as_unencrypted() {
         );
         encrypted(text.as_bytes())
     };
-    // A nonce and a tag: 12 and 16 bytes.
+    // The minimum is 28 bytes: a 12-byte nonce and a 16-byte tag.
     assert_eq!(with("", 28), Ok(true));
     assert_eq!(with(r#""serial":1,"lineage":"l","#, 300), Ok(true));
     assert_eq!(with("", 27), Ok(false));
@@ -104,7 +104,7 @@ fn json_escapes_are_decoded_in_every_field() {
 }
 
 #[test]
-fn metadata_is_bounded_and_unambiguous() {
+fn oversized_or_duplicate_fields_are_rejected() {
     let with = |entries: usize| {
         let entries: Vec<_> = (0..entries).map(|n| format!("\"k{n}\":\"e30=\"")).collect();
         format!(
@@ -136,7 +136,7 @@ fn metadata_is_bounded_and_unambiguous() {
 }
 
 #[test]
-fn deep_nesting_is_rejected_or_skipped() {
+fn deep_nesting_is_rejected_if_unclosed_and_skipped_in_an_unknown_field() {
     let deep = "[".repeat(1_000_000);
     for text in [
         deep.clone(),
@@ -172,7 +172,7 @@ fn invalid_encrypted_data_is_refused_in_envelopes_and_in_states() {
 }
 
 #[test]
-fn the_first_parse_returns_the_identity_of_a_state() {
+fn with_identity_returns_the_serial_and_lineage_of_an_unencrypted_state() {
     let state = br#"{"version":4,"serial":7,"lineage":"l"}"#;
     let (_, identity) = Contents::with_identity(state.to_vec().into()).expect("a state");
     let (serial, lineage) = (Some(7), "l".to_owned());

@@ -27,7 +27,7 @@ impl<'a> Request<'a> {
             None => start.extend_from_slice(b"{\"payload\":\""),
             Some(key) => {
                 let key = Zeroizing::new(STANDARD.encode(key.expose()));
-                // Allocate once, so that no copy of the key is left behind.
+                // Allocate once, so that no copy of the key is left in freed memory.
                 start.reserve_exact(key.len() + 32);
                 start.extend_from_slice(b"{\"key\":\"");
                 start.extend_from_slice(key.as_bytes());

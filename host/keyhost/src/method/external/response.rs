@@ -19,7 +19,7 @@ pub(super) const PROTOCOL: Protocol<Secret> = Protocol {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Body<'a> {
-    /// As in Go, a missing payload is empty.
+    /// A missing payload counts as empty, as it does in OpenTofu's Go implementation.
     #[serde(default, borrow)]
     payload: Option<Cow<'a, str>>,
 }

@@ -134,7 +134,7 @@ fn a_missing_program_is_named_without_its_arguments() {
 }
 
 #[test]
-fn endless_output_is_stopped() {
+fn a_program_with_endless_output_is_stopped_at_the_size_limit() {
     let started = Instant::now();
     let message = error(&format!("{HEADER}; exec yes"));
     assert!(
