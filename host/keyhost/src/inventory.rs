@@ -26,15 +26,15 @@ use crate::unit::resolver::Unit;
 #[doc(hidden)]
 pub use visit::{Schedule, Visited};
 
-/// Finds the states below some directories, and opens them.
+/// Finds the states below some directories, and gives access to them.
 pub struct Inventory<'a> {
     encryption: Encryption,
     migration: Migration,
     program: Option<OsString>,
-    /// The inputs of the configurations.
+    /// The variable values and other inputs with which keyhost's configurations are loaded.
     inputs: Inputs,
     backend_inputs: Inputs,
-    /// Holds the files that were read, because a pipe can be read only once.
+    /// Caches the contents of the files that were read, because a pipe can be read only once.
     context: Context,
     options: Box<Factory<'a>>,
     /// Modules that start with the same configuration share a server, so each secret is read once.
@@ -46,9 +46,9 @@ type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
 /// A directory, or one of its backend locations.
 #[non_exhaustive]
 pub struct Entry {
-    /// The directory, as a path that starts with the searched one.
+    /// The directory. Its path starts with the directory that was searched.
     pub directory: PathBuf,
-    /// Whether keyhost can access its states.
+    /// Whether keyhost can access the directory's states.
     pub verdict: Verdict,
 }
 
@@ -57,9 +57,9 @@ pub struct Entry {
 pub enum Verdict {
     /// [`Inventory::open`] gives access to the states in this location.
     Covered(Box<Location>),
-    /// It has no state that belongs to this repository.
+    /// The directory has no state that belongs to this repository.
     Skipped(Skipped),
-    /// It may have states that keyhost cannot access.
+    /// The directory may have states that keyhost cannot access.
     Unknown(Error),
 }
 
@@ -67,7 +67,7 @@ pub enum Verdict {
 pub struct Location {
     inner: location::Location,
     launch: Launch,
-    /// The position in [`Inventory::servers`].
+    /// The index of this location's server in [`Inventory::servers`].
     server: usize,
 }
 
@@ -85,8 +85,8 @@ impl Location {
 }
 
 impl<'a> Inventory<'a> {
-    /// `options` returns the settings of the agent for a module's directory, with the given inputs.
-    /// `migration` replaces that of `encryption`.
+    /// Creates an inventory. `options` returns the agent's settings for a module's directory and
+    /// the given inputs. `migration` replaces any migration that is set on `encryption`.
     pub fn new(
         encryption: Encryption,
         migration: Migration,
@@ -150,7 +150,8 @@ impl<'a> Inventory<'a> {
         }
     }
 
-    /// Starts the server for a directory unless it is running, and returns its position.
+    /// Starts the server for a directory's configuration unless it is running, and returns its
+    /// index in [`Inventory::servers`].
     fn server(&mut self, directory: &Path) -> Result<usize> {
         let options = (self.options)(directory, self.inputs.clone())?;
         let (config, mut servers) = (identity(&options.path), self.servers.iter());

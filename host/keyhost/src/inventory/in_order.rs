@@ -24,7 +24,7 @@ impl<T> InOrder<T> {
         }
     }
 
-    /// Adds a value, and returns those that no longer wait for an earlier one.
+    /// Adds a value. Returns, in order, the values whose predecessors have now all arrived.
     pub(super) fn add(&mut self, position: Position, value: T) -> Vec<T> {
         let Position { entry, part, parts } = position;
         self.waiting.insert((entry, part), (value, parts));

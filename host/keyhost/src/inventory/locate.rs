@@ -66,9 +66,9 @@ pub(super) fn unit(
 }
 
 impl<'a> Module<'a> {
-    /// Uses the root module or Terragrunt unit in `directory`, which must have one backend location.
-    /// `migration` replaces that of `encryption`. [`Inventory`](super::Inventory) handles any number
-    /// of modules and locations.
+    /// Uses the root module or Terragrunt unit in `directory`, which must have one backend
+    /// location. `migration` replaces any migration that is set on `encryption`.
+    /// [`Inventory`](super::Inventory) handles any number of modules and locations.
     ///
     /// # Errors
     /// If the configuration is invalid, the location is unknown, or Terragrunt or `tofu` fails.

@@ -20,8 +20,9 @@ pub(super) struct Searched<'a> {
 }
 
 impl Inventory<'_> {
-    /// Lists the modules in and below `directories`, sorted within each. It generates Terragrunt
-    /// stacks and has Terragrunt download the sources of units, but changes no state.
+    /// Lists the modules in and below `directories`, sorted by path within each directory. This
+    /// generates Terragrunt stacks and has Terragrunt download the sources of units, but changes no
+    /// state.
     pub fn scan(&mut self, directories: &[PathBuf]) -> Vec<Entry> {
         let environment = Environment::current();
         let mut searches: Vec<_> = directories
@@ -55,15 +56,16 @@ impl Inventory<'_> {
     fn search<'a>(&self, environment: &Environment, top: &'a Path) -> Searched<'a> {
         let lookup = match (self.options)(top, self.inputs.clone()) {
             Ok(options) => Lookup::new(environment.clone(), Some(&options.path), options.lookup),
-            // The modules below may have configurations of their own.
+            // The search continues without a starting configuration, because the modules below
+            // `top` may have their own.
             Err(_) => Lookup::new(environment.clone(), None, true),
         };
         let found = search(&lookup, top);
         Searched { top, lookup, found }
     }
 
-    /// `--var` may be meant for a backend. The configuration need not declare that variable then,
-    /// just as for a value from the environment.
+    /// Turns each `--var` that names a variable of a backend into an environment value. Unlike a
+    /// `--var`, an environment value does not have to be declared in keyhost's configuration.
     fn pass_values_to_backends(&mut self, searches: &[Searched<'_>]) {
         if self.inputs.values.is_empty() {
             return;
@@ -82,7 +84,7 @@ impl Inventory<'_> {
         let (mut generated, mut others) = (Vec::<&PathBuf>::new(), Vec::new());
         for (path, found) in &searched.found {
             let stack = found.candidate().filter(|it| it.listing.is_stack());
-            // Terragrunt generates the stacks below a stack along with it.
+            // Terragrunt generates nested stacks together with their parent, so they are skipped.
             let is_done = generated.iter().any(|parent| path.starts_with(parent));
             let Some(stack) = stack.filter(|_| !is_done) else {
                 continue;
@@ -95,7 +97,8 @@ impl Inventory<'_> {
                 Err(error) => others.push((path.clone(), Found::Failed(error))),
             }
         }
-        // A stack can put its units anywhere below it, and they can have configurations.
+        // Search again, because a stack can generate units anywhere below it. Those units can have
+        // configurations, so the loader's cutoff for new files is moved too.
         if !generated.is_empty() {
             searched.found = search(&searched.lookup, searched.top);
             for server in &self.servers {
@@ -106,8 +109,8 @@ impl Inventory<'_> {
     }
 }
 
-/// The configuration that all directories share, if there is one. The command's inputs are meant
-/// for it.
+/// The nearest configuration of the searched directories, if they all have the same one. The
+/// command's inputs are meant for that configuration.
 fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
     let nearest = |searched: &Searched<'_>| {
         let candidates = searched.lookup.candidates(&canonical(searched.top));

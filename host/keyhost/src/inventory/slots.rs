@@ -5,10 +5,10 @@ use std::sync::{Condvar, Mutex, PoisonError};
 
 use crate::key_provider::cache::lock;
 
-/// The purpose of a slot. Equal purposes are mutually exclusive.
+/// The job that holds a slot. Two jobs with equal purposes never run at the same time.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Purpose {
-    /// Configuring the backend of the entry with this position.
+    /// Configuring the backend of the inventory entry with this index.
     Entry(usize),
     /// Working on the state in this location.
     State(String),
@@ -41,7 +41,7 @@ impl Slots {
         self.changed.notify_all();
     }
 
-    /// Waits for a free slot.
+    /// Waits until a slot is free and no other job has the same purpose.
     pub(super) fn take(&self, purpose: Purpose) -> Slot<'_> {
         let usage = self.changed.wait_while(lock(&self.usage), |usage| {
             usage.taken.len() >= usage.limit || usage.taken.contains(&purpose)

@@ -38,7 +38,8 @@ impl Inventory<'_> {
         let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
         let (mut verdicts, mut has_root) = (BTreeMap::new(), false);
         let skipped = |reason| Ok(vec![Verdict::Skipped(reason)]);
-        // Units come first, because they determine which modules are only their sources.
+        // Terragrunt units come first, because a module that only serves as a unit's source is
+        // skipped.
         for (path, found) in units.into_iter().chain(others) {
             let identify = |it: &Candidate| match it.listing.is_unit() {
                 true => it.logical_path(&lookup.environment),
@@ -110,7 +111,8 @@ impl Inventory<'_> {
         Ok(self.covered(server, located))
     }
 
-    /// A location counts as covered only if its configuration is known.
+    /// Returns a verdict for each location. A location is covered only if its configuration can be
+    /// resolved.
     fn covered(&self, server: usize, (locations, launch): Located) -> Vec<Verdict> {
         let verdict = |inner| {
             let location = Location {
@@ -139,7 +141,8 @@ impl Inventory<'_> {
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
     }
 
-    /// Rekeying a state for one of two configurations would lock out the other.
+    /// Marks entries as unknown if they share a state but have different configurations. Rekeying
+    /// the state for one configuration would lock out the other.
     pub(super) fn refuse_shared_states(&self, entries: &mut [Entry]) {
         let mut users: BTreeMap<String, Vec<(usize, Unit)>> = BTreeMap::new();
         for (position, entry) in entries.iter().enumerate() {
@@ -165,7 +168,8 @@ impl Inventory<'_> {
 /// Whether two units with the same location description share a state but have different keys.
 fn conflict(one: &Unit, two: &Unit) -> bool {
     let (first, second) = (&one.site.backend, &two.site.backend);
-    // Local backends with one `path` can still differ in `workspace_dir`.
+    // Local backends with the same `path` share the default workspace's state. `covers` would miss
+    // that if they differ in `workspace_dir`.
     let is_same = first.is_local() || first.covers(second) && second.covers(first);
     is_same && one.loaded.variant != two.loaded.variant
 }

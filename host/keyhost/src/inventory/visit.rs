@@ -31,17 +31,17 @@ pub struct Schedule<'a> {
 
 /// The result for a state, or the error of an entry whose states cannot be listed.
 pub struct Visited<T> {
-    /// The position of the entry.
+    /// The index of the entry in the list that was passed to [`Inventory::visit`].
     pub entry: usize,
-    /// `None` for the error of an entry.
+    /// The state's workspace, or `None` if the error concerns the whole entry.
     pub workspace: Option<String>,
     /// The result of the work.
     pub result: Result<T>,
 }
 
 impl Inventory<'_> {
-    /// Runs `work` on each state of the `entries`. A failure does not stop the others. If `report`
-    /// breaks, no more states are started.
+    /// Runs `work` on each state of the `entries`, even if it fails for some of them. Once `report`
+    /// returns [`ControlFlow::Break`], no more states are started.
     #[doc(hidden)]
     pub fn visit<T: Send>(
         &self,
@@ -51,8 +51,8 @@ impl Inventory<'_> {
         mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
     ) {
         let runners: Vec<_> = (0..self.servers.len()).map(|it| self.runner(it)).collect();
-        // A method of the module needs `tofu` in the module itself, where several locations share
-        // one `.terraform`.
+        // To use a method that the module declares, `tofu` must run in the module's own directory.
+        // All locations share one `.terraform` there, so only one job can run at a time.
         let jobs = match self.migration.uses_module_method() {
             true => 1,
             false => schedule.jobs.get(),
@@ -69,7 +69,8 @@ impl Inventory<'_> {
         };
         let (mut batch, mut seen) = (Vec::new(), BTreeSet::new());
         for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
-            // A state that may prompt runs alone, so that the user can tell which one is asking.
+            // The first state that may cause a particular prompt runs alone, so that the user can
+            // tell which state the prompt is for.
             if let Verdict::Covered(location) = &verdict
                 && can_prompt
                 && seen.insert(self.config_with_command(location))
@@ -83,8 +84,9 @@ impl Inventory<'_> {
         visit.in_parallel(batch);
     }
 
-    /// The location's configuration, if it gets a secret from a command. All others share the
-    /// prompts of the user's private keys and of backends.
+    /// Groups locations by the prompts that they may cause. Returns the path of the location's
+    /// configuration if that gets a secret from a command. All other locations return `None`,
+    /// because they share the same prompts: those of the user's private keys and of backends.
     fn config_with_command(&self, location: &Location) -> Option<PathBuf> {
         let loaded = self.resolve(location).ok()?.loaded;
         (loaded.config.has_secret_command()).then(|| loaded.variant.identity.clone())
@@ -118,7 +120,8 @@ impl<'a, T: Send> Visit<'a, T> {
         });
     }
 
-    /// [`Visit::entry`] raises the limit again after a state.
+    /// Runs an entry with a limit of one job. [`Visit::entry`] restores the limit as soon as the
+    /// first state has finished.
     fn first_state_alone(&self, entry: usize, verdict: Verdict) {
         self.slots.set_limit(1);
         self.entry(entry, verdict);
@@ -132,7 +135,8 @@ impl<'a, T: Send> Visit<'a, T> {
             Verdict::Skipped(_) => None,
         };
         let position = |part, parts| Position { entry, part, parts };
-        // After an interrupt, the signal itself may be why the backend failed to open.
+        // After an interrupt, a failure to open the backend is not reported, because the signal
+        // itself may have caused it.
         let (module, workspaces) = match opened.filter(|_| !self.is_stopped()) {
             Some(Ok(opened)) => opened,
             Some(Err(error)) => return self.report(position(0, 1), None, Some(Err(error))),

@@ -10,7 +10,8 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use crate::error::{Error, Result, failure};
 
-/// The contents of an `encryption` block. Declaring something returns a reference to it.
+/// The contents of an `encryption` block. The functions that declare a key provider or a method
+/// return an HCL reference to it.
 #[derive(Default)]
 pub(super) struct Blocks {
     declarations: Vec<Block>,
@@ -57,7 +58,8 @@ impl Blocks {
         self.declare(["method", "unencrypted", "keyhost"], Vec::new())
     }
 
-    /// Copies a key provider and its inputs, secrets included, for OpenTofu's built-in providers.
+    /// Declares the key provider `last`, and the providers that it depends on, as blocks for
+    /// OpenTofu's built-in providers. The blocks include their secrets.
     pub(super) fn export(&mut self, config: &Config, last: &Address) -> Result<Expression> {
         let name = |address: &Address| format!("keyhost-{}", address.to_string().replace('.', "-"));
         let copy = |address: &Address| {
@@ -137,7 +139,8 @@ impl Blocks {
     }
 }
 
-/// The keys of the first provider. `tofu` runs the others too, and stores their metadata.
+/// An expression for the keys of the first provider. `tofu` runs the other providers too, and
+/// stores their metadata.
 pub(super) fn first_of(providers: Vec<Expression>) -> Expression {
     Traversal::builder(Expression::Array(providers))
         .index(0)

@@ -68,7 +68,7 @@ impl Callback {
         let _ = protocol::read::<super::relay::Message>(data);
     }
 
-    /// The call of the [stand-in](super::relay) for `tofu`.
+    /// The call that the [stand-in](super::relay) for `tofu` makes to reach `socket`.
     pub(super) fn relay(socket: PathBuf) -> Self {
         let call = Call {
             lookup: false,
@@ -97,11 +97,13 @@ impl Callback {
         self.call.lookup
     }
 
-    /// Relays the call to the server that the environment names. If that has stopped or declines,
-    /// `new_agent` is called with the configuration's path, and the call is handled here.
+    /// Relays the call to the server that the environment names. If that server has stopped or
+    /// declines, this process handles the call itself, with the agent that `new_agent` creates from
+    /// the configuration's path.
     ///
     /// # Errors
-    /// If there is no key. Print the error on standard error and exit with a failure.
+    /// If the key cannot be provided. The caller should print the error on standard error and exit
+    /// with a failure.
     pub fn respond(
         &self,
         input: impl Read,
@@ -115,7 +117,8 @@ impl Callback {
         if let Role::Relay(socket) = &self.call.role {
             return print(&super::relay::send(socket)?);
         }
-        // `tofu` shows why a program failed only if it has seen the header.
+        // The header is printed first, because `tofu` shows why a program failed only if it has
+        // seen the header.
         let (stored, mut payload) = if matches!(self.call.role, Role::Decrypt | Role::Encrypt) {
             print(METHOD_HEADER.as_bytes())?;
             (None, read_payload(input)?)
@@ -123,7 +126,8 @@ impl Callback {
             print(external_key_provider::HEADER.as_bytes())?;
             let stored = match read_request(input) {
                 Ok(purpose) => purpose.stored().cloned(),
-                // These only add candidates, and another program may own the name.
+                // These two roles only supply extra metadata to try, and another program may have
+                // stored its own data under the same name. So unreadable metadata is ignored.
                 Err(_) if matches!(self.call.role, Role::Copy | Role::Record) => None,
                 Err(error) => return Err(failure(error)),
             };

@@ -29,7 +29,8 @@ impl Outputs {
         let lookup = &runner.agent().resolver.lookup;
         let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
         let mut site = Site::of(lookup, &caller)?;
-        // That `init` never reached `tofu`, so no backend was saved.
+        // The stand-in intercepted Terragrunt's `init` call, so `tofu` saved no backend. Evaluate
+        // the backend from that call's arguments instead.
         if let Some(init) = &launch.init {
             let module = site::Module {
                 source: site.source(),
@@ -46,7 +47,8 @@ impl Outputs {
         let (backend, workspace) = (&site.backend, caller.workspace());
         let place = backend.describe(workspace, &call.environment);
         let key = format!("{place} {workspace} {:?}", backend.settings);
-        // The environment completes a partial backend, and can differ between units.
+        // Cached outputs are not used for a partial backend, because the environment supplies its
+        // missing settings and can differ between units.
         if let Some(outputs) = self.0.get(&key).filter(|_| backend.missing.is_none()) {
             return Ok(outputs.clone());
         }

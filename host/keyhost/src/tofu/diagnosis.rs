@@ -23,7 +23,7 @@ use crate::unit::{UnitError, find_config, local_state};
 /// The first OpenTofu release with external key providers.
 pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
 
-/// The total time for checking backends after a failed command.
+/// The total timeout for checking backends after a failed command.
 const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A problem with a module that the user should know about.
@@ -85,7 +85,8 @@ impl Finding {
                     directory.join(ERRORED_STATE),
                     format!("cd {} && ", quote(directory)),
                 );
-                // Only a configuration that was looked up depends on the working directory.
+                // Suggest `cd` only if the configuration is found by lookup, because only then does
+                // it depend on the working directory.
                 let (change, file, tofu) = match keyhost == "keyhost"
                     && !directory.as_os_str().is_empty()
                     && matches!(find_config(directory), Ok(Some(_)))
@@ -221,7 +222,7 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
 
 fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
     let path = state_path(agent, directory, workspace)?;
-    // `tofu` leaves an empty file when it moves a state to a backend.
+    // An empty file is not a problem: `tofu` leaves one when it moves a state to a backend.
     let size = usize::try_from(path.metadata().ok()?.len()).ok()?;
     if !(1..=local_state::MAXIMUM_SIZE).contains(&size) {
         return None;

@@ -39,8 +39,8 @@ pub struct Encryption {
     pub(super) scope: Scope,
 }
 
-/// The targets that the commands need keys for. `tofu` starts a process for every key provider that
-/// it is given.
+/// The targets that the commands need keys for. Other targets are left out, because `tofu` starts a
+/// process for every key provider that it is given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     Everything,
@@ -91,9 +91,9 @@ impl Encryption {
         self
     }
 
-    /// With [`Access::ReadOnly`], lets only the
-    /// [recovery identity](crate::KeyProviders::with_recovery_identity) decrypt, so that a wrong one
-    /// fails.
+    /// With [`Access::ReadOnly`], lets only the [recovery
+    /// identity](crate::KeyProviders::with_recovery_identity) decrypt, so that a wrong identity
+    /// causes a failure.
     #[must_use]
     #[doc(hidden)]
     pub fn recovery_drill(mut self, enabled: bool) -> Self {
@@ -141,7 +141,8 @@ impl Encryption {
         let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
             survey.is_incomplete = true;
-            // Loading them now pins their contents, and reveals which variables are secret.
+            // Loading all configurations now pins their contents, and reveals which variables are
+            // secret.
             agent.resolver.all();
             let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
             match lookup.is_enabled {
@@ -157,9 +158,9 @@ impl Encryption {
         self.write(agent, &unit, invocation, &survey)
     }
 
-    /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing, if another one in
-    /// the repository does. It changes nothing for `tofu`, except that the agent can refuse modules
-    /// that use those other configurations.
+    /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing. Returns `None` if
+    /// it is certain that no configuration in the repository encrypts. The value changes nothing
+    /// for `tofu`, except that the agent can refuse modules whose configurations do encrypt.
     ///
     /// # Errors
     /// If the HCL cannot be formatted.
@@ -252,7 +253,8 @@ impl Encryption {
             writer.inaccessible_state()?;
             return blocks::format(&writer.blocks.into_body()).map(Zeroizing::new);
         }
-        // `tofu` requests no key for a target whose first method is `unencrypted`.
+        // `tofu` requests no key for a target whose first method is `unencrypted`. The probe makes
+        // it call the agent anyway, so that the agent can refuse a unit that must be encrypted.
         let is_unencrypted = is_unencrypted(&unit.loaded.config, &TargetName::State);
         if invocation.mode == Mode::Wrapper && plaintext.writes_states && is_unencrypted {
             probe(self, agent, &mut writer.blocks)?;
@@ -294,7 +296,7 @@ impl Encryption {
 
 /// The metadata keys under which keyhost may have written this module's data.
 fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
-    // `keyhost init` calls its method `main`.
+    // `main` is always included, because `keyhost init` gives its method that name.
     let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);
     let others = agent.resolver.predecessors(&agent.resolver.lookup, unit);
     for loaded in others.iter().chain([&unit.loaded]) {
@@ -314,7 +316,8 @@ pub fn refusal(reason: &str) -> Result<String> {
         .build()]))
 }
 
-/// Whether a configuration with a `state` or `plan` target leaves the given one unencrypted.
+/// Whether the configuration has a `state` or `plan` target, but leaves the target `name`
+/// unencrypted.
 pub fn is_unencrypted(config: &Config, name: &TargetName) -> bool {
     match config.has_target(name) {
         true => config

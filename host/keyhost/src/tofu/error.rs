@@ -8,12 +8,12 @@ pub enum TofuError {
     #[error("failed to run {program}\n  {cause}\nhelp: check that it is installed and in PATH")]
     #[non_exhaustive]
     NotStarted {
-        /// Its name or path.
+        /// The program's name or path.
         program: String,
         /// The operating system's error.
         cause: String,
     },
-    /// Its temporary directory cannot be prepared.
+    /// A temporary directory or file for the program cannot be prepared.
     #[error(
         "failed to prepare a temporary directory\n  {0}\nhelp: set TMPDIR to a writable directory"
     )]
@@ -24,10 +24,10 @@ pub enum TofuError {
     Failed {
         /// The operation that failed.
         summary: &'static str,
-        /// Its message.
+        /// The program's error message.
         diagnostic: String,
     },
-    /// Another run holds the state's lock.
+    /// Another process holds the state's lock.
     #[error(
         "{summary}\n  {diagnostic}\nhelp: try again later or raise --lock-timeout; `tofu force-unlock` removes the lock of a killed run"
     )]
@@ -35,7 +35,7 @@ pub enum TofuError {
     Locked {
         /// The operation that failed.
         summary: &'static str,
-        /// Its message, which names the holder.
+        /// The program's error message, which names the lock's holder.
         diagnostic: String,
     },
     /// A state is not encrypted, and no migration allows that.
@@ -46,8 +46,8 @@ pub enum TofuError {
     /// No configured key decrypts a state.
     #[error("{0}")]
     Undecryptable(String),
-    /// A method of the module works only in the module's directory, which is not initialized for
-    /// this location.
+    /// The migration uses a method that the module declares, so `tofu` must run in the module's
+    /// directory. That directory is not initialized for this backend location.
     #[error(
         "the backend is not initialized\n  a method of the module needs the module itself\nhelp: run `tofu init` for this backend in the module"
     )]

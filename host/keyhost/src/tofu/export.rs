@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use crate::error::{Result, failure};
 
-/// The key providers of OpenTofu 1.11. 1.10 lacks `azure_vault`.
+/// The built-in key providers of OpenTofu 1.11. Version 1.10 lacks `azure_vault`.
 pub(super) const BUILT_IN: [&str; 6] = [
     "aws_kms",
     "azure_vault",
@@ -31,7 +31,8 @@ pub(super) fn adapt(address: &Address, attributes: &mut Map<String, Value>) -> R
     if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
         return Ok(());
     }
-    // Without these, OpenTofu would use another server, or fail to unwrap a stored key.
+    // These attributes cannot simply be dropped: OpenTofu would then use another server, or fail to
+    // unwrap a stored key.
     for name in ["endpoint_override", "additional_authenticated_data"] {
         if attributes.get(name).is_some_and(|value| !value.is_null()) {
             return Err(failure(format!(

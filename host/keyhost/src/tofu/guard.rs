@@ -31,13 +31,15 @@ terraform {
 }
 ";
 
-/// The method with which a module encrypts its state by itself. Such a module needs no guard.
+/// The method with which a module's own `encryption` block encrypts its state, if any. A module
+/// with such a method needs no guard.
 pub fn own_method(module: &Outline) -> Option<&str> {
     let method = module.state.first()?;
     (!method.starts_with("method.unencrypted.")).then_some(method.as_str())
 }
 
-/// Terraform ignores the guard file, so keyhost enforces it. `program` is the command's first word.
+/// Refuses a Terraform command that would write a guarded module's state, because Terraform itself
+/// ignores the guard file. `program` is the command's first word.
 ///
 /// # Errors
 /// If the command would have Terraform write the state of a guarded module.
@@ -47,7 +49,7 @@ pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> crate::Resu
     if !invocation.writes_with_terraform() || !path.exists() {
         return Ok(());
     }
-    // `terraform` may be another name for `tofu`.
+    // Check the program's version, because `terraform` may be another name for `tofu`.
     let mut command = Command::new(program);
     let version = process::run(
         command.arg("version").env("CHECKPOINT_DISABLE", "1"),

@@ -37,7 +37,7 @@ pub struct Invocation {
     pub mode: Mode,
     /// The value of `-chdir`, or an empty path for the working directory.
     pub directory: PathBuf,
-    /// Whether it has the option `-out`, directly or through `TF_CLI_ARGS`.
+    /// Whether the command has the option `-out`, directly or through `TF_CLI_ARGS`.
     pub saves_plan: bool,
     /// Whether the subcommand usually writes the state.
     pub(super) changes_state: bool,

@@ -13,7 +13,8 @@ pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
 /// Starts the advice about `tofu`'s own options that follows a lock error.
 pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
 
-/// Some backends lock a workspace when it is opened, and ignore `-lock-timeout` then.
+/// The errors of backends that lock a workspace as soon as they open it. They ignore
+/// `-lock-timeout` at that point, so keyhost has to retry.
 pub(super) const LOCKED_ON_OPENING: [&str; 5] = [
     "failed to lock state in",
     "failed to lock s3 state",
@@ -32,16 +33,19 @@ pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
 /// Terragrunt: the configuration is a template for stacks.
 pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
 
-/// `tofu` fails with one of these only after it has configured the backend.
+/// Errors about missing providers. `tofu` reports them only after it has configured the backend, so
+/// they show that the backend is valid.
 pub(super) const NO_PROVIDERS: [&str; 2] = [
     "Required plugins are not installed",
     "Inconsistent dependency lock file",
 ];
 
-/// The file of a [scratch module](super::scratch). It has the backend's credentials.
+/// The name of the file that holds a [scratch module](super::scratch)'s backend, including its
+/// credentials.
 pub(super) const BACKEND_FILE: &str = "backend.tf.json";
 
-/// Whether a line of a diagnostic locates or quotes the backend of a scratch module.
+/// Whether a line of a diagnostic names or quotes [`BACKEND_FILE`]. Such lines are dropped from
+/// errors, because they can show credentials.
 pub(super) fn is_source_snippet(line: &str) -> bool {
     line.contains(BACKEND_FILE) || line.contains(r#"{"terraform":{"backend":"#)
 }
@@ -50,12 +54,13 @@ pub(super) fn is_source_snippet(line: &str) -> bool {
 pub(super) fn workspaces(output: &str) -> Vec<String> {
     let lines = output.lines();
     let names = lines.filter_map(|line| line.strip_prefix("* ").or(line.strip_prefix("  ")));
-    // Warnings have indented lines too, but a name has no spaces.
+    // Warnings have indented lines too. They are filtered out by their spaces, which a workspace
+    // name cannot contain.
     let names = names.filter(|name| !name.is_empty() && !name.contains(' '));
     names.map(str::to_owned).collect()
 }
 
-/// The first two numbers of `OpenTofu v1.11.5` or `terragrunt version v1.0.6`.
+/// The major and minor version in a line such as `OpenTofu v1.11.5` or `terragrunt version v1.0.6`.
 pub(super) fn version(line: &str, prefix: &str) -> Option<(u32, u32)> {
     let mut numbers = line
         .strip_prefix(prefix)?

@@ -43,7 +43,7 @@ pub enum OtherMethod {
 }
 
 impl Migration {
-    /// The method on the other side of the migration.
+    /// The method that states are migrated from or to.
     pub fn method(&self) -> Option<&OtherMethod> {
         match self {
             Self::None => None,
@@ -51,7 +51,8 @@ impl Migration {
         }
     }
 
-    /// Whether `tofu` itself gets another method, which can be `unencrypted`.
+    /// Whether the migration adds a method to a target in `TF_ENCRYPTION`. That method can be
+    /// `unencrypted`.
     pub(super) fn adds_method(&self) -> bool {
         self.method()
             .is_some_and(|method| *method != OtherMethod::Parent)

@@ -16,7 +16,7 @@ use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INI
 use super::migration::{Access, Migration, OtherMethod};
 use super::process;
 use super::runner::{Launch, Runner};
-use super::scratch::{Scratch, anchor};
+use super::scratch::{Scratch, make_absolute};
 use crate::agent::sessions::BackendType;
 use crate::error::Result;
 use crate::key_provider::cache::lock;
@@ -46,7 +46,8 @@ impl<'a> Module<'a> {
             let kind = site.backend.kind.clone();
             return Err(UnitError::PlaintextBackend { kind }.into());
         }
-        // Only the module has the variables and files that its own method refers to.
+        // A scratch module cannot be used with a method that the module declares, because only the
+        // module has the variables and files that the method refers to.
         let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
             if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
         let scratch = (!needs_module).then(|| Scratch::new(site)).transpose();
@@ -66,15 +67,16 @@ impl<'a> Module<'a> {
         Ok(module)
     }
 
-    /// Sets how long [`Module::status`] waits in a backend that locks a state even for reading.
-    /// The default is one minute.
+    /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
+    /// reading. The default is one minute.
     #[must_use]
     pub fn lock_timeout(mut self, timeout: Duration) -> Self {
         self.lock_timeout = timeout;
         self
     }
 
-    /// Only `tofu` can tell whether the `backend` block has changed since `tofu init`.
+    /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
+    /// this runs `tofu workspace list` in the module.
     fn confirm_saved_backend(&self) -> Result<()> {
         let (site, workspace) = (&self.location.site, workspace::DEFAULT);
         let mut command = self.command_in(None, workspace, &self.read_only())?;
@@ -101,7 +103,8 @@ impl<'a> Module<'a> {
         };
         let mut command = self.backend_command()?;
         command.args(["init", "-no-color", "-get=false", "-plugin-dir"]);
-        // It configures the backend, and then fails to read the state, if there is one.
+        // The exit status is ignored: `tofu init` configures the backend, and then fails to read
+        // the state if there is one.
         let init = process::run(command.arg(scratch.empty_directory()), Stdio::null())?;
         match scratch.is_initialized() {
             true => Ok(()),
@@ -126,7 +129,8 @@ impl<'a> Module<'a> {
         }
     }
 
-    /// The names of all workspaces: those that the backend lists, and the declared ones.
+    /// The names of all workspaces: those that the backend lists, and those that the `states` block
+    /// declares.
     ///
     /// # Errors
     /// If the backend cannot be reached.
@@ -199,7 +203,7 @@ impl<'a> Module<'a> {
         backend.describe(workspace, &self.launch.environment)
     }
 
-    /// The setting that would turn on state locking, if the backend is known to have it off.
+    /// The setting that would turn on state locking, if locking is known to be off in this backend.
     pub fn missing_lock_setting(&self) -> Option<&'static str> {
         let backend = &self.location.site.backend;
         backend.missing_lock_setting(&self.launch.environment)
@@ -242,7 +246,8 @@ impl<'a> Module<'a> {
         self.scoped_command(workspace, encryption.clone(), Scope::State)
     }
 
-    /// The module's own files can refer to any target, so `scope` applies only to a scratch module.
+    /// Prepares a `tofu` command for a workspace. `scope` applies only to a scratch module, because
+    /// the real module's files can refer to any target.
     fn scoped_command(
         &self,
         workspace: &str,
@@ -264,15 +269,17 @@ impl<'a> Module<'a> {
         let unit = self.unit(workspace)?;
         let working: &Path = &unit.site.working;
         let directory = scratch.map_or_else(|| working.to_owned(), Scratch::module);
-        // Extra arguments could turn off locking or name a real resource.
+        // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking
+        // or name a real resource.
         let environment = (self.launch.environment.iter())
             .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
-            .map(|(name, value)| (name, anchor(value, working)));
+            .map(|(name, value)| (name, make_absolute(value, working)));
         let program = &self.launch.program;
         let mut command =
             self.runner
                 .command(program, environment, encryption, &unit, &directory)?;
-        // It still starts in the module, where a version manager looks for its settings.
+        // With `-chdir`, the process still starts in the real module, where a version manager looks
+        // for its settings.
         if let Some(scratch) = scratch {
             command
                 .arg(scratch.chdir_option())

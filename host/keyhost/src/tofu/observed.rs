@@ -24,14 +24,15 @@ const LOCK_RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(crate) struct Observed {
     pub(crate) process: Finished,
     pub(crate) stored: StoredMetadata,
-    /// The method that decrypted the state, and whether it is the one that encrypts.
+    /// The method that decrypted the state, and whether that method also encrypts new states.
     pub(crate) method: Option<(String, bool)>,
-    /// Why no method could decrypt it.
+    /// Why no method could decrypt the state.
     pub(crate) failure: Option<String>,
 }
 
 impl Observed {
-    /// Some backends try to create a missing state when it is opened, which read-only access stops.
+    /// Whether the command failed because the state does not exist. A refused write counts too,
+    /// because some backends try to create a missing state when they open it.
     pub(crate) fn has_no_state(&self) -> bool {
         self.process.failed_with(NO_STATE) || self.process.failed_with(READ_ONLY)
     }
@@ -84,15 +85,17 @@ impl Module<'_> {
         let mut is_repeated = false;
         let process = loop {
             take_events();
-            // A pipe could kill a command that writes, if this process died first.
+            // Only `tofu output` gets a pipe. Other commands may write the state, and a broken pipe
+            // could kill them midway if this process died first.
             let stdout = if arguments[0] == "output" {
                 Stdio::piped()
             } else {
                 Stdio::null()
             };
             let process = process::run(&mut command, stdout)?;
-            // Ctrl-C reaches the whole process group, and must not fail a state in progress. In a
-            // group of its own, `tofu` could not prompt for a backend's credentials.
+            // Ctrl-C reaches the whole process group, but must not fail a state in progress, so an
+            // interrupted command is retried once. A separate process group is not an option,
+            // because `tofu` could not prompt for a backend's credentials there.
             if process.was_interrupted() && !mem::replace(&mut is_repeated, true) {
                 continue;
             }

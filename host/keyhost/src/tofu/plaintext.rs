@@ -12,12 +12,13 @@ use keyhost_config::inputs::TF_ENCRYPTION;
 use super::messages::UNENCRYPTED;
 use super::process::{self, Finished};
 use super::program;
-use super::scratch::{Scratch, anchor};
+use super::scratch::{Scratch, make_absolute};
 use crate::agent::Agent;
 use crate::unit::backend::Backend;
 
-/// Needs no key, and cannot write: some backends try to create a missing state when it is opened.
-const NO_METHOD: &str = r#"
+/// A `TF_ENCRYPTION` whose only method always fails. It needs no key, and it prevents writes, which
+/// matters because some backends try to create a missing state when they open it.
+const FAILING_METHOD: &str = r#"
 method "external" "none" {
   encrypt_command = ["false"]
   decrypt_command = ["false"]
@@ -33,10 +34,16 @@ pub(super) fn is_in_backend(
     workspace: &str,
     deadline: Instant,
 ) -> bool {
-    open(agent, directory, workspace, deadline).is_some_and(|init| init.failed_with(UNENCRYPTED))
+    run_init(agent, directory, workspace, deadline)
+        .is_some_and(|init| init.failed_with(UNENCRYPTED))
 }
 
-fn open(agent: &Agent, directory: &Path, workspace: &str, deadline: Instant) -> Option<Finished> {
+fn run_init(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    deadline: Instant,
+) -> Option<Finished> {
     let backend = Backend::current(agent.environment(), directory);
     if backend.is_local() || backend.receives_plaintext() || Instant::now() >= deadline {
         return None;
@@ -50,15 +57,15 @@ fn open(agent: &Agent, directory: &Path, workspace: &str, deadline: Instant) -> 
             let name = name.as_encoded_bytes();
             !name.starts_with(b"TF_CLI_ARGS") && !name.starts_with(b"TF_LOG")
         })
-        .map(|(name, value)| (name, anchor(value, &site.working)));
+        .map(|(name, value)| (name, make_absolute(value, &site.working)));
     let mut command = Command::new(program::chosen(None, agent.environment()));
     command.env_clear().envs(environment);
     agent.remove_secrets(&mut command);
     command
-        // A version manager looks for its settings in the module.
+        // Start in the real module, where a version manager looks for its settings.
         .current_dir(&site.working)
         .env_remove("TF_DATA_DIR")
-        .env(TF_ENCRYPTION, NO_METHOD)
+        .env(TF_ENCRYPTION, FAILING_METHOD)
         .env("TF_WORKSPACE", workspace)
         .arg(scratch.chdir_option())
         .args([

@@ -1,7 +1,7 @@
 //! Starts deriving the key of a remote state before `tofu` has downloaded it.
 //!
-//! The cache remembers the public metadata that the state had last time. It is only a guess: a
-//! wrong one wastes a derivation in the background.
+//! The cache remembers the public metadata that the state had last time. That metadata is only a
+//! guess, and a wrong guess merely wastes a derivation in the background.
 
 use std::os::unix::ffi::OsStrExt;
 use std::sync::Arc;
@@ -20,14 +20,15 @@ use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::prefetch::{prefetch, prefetchable};
 use crate::unit::caller::Caller;
 
-/// Larger metadata is not remembered. That of one derivation has under 200 bytes.
+/// The maximum size of remembered metadata, in bytes. One derivation needs fewer than 200.
 const MAXIMUM_SIZE: usize = 4096;
 
 /// The state of a module and workspace with a remote backend.
 struct RemoteState {
     caller: Caller,
     session: Arc<Session>,
-    /// Only the primary method's provider: a fallback's secret may need another prompt.
+    /// The primary method's key provider. Fallbacks are not prefetched, because their secrets may
+    /// need another prompt.
     provider: Address,
 }
 
@@ -41,7 +42,7 @@ impl Agent {
             && cores() > 1
         {
             let derive = move || prefetch(state.session.providers(), &state.provider, &guess);
-            // Without a thread, the key is derived when `tofu` asks for it.
+            // If the thread cannot be started, the key is derived when `tofu` asks for it.
             let _ = thread::Builder::new().spawn(derive);
         }
     }
@@ -82,8 +83,9 @@ impl Agent {
         })
     }
 
-    /// `tofu` requests a new key whether or not it writes, so the subcommand decides which metadata
-    /// is current.
+    /// The metadata that the state has after the command. `tofu` requests a new key whether or not
+    /// it writes, so the subcommand decides between the new key's metadata and the metadata that
+    /// `tofu` read.
     fn latest_metadata(
         &self,
         state: &RemoteState,

@@ -26,7 +26,8 @@ const MAXIMUM_LINES: usize = 30;
 pub(super) struct Running {
     child: Child,
     program: String,
-    /// A file, because if this process died, a pipe would kill `tofu` before it released its lock.
+    /// Standard error goes to a file. If this process died, a broken pipe would kill `tofu` before
+    /// it released its lock.
     stderr: File,
 }
 
@@ -65,11 +66,12 @@ fn not_started(program: &str, error: &io::Error) -> TofuError {
 }
 
 impl Running {
-    /// Interrupts the program at the deadline. Killing it could leave a state locked.
+    /// Waits for the program. At the deadline, sends it SIGINT and returns `None`. SIGKILL could
+    /// leave a state locked.
     pub(super) fn finish_by(mut self, deadline: Instant) -> Option<Finished> {
         while self.child.try_wait().ok()?.is_none() {
             if Instant::now() >= deadline {
-                // It may have just exited.
+                // An error is ignored, because the program may have just exited.
                 let _ = kill_process(Pid::from_child(&self.child), Signal::INT);
                 return None;
             }
@@ -116,7 +118,8 @@ impl Finished {
             .any(|phrase| self.failed_with(phrase))
     }
 
-    /// Quotes the program's diagnostic below a summary, unless its cause is known.
+    /// Converts the failure into an error that quotes the program's diagnostic below `summary`. An
+    /// unencrypted state gets keyhost's own message instead.
     pub(crate) fn error(&self, summary: &'static str) -> TofuError {
         if self.failed_with(UNENCRYPTED) {
             return TofuError::Unencrypted(summary);

@@ -30,7 +30,8 @@ pub fn real(name: &OsStr) -> Option<OsString> {
     skip_shims(environment.get(VARIABLE).unwrap_or(name), &environment)
 }
 
-/// The program for keyhost's own calls. If there is only a shim, the shim reports the problem.
+/// The `tofu` program for the commands that keyhost runs itself. If only a shim is found, its name
+/// is returned, and the shim reports the problem when it runs.
 pub(crate) fn chosen(chosen: Option<&OsStr>, environment: &Environment) -> OsString {
     let name = chosen.or(environment.get(VARIABLE));
     let name = name.unwrap_or("tofu".as_ref());
@@ -44,8 +45,9 @@ pub(super) fn is_tofu(program: &OsStr, environment: &Environment) -> bool {
     is_named_tofu(program.as_ref()) || environment.get(VARIABLE).is_some_and(is_same)
 }
 
-/// Returns a name unchanged unless it resolves to a shim. A path becomes absolute, because commands
-/// run in other directories.
+/// Returns a name unchanged unless it resolves to a shim. In that case, returns the first program
+/// of that name in `PATH` that is not a shim, if there is one. A path becomes absolute, because
+/// commands run in other directories.
 fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
     let path = Path::new(program);
     let is_path = path.components().count() > 1;

@@ -27,15 +27,17 @@ use crate::error::{Error, Result, failure};
 use crate::unit::command_line::CommandLine;
 use crate::unit::environment::Environment;
 
-/// Marks the call for which Terragrunt was started. Terragrunt is killed after it, so that it runs
-/// no hooks for a command that never ran, and copies no lock file.
+/// The argument that marks the `tofu` call that keyhost asked Terragrunt to make. Terragrunt is
+/// killed after that call, so that it runs no hooks for a command that never ran, and copies no
+/// lock file.
 pub(super) const FINAL_CALL: &str = "-keyhost-final-call";
 
-/// The variable with the stand-in's arguments, each followed by [`SEPARATOR`].
+/// The environment variable with the stand-in's arguments, each followed by [`SEPARATOR`].
 const ARGUMENTS: &str = "KEYHOST_RELAYED_ARGUMENTS";
 const SEPARATOR: char = '\x1f';
 
-/// The variable with the real program, which reports the version.
+/// The environment variable that names the real `tofu`, to which the stand-in passes version
+/// queries.
 pub(super) const PROGRAM: &str = "KEYHOST_RELAYED_PROGRAM";
 
 /// One call of the stand-in.
@@ -58,7 +60,8 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    /// With `only_final`, the other calls go to the real program.
+    /// Writes the stand-in script and opens its socket. With `only_final`, only the call with
+    /// [`FINAL_CALL`] is relayed, and all others go to the real program.
     pub(super) fn new(encryption: &Encryption, only_final: bool) -> Result<Self> {
         let (directory, listener) = listen().map_err(TofuError::temporary)?;
         let relay = Self {
@@ -115,11 +118,12 @@ esac
             let waiting = scope.spawn(|| {
                 let finished = running.finish();
                 has_ended.store(true, Ordering::SeqCst);
-                // Wakes the listener.
+                // Connecting wakes the loop below, so that it sees `has_ended`.
                 let _ = UnixStream::connect(self.socket());
                 finished
             });
-            // A call that fails to arrive makes the stand-in fail, and Terragrunt reports that.
+            // Connection errors are ignored here: they make the stand-in fail, and Terragrunt
+            // reports that failure.
             for stream in self.listener.incoming().flatten() {
                 if has_ended.load(Ordering::SeqCst) {
                     break;

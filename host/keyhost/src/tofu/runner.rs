@@ -77,7 +77,8 @@ impl Runner<'_> {
         } else {
             agent.remove_secrets(&mut command);
         }
-        // Logs would bury the diagnostics on standard error.
+        // Without a log file, `tofu` logs to standard error, where the log would hide the
+        // diagnostics.
         if agent.environment().get("TF_LOG_PATH").is_none() {
             command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
         }

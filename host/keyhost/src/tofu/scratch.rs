@@ -33,12 +33,13 @@ impl Scratch {
         fs::create_dir(&module)?;
         fs::create_dir(scratch.empty_directory())?;
         let Backend { kind, settings, .. } = &site.backend;
-        // Strings in a JSON module are templates.
+        // `tofu` treats strings in a JSON module as templates, so they have to be escaped.
         let settings = template::escape_value(&Value::Object(settings.clone()));
         let text =
             Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
         fs::write(module.join(BACKEND_FILE), text)?;
-        // A backend can name files in ways that keyhost does not know, as in a connection string.
+        // Link the module's other files into the scratch module, because a backend can name files
+        // in ways that keyhost does not recognize, such as in a connection string.
         for entry in fs::read_dir(&site.working)? {
             let name = entry?.file_name();
             let text = name.to_string_lossy();
@@ -63,7 +64,8 @@ impl Scratch {
         option
     }
 
-    /// For `-plugin-dir`, which turns off every other source of providers.
+    /// An empty directory to pass as `-plugin-dir`. That option turns off every other source of
+    /// providers.
     pub(super) fn empty_directory(&self) -> PathBuf {
         self.0.path().join("empty")
     }
@@ -79,7 +81,7 @@ impl Scratch {
 
 /// Makes an environment variable's value absolute if it names a file above the module, so that it
 /// also works in the scratch directory.
-pub(super) fn anchor(value: OsString, module: &Path) -> OsString {
+pub(super) fn make_absolute(value: OsString, module: &Path) -> OsString {
     match Path::new(&value).starts_with("..") && module.join(&value).exists() {
         true => module.join(value).into(),
         false => value,

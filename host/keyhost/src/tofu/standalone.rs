@@ -43,7 +43,8 @@ pub fn standalone(
     form: Form,
 ) -> Result<String> {
     let mut survey = Survey::of_module(directory, &Environment::current());
-    // The output replaces the module's block.
+    // With `Form::Module`, the output replaces the module's `encryption` block, so that block's
+    // default for remote states does not count.
     survey.has_remote_default &= form != Form::Module;
     survey.has_other_remote_default &= form != Form::Module;
     let is_guarded = form == Form::Module && directory.join(guard::FILE_NAME).exists();
@@ -60,7 +61,7 @@ pub fn standalone(
             };
             let mut command = keyhost.to_vec();
             command.extend(["external".to_owned(), method.provider.to_string()]);
-            // `tofu` does not tell a key provider what the key is for.
+            // `tofu` does not tell a key provider which target the key is for, so `--for` does.
             let purpose = purpose(&providers, &target.name, &method.provider);
             command.extend(
                 purpose
@@ -115,9 +116,9 @@ fn purpose(
     }
 }
 
-/// The methods under whose names `tofu` has to look for a method's metadata. Another team's state
-/// probably uses a method name that `keyhost team` chose, but this configuration uses that name for
-/// its own key.
+/// The method names under which `tofu` has to look for the metadata of `method`. For another team's
+/// state, they include the names that `keyhost team` chooses. That state probably uses one of them,
+/// but this configuration uses the same name for its own key.
 fn candidate_methods<'a>(
     providers: &KeyProviders<'_>,
     target: &Target,

@@ -1,4 +1,4 @@
-//! A configuration's targets, reduced to what `tofu` can be given.
+//! A configuration's targets, with only the methods that can be passed to `tofu`.
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
@@ -23,13 +23,14 @@ pub(super) struct AesGcm {
     pub(super) aad: Vec<u8>,
 }
 
-/// Returns `state` first, if it is configured.
+/// The targets to pass to `tofu`. `state` comes first, if it is configured.
 pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<Vec<Target>> {
     let (config, mut targets) = (providers.config, Vec::new());
     for name in config.targets().filter(|name| *name != TargetName::Storage) {
         let target = config.target(&name)?;
         let mut methods = Vec::new();
-        // An unknown type can only be a fallback, which keyhost skips too.
+        // A method of an unknown type can only be a fallback. It is left out, as it is when keyhost
+        // decrypts.
         for named in target
             .methods
             .iter()
@@ -55,14 +56,15 @@ pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<V
         return Err(ConfigError::new(message).into());
     }
     targets.sort_by_key(|target| target.name != TargetName::State);
-    // Without a default, `tofu` reads unencrypted remote states, and that has to keep working.
-    // It warns about any `unencrypted` method, so only modules that need the default get it.
-    // With a team key, the default is there to refuse them.
+    // Without a default for remote states, `tofu` reads unencrypted ones, so the generated default
+    // ends in an `unencrypted` fallback. `tofu` warns about any `unencrypted` method, so the
+    // default is generated only for modules that need it. With a team key, the default has no such
+    // fallback: its purpose is to refuse unencrypted remote states.
     let is_team = providers.blocks.team_of(&TargetName::State).is_some();
     let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
     let name = TargetName::Remote(String::new());
-    // Every committed block for a team key has a default, which must not stop other modules from
-    // getting the generated one.
+    // With a team key, every committed `encryption` block has a default. Such a default is ignored
+    // here, so that the other modules still get the generated one.
     let has_default = config.has_target(&name)
         || survey.has_other_remote_default
         || survey.has_remote_default && !is_team;

@@ -30,7 +30,8 @@ use crate::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
 /// Terragrunt removes this file after it has initialized a unit whose source changed.
 const INIT_REQUIRED: &str = ".terragrunt-init-required";
 
-/// Variables that would choose other units, hide the `init` call, or change the backend.
+/// Terragrunt's environment variables, without their `TG_` or `TERRAGRUNT_` prefix, that keyhost
+/// removes. They would select other units, hide the `init` call, or change the backend.
 const IGNORED_SETTINGS: [&str; 6] = [
     "ALL",
     "BACKEND_BOOTSTRAP",
@@ -49,7 +50,7 @@ pub(crate) struct Terragrunt<'a> {
 
 /// The result of evaluating a unit's configuration.
 pub(crate) struct Rendered {
-    /// Its `source`, if that is a local directory.
+    /// The unit's `source`, if that is a local directory.
     pub(crate) source: Option<PathBuf>,
     program: OsString,
 }
@@ -59,18 +60,19 @@ pub(crate) struct Rendered {
 enum RelayMode {
     Render,
     Init,
-    /// For a unit whose mock outputs are allowed only for planning.
+    /// Runs `plan`, for a unit whose mock outputs are allowed only for planning.
     Plan,
-    /// For a dependency whose hooks run `tofu` themselves, and need a real `init`.
+    /// Runs `init`, and passes all but the final call to the real `tofu`. This is for a dependency
+    /// whose hooks run `tofu` themselves, and so need a real `init`.
     InitWithDependencies,
-    /// For a unit that `run` excludes.
+    /// Runs `terragrunt exec`, for a unit that `terragrunt run` excludes.
     Exec,
 }
 
 /// The result of running Terragrunt with the stand-in.
 struct Relayed {
     finished: Finished,
-    /// The directory and the launch of the final call.
+    /// The working directory of the final call, and how Terragrunt started `tofu` for it.
     prepared: Option<(PathBuf, Launch)>,
     /// Why the outputs of a dependency could not be read.
     cause: Option<Error>,
@@ -82,7 +84,7 @@ impl<'a> Terragrunt<'a> {
         Self { runner, directory }
     }
 
-    /// Generates the units of a stack. Returns `false` if it is a template.
+    /// Generates the units of a stack. Returns `false` if the stack is a template.
     pub(crate) fn generate(&self) -> Result<bool> {
         let finished = process::run(&mut self.command(&["stack", "generate"])?, Stdio::null())?;
         match finished.succeeded
@@ -93,7 +95,7 @@ impl<'a> Terragrunt<'a> {
         }
     }
 
-    /// Whether a unit below the directory includes its `terragrunt.hcl`.
+    /// Whether a unit below this directory includes this directory's `terragrunt.hcl`.
     pub(crate) fn is_included(&self) -> Result<bool> {
         let mut command = self.command(&["find", "--json", "--include", "--no-filters-file"])?;
         let finished = process::run(&mut command, Stdio::piped())?;
@@ -122,7 +124,8 @@ impl<'a> Terragrunt<'a> {
             finished, cause, ..
         } = self.relayed(RelayMode::Render, &program, outputs)?;
         if !finished.succeeded && self.lacks_values(&UNIT_FILES) {
-            // Unlike `render`, this skips dependencies, on which a template can crash Terragrunt.
+            // Ask `hcl validate` whether the unit is a template. Unlike `render`, it skips
+            // dependencies, which can crash Terragrunt in a template.
             let report = process::run(&mut self.command(&["hcl", "validate"])?, Stdio::piped())?;
             if String::from_utf8_lossy(&report.stdout).contains(NO_VALUES) {
                 return Ok(None);
@@ -234,7 +237,8 @@ impl<'a> Terragrunt<'a> {
             }
             Ok(Payload::default())
         });
-        // Restores the markers, because those units are still not initialized.
+        // Restore the `INIT_REQUIRED` files that Terragrunt removed. The stand-in intercepted
+        // `init`, so those units are still not initialized.
         for path in markers {
             fs::write(path, "").map_err(TofuError::temporary)?;
         }

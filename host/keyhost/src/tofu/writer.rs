@@ -26,7 +26,7 @@ pub(super) struct Writer<'a> {
     pub(super) agent: &'a Agent,
     pub(super) loaded: &'a Loaded,
     pub(super) known_keys: BTreeSet<String>,
-    /// The metadata keys of the modules' own blocks.
+    /// The metadata keys that the modules' own `encryption` blocks use.
     pub(super) own_keys: &'a BTreeSet<String>,
     pub(super) plaintext: Plaintext,
     pub(super) keys: Keys,
@@ -43,24 +43,28 @@ impl Writer<'_> {
         let (name, is_read_only) = (&target.name, self.access == Access::ReadOnly);
         let is_migrating_away = matches!(migration, Migration::To(_));
         let writes = !(is_read_only || is_migrating_away || matches!(name, TargetName::Remote(_)));
-        // A generated fallback would replace the module's own.
+        // A generated fallback would replace the module's own, so none is added in normal operation
+        // if the module has one and the configuration does not.
         let has_fallback = !(module_has_fallback
             && self.access == Access::ReadWrite
             && target.methods.len() == 1
             && *migration == Migration::None);
-        // `tofu` accepts each metadata key once per target, and the module may use the common one.
+        // `tofu` accepts each metadata key only once per target. If a method or fallback of the
+        // module is in use, it may need the common key, so the generated providers must not use
+        // that key.
         let mut free_keys = self.known_keys.clone();
         if migration.uses_module_method() || !has_fallback {
             free_keys.remove(COMMON_KEY);
         }
-        // The metadata is also stored under these keys, for a renamed method and for the module's
-        // own block.
+        // Copies of the metadata are stored under these keys, so that the state stays readable
+        // after a method is renamed, and for the module's own `encryption` block.
         let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
         if *name == TargetName::State && !migration.uses_module_method() {
             free_keys.extend(self.own_keys.iter().cloned());
             copies.extend(self.own_keys.iter().cloned());
         }
-        // Each copy costs a process, even if `tofu` only reads.
+        // Each copy makes `tofu` start a process, even if it only reads, so only commands that may
+        // write get copies.
         let may_write = writes && self.invocation.may_write(name);
         copies.retain(|key| may_write && free_keys.contains(key));
         let decryption = match (self.access, has_fallback) {
@@ -141,7 +145,9 @@ impl Writer<'_> {
             true => providers.remove(0),
             false => first_of(providers),
         };
-        // A module can refer to the state's method by name, but never to one that cannot encrypt.
+        // The method that encrypts the state gets a predictable name, so that a module can refer to
+        // it. All other methods get generated names, so that a module never refers to a method that
+        // cannot encrypt.
         let name = match writes && *target == TargetName::State {
             true => names::provider_name(&method.address),
             false => self.blocks.unique_name(),
@@ -172,7 +178,8 @@ impl Writer<'_> {
             Some(OtherMethod::Unencrypted) => Ok(vec![self.blocks.unencrypted()?]),
             Some(OtherMethod::Module(address)) => Ok(vec![blocks::reference(address)?]),
             Some(OtherMethod::OpenTofu) => {
-                // OpenTofu has no `age` provider, for one. A fallback may still be its own.
+                // Skip methods whose key provider OpenTofu lacks, such as `age`. A fallback may
+                // still use a provider that OpenTofu has.
                 let methods = target.methods.iter().flatten();
                 let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
                 let mut copies = Vec::new();
@@ -222,7 +229,8 @@ fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Express
         .into())
 }
 
-/// Adds settings for a data source that no module has. `tofu` requests its key at the start anyway.
+/// Adds a target for a remote state data source that no module has. `tofu` requests its key at
+/// startup anyway, which gives the agent a chance to refuse the module.
 pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks) -> Result<()> {
     let name = "keyhost_probe";
     let call = Call {

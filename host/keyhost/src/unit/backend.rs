@@ -15,7 +15,8 @@ use super::environment::Environment;
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
 
-/// Per type: the settings without which a block is partial, and others that affect the location.
+/// For each backend type: the settings that its location requires, and the optional settings that
+/// also affect the location. A block that lacks a required setting is partial.
 const LOCATIONS: [(&str, &[&str], &[&str]); 10] = [
     (
         "azurerm",
@@ -45,7 +46,7 @@ const LOCATIONS: [(&str, &[&str], &[&str]); 10] = [
 #[derive(Clone)]
 pub(crate) struct Backend {
     pub(crate) kind: String,
-    /// They can include credentials.
+    /// The settings, which can include credentials.
     pub(crate) settings: Settings,
     /// The first setting that the location needs and that was not given.
     pub(crate) missing: Option<&'static str>,
@@ -77,7 +78,7 @@ impl Backend {
                 "credentials",
             ];
             if suffixes.iter().any(|suffix| name.ends_with(suffix)) {
-                anchor_files(value, module);
+                make_files_absolute(value, module);
             }
         }
         Self {
@@ -133,8 +134,8 @@ impl Backend {
         self.kind == "local"
     }
 
-    /// Whether `other` has the same states. `self` may omit the connection string, because that has
-    /// a password and often comes from the environment.
+    /// Whether `other` has the same states. `self` may omit the connection string, which contains a
+    /// password and often comes from the environment.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         self.compare(other, |name| {
             name == "conn_str" && !self.settings.contains_key(name)
@@ -163,15 +164,15 @@ impl Backend {
         matches!(self.kind.as_str(), "cloud" | "remote")
     }
 
-    /// Whether `tofu` lists the default workspace even without a state, and writes an empty one
+    /// Whether `tofu` lists the default workspace even without a state, and writes an empty state
     /// when it opens that workspace.
     pub(crate) fn creates_default_state(&self) -> bool {
         matches!(self.kind.as_str(), "azurerm" | "gcs" | "kubernetes")
     }
 
-    /// The setting that would turn on state locking, if the backend is known to have it off.
+    /// The setting that would turn on state locking, if locking is known to be off in this backend.
     pub(crate) fn missing_lock_setting(&self, environment: &Environment) -> Option<&'static str> {
-        // `-backend-config` gives Booleans as strings.
+        // Strings are accepted too, because `-backend-config` passes Booleans as strings.
         let is = |name: &str, flag: bool| {
             let value = self.settings.get(name);
             value.is_some_and(|value| {
@@ -214,12 +215,13 @@ fn absolute(module: &Path, path: &str) -> PathBuf {
     resolved.unwrap_or(path)
 }
 
-/// Makes the paths of existing files absolute. The same settings can also hold a file's contents.
-fn anchor_files(value: &mut Value, module: &Path) {
+/// Makes the paths of existing files absolute. Other strings are left unchanged, because the same
+/// settings can also hold a file's contents.
+fn make_files_absolute(value: &mut Value, module: &Path) {
     match value {
         Value::Array(values) => values
             .iter_mut()
-            .for_each(|value| anchor_files(value, module)),
+            .for_each(|value| make_files_absolute(value, module)),
         Value::String(path) if module.join(&*path).is_file() => {
             *path = module.join(&*path).to_string_lossy().into_owned();
         }

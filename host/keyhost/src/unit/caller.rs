@@ -11,13 +11,14 @@ use zeroize::Zeroizing;
 use super::command_line::CommandLine;
 use super::environment::Environment;
 
-/// A process that needs a key. The default is one that works on no module.
+/// A process that needs a key. The default value represents a process that works on no module.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Caller {
-    /// Unlike a `PathBuf`, this can be serialized when it is not UTF-8.
+    /// The working directory. Unlike a `PathBuf`, an `OsString` can be serialized when it is not
+    /// UTF-8.
     directory: OsString,
     pub(crate) workspace: Option<String>,
-    /// Its `KEYHOST_VAR_` variables.
+    /// The process's `KEYHOST_VAR_` variables.
     pub(crate) variables: Vec<(String, Zeroizing<String>)>,
     #[serde(default)]
     data_directory: OsString,
@@ -92,8 +93,8 @@ pub(crate) fn canonical(directory: &Path) -> PathBuf {
     fs::canonicalize(directory.join(".")).unwrap_or_else(|_| directory.to_owned())
 }
 
-/// The path that identifies a configuration across processes. A symbolic link to a file is a
-/// configuration of its own, because relative paths start in the link's directory.
+/// The path that identifies a configuration across processes. A symbolic link to a file counts as a
+/// separate configuration, because relative paths start in the link's directory.
 pub(crate) fn identity(config: &Path) -> PathBuf {
     let resolved = match (config.is_dir(), config.parent(), config.file_name()) {
         (false, Some(parent), Some(name)) => {

@@ -12,11 +12,11 @@ use super::environment::Environment;
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CommandLine {
     arguments: Vec<String>,
-    /// From `TF_CLI_ARGS` and its variant for the subcommand.
+    /// The arguments from `TF_CLI_ARGS` and `TF_CLI_ARGS_<subcommand>`.
     inherited: Vec<String>,
 }
 
-/// Arguments can have secret values.
+/// Omits the arguments, which can contain secrets.
 impl std::fmt::Debug for CommandLine {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("CommandLine(…)")
@@ -32,7 +32,7 @@ impl CommandLine {
         let specific = format!("TF_CLI_ARGS_{}", line.words().first().unwrap_or(&""));
         let texts = ["TF_CLI_ARGS", &specific].map(|name| environment.text(name));
         let words = texts.into_iter().flatten().map(shell_words::split);
-        // `tofu` refuses a variable with unbalanced quotes.
+        // A variable with unbalanced quotes can be ignored, because `tofu` refuses it.
         line.inherited = words.flat_map(Result::unwrap_or_default).collect();
         line
     }
@@ -55,7 +55,7 @@ impl CommandLine {
         words.filter(|word| !word.starts_with('-')).collect()
     }
 
-    /// Whether it is known to be a command that never replaces an existing state's contents.
+    /// Whether the command is known never to replace an existing state's contents.
     pub(crate) fn only_reads_state(&self) -> bool {
         match self.words()[..] {
             ["init", ..] => !self.has("migrate-state") && !self.has("force-copy"),
@@ -113,7 +113,8 @@ fn from_proc(process: u32) -> Option<Vec<String>> {
     Some(text.split_terminator('\0').map(str::to_owned).collect())
 }
 
-/// For systems without `/proc`. An argument with spaces is split.
+/// Reads the command line with `ps`, for systems without `/proc`. An argument that contains spaces
+/// is split into several.
 fn from_ps(process: u32) -> Option<Vec<String>> {
     let mut ps = Command::new("ps");
     ps.args(["-ww", "-o", "args=", "-p", &process.to_string()]);

@@ -34,7 +34,7 @@ pub enum Skipped {
     /// A Terragrunt configuration that works only with the `values` of a stack.
     #[error("a template for Terragrunt stacks")]
     Template,
-    /// The `states` block excludes it.
+    /// The `states` block excludes the directory.
     #[error("excluded")]
     Excluded,
     /// Another repository or a submodule. It is covered only if it is searched explicitly.
@@ -59,7 +59,7 @@ pub(crate) struct Candidate {
     /// The absolute path.
     pub(crate) source: PathBuf,
     pub(crate) declared: Declared,
-    /// The `*.tfbackend` files in and below it, relative to it.
+    /// The `*.tfbackend` files in and below the directory, as paths relative to it.
     pub(crate) backend_files: Vec<String>,
 }
 
@@ -94,7 +94,7 @@ impl Candidate {
             .unwrap_or_default()
     }
 
-    /// Whether `tofu` has run here, or the `states` block declares a location for it.
+    /// Whether `tofu` has run in this directory, or the `states` block declares a location for it.
     pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
         let local = Backend::implicit(&self.source);
         !self.declared.locations.is_empty()
@@ -103,8 +103,8 @@ impl Candidate {
             || Backend::saved(&self.source, &environment.data_directory(&self.source)).is_some()
     }
 
-    /// Whether it is a root module that can have a state. A file that cannot be parsed may hide a
-    /// backend.
+    /// Whether this is a root module that can have a state. A module that cannot be parsed counts
+    /// as one, because it may have a backend.
     pub(crate) fn is_root_module(&self, environment: &Environment) -> bool {
         self.listing.is_module()
             && (self.is_in_use(environment)
@@ -194,7 +194,8 @@ impl Search<'_> {
             } else if self.lookup.declared(&own)?.is_excluded {
                 self.skip(link, Skipped::Excluded)?;
             } else if !self.is_in_link && !source.starts_with(&target) {
-                // Terragrunt keeps the link's path, so a unit can have another state there.
+                // Search the link too. Terragrunt does not resolve links, so a unit can have a
+                // different state under the link's path.
                 self.is_in_link = true;
                 self.visit(link, None);
                 self.is_in_link = false;
@@ -259,7 +260,7 @@ pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
 pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
     let lookup = Lookup::new(Environment::current(), None, true);
     let mut modules: Vec<PathBuf> = Vec::new();
-    // In reverse, the directories below a parent come before it.
+    // Iterate in reverse, so that subdirectories come before their parent.
     for (path, found) in search(&lookup, directory).into_iter().rev() {
         let is_module = match found {
             // A `terragrunt.hcl` above other units is usually only included by them.

@@ -44,7 +44,8 @@ impl<'a> Download<'a> {
         })
     }
 
-    /// The unit, if it has the default download directory.
+    /// The unit that was copied, if the download directory is directly inside it, as it is by
+    /// default.
     pub(super) fn adjacent_unit(&self, environment: &Environment) -> Option<PathBuf> {
         let unit = self.parent.parent()?;
         self.belongs_to(unit, environment).then(|| unit.to_owned())
@@ -54,8 +55,8 @@ impl<'a> Download<'a> {
         hash(unit) == self.digest || hash(&to_logical_path(unit, environment)) == self.digest
     }
 
-    /// The unit that contains the download directory, if the copy has its `terragrunt.hcl`. This
-    /// identifies a unit that was reached through a link that keyhost does not know.
+    /// The unit that contains the download directory, if the copy has the same `terragrunt.hcl`.
+    /// This identifies a unit that was reached through a link that keyhost does not know.
     pub(super) fn containing_unit(&self) -> Option<PathBuf> {
         let unit = self
             .parent
@@ -116,7 +117,7 @@ pub(crate) fn to_logical_path(path: &Path, environment: &Environment) -> PathBuf
 mod tests {
     #[test]
     fn the_digest_matches_terragrunt() {
-        // From `terragrunt info print` 1.0.6 in that directory.
+        // The expected digest is from `terragrunt info print`, version 1.0.6, in `/tmp/x/live/a`.
         let digest = super::hash("/tmp/x/live/a".as_ref());
         assert_eq!(digest, "V3aKYnvzDSddXBWdVGKKRZgzdzM");
     }

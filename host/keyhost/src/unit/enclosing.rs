@@ -1,4 +1,4 @@
-//! What a process knows about the `keyhost exec` that started it.
+//! Information that `keyhost exec` passes to the processes that it starts.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -36,7 +36,8 @@ impl Enclosing {
         serde_json::from_str(environment.text(INPUTS_VARIABLE)?).ok()
     }
 
-    /// Stops the defaults of the agent's variables from applying.
+    /// Makes it an error to use one of the agent's variables without a value, so that its default
+    /// cannot apply.
     pub(crate) fn withhold(&self, context: Context) -> Context {
         let names = self.variables.iter();
         names.fold(context, |context, name| context.withhold(name, WITHHELD))

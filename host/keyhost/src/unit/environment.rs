@@ -37,7 +37,8 @@ impl Environment {
         self.get(name)?.to_str()
     }
 
-    /// Values that are not UTF-8 were refused when the command started.
+    /// The configuration inputs in these variables. Errors are ignored, because values that are not
+    /// UTF-8 were already refused when the command started.
     pub(crate) fn inputs(&self) -> Inputs {
         Inputs::from_environment(self.iter()).unwrap_or_default()
     }

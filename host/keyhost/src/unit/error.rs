@@ -41,7 +41,7 @@ pub enum UnitError {
         cause: String,
         /// The configuration in which to declare the module.
         config: PathBuf,
-        /// The module's directory relative to that, escaped for HCL.
+        /// The module's directory relative to the configuration, escaped for HCL.
         label: String,
         /// An example of the `module` block.
         declaration: String,
@@ -53,7 +53,7 @@ pub enum UnitError {
     )]
     #[non_exhaustive]
     StaleBackend {
-        /// The location that it was initialized with.
+        /// The location that the module was initialized with.
         location: String,
     },
     /// The `states` block declares a directory that is not a module.
@@ -97,7 +97,7 @@ pub enum UnitError {
     /// The nearest configuration is a `keyhost.json`, which has to be named explicitly.
     #[error("the nearest configuration is {0}, which is never looked up\nhelp: pass --config {0}")]
     JsonConfiguration(String),
-    /// The nearest configuration is one that a Terragrunt stack copied from a unit's source.
+    /// A Terragrunt stack copied the nearest configuration from a unit's source.
     #[error(
         "{} came with the source of a stack's unit, so it may not choose the key\nhelp: remove it from the source, and put the configuration beside terragrunt.stack.hcl; or name one with --config",
         shown(.0)
@@ -125,7 +125,7 @@ pub enum UnitError {
     AmbiguousVariable {
         /// The variable's name.
         variable: String,
-        /// The configuration that was to encrypt.
+        /// The configuration that would have encrypted with the value.
         config: PathBuf,
         /// Another configuration that declares the variable.
         other: PathBuf,
@@ -145,10 +145,11 @@ pub enum UnitError {
         module: PathBuf,
         /// The block's method.
         method: String,
-        /// How it differs from the configuration.
+        /// How the block differs from the configuration.
         cause: String,
     },
-    /// The command would let `tofu` write data unencrypted that the configuration encrypts.
+    /// The command would let `tofu` write unencrypted data, although the module's configuration
+    /// requires encryption.
     #[error(
         "{} {rule}, but this command allows an unencrypted one\nhelp: start `keyhost exec` in that directory, or use the same settings in {}",
         shown(config),
@@ -158,7 +159,7 @@ pub enum UnitError {
     Unencrypted {
         /// The module's configuration.
         config: PathBuf,
-        /// What it requires, such as `encrypts the state`.
+        /// The configuration's requirement, such as `encrypts the state`.
         rule: String,
         /// The configuration that the command started with.
         start: PathBuf,
@@ -213,7 +214,8 @@ impl UnitError {
     }
 }
 
-/// A path for a message, relative to the working directory unless they share only `/`.
+/// A path for a message, relative to the working directory unless their only common ancestor is
+/// `/`.
 pub(crate) fn shown(path: &Path) -> String {
     match relative(path) {
         here if here.as_os_str().is_empty() => ".".to_owned(),
@@ -221,7 +223,8 @@ pub(crate) fn shown(path: &Path) -> String {
     }
 }
 
-/// Like [`shown`], for the subject of a sentence.
+/// Like [`shown`], but returns "the working directory" instead of `.`, so that it can be the
+/// subject of a sentence.
 pub(crate) fn module_name(directory: &Path) -> String {
     match shown(directory) {
         here if here == "." => "the working directory".to_owned(),

@@ -51,7 +51,7 @@ pub(crate) struct Loader {
     /// The starting configuration.
     pub(crate) root: Arc<Loaded>,
     cutoff: Mutex<Option<SystemTime>>,
-    /// By the configuration's identity.
+    /// The configuration files, keyed by their [`identity`].
     files: Mutex<BTreeMap<PathBuf, File>>,
 }
 
@@ -95,14 +95,14 @@ impl Loader {
         })
     }
 
-    /// Files that are written from now on get none of the inputs. A client of the agent could
-    /// otherwise write a configuration that reveals them.
+    /// Refuses configuration files that are written from now on, so that they get none of the
+    /// inputs. A client of the agent could otherwise write a configuration that reveals the inputs.
     pub(crate) fn refuse_later_files(&self) {
         *lock(&self.cutoff) = Some(SystemTime::now());
     }
 
-    /// The file for which [`Loader::load`] refuses a configuration, because it changed after
-    /// loading or was written after [`Loader::refuse_later_files`].
+    /// The file that makes [`Loader::load`] refuse the configuration at `path`, if any. It either
+    /// changed after loading or was written after [`Loader::refuse_later_files`].
     pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
         let is_late = || {
             let metadata = fs::metadata(path).ok()?;
@@ -118,7 +118,7 @@ impl Loader {
         file.context.changed_file().or_else(late)
     }
 
-    /// Every configuration that has been loaded so far.
+    /// One variant of every configuration that has been loaded so far.
     pub(crate) fn loaded(&self) -> Vec<Arc<Loaded>> {
         let files = lock(&self.files);
         let first = |file: &File| file.variants.values().next().cloned();
@@ -167,7 +167,9 @@ impl Loader {
         }
         let mut inputs = self.inputs.clone();
         if variant.identity != self.root.variant.identity {
-            // Other configurations need not declare these, and keep their own keys.
+            // The inputs are meant for the starting configuration. Others get the `--var` values as
+            // environment values, which they need not declare. They also keep their own keys if
+            // `TF_ENCRYPTION` overrides the starting configuration.
             inputs.environment.append(&mut inputs.values);
             if self.root.config.is_overridden() {
                 inputs.encryption = None;

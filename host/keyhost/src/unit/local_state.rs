@@ -11,7 +11,7 @@ use super::caller::canonical;
 use crate::envelope::{Contents, is_encrypted};
 use crate::key_provider::metadata::StoredMetadata;
 
-/// Larger files are not examined.
+/// The maximum size of a local state that keyhost examines, in bytes.
 pub(crate) const MAXIMUM_SIZE: usize = 64 << 20;
 
 impl Backend {
@@ -31,7 +31,8 @@ impl Backend {
         default.chain(others.into_iter().flatten()).collect()
     }
 
-    /// `tofu` leaves an empty file when it moves a state to another backend.
+    /// Whether a workspace has a local state. An empty file does not count, because `tofu` leaves
+    /// one when it moves a state to another backend.
     pub(crate) fn has_local_state(&self, workspace: &str) -> bool {
         let metadata = self.state_path(workspace).map(fs::metadata);
         metadata.is_some_and(|metadata| metadata.is_ok_and(|file| file.len() > 0))

@@ -17,7 +17,7 @@ use super::lookup::{Declared, Origin};
 use super::site::{Module, Site, StateVariables};
 use crate::error::Result;
 
-/// A site whose states `status` and `rekey` cover.
+/// A backend location whose states `status` and `rekey` cover.
 #[derive(Clone)]
 pub(crate) struct Location {
     pub(crate) site: Site,
@@ -52,19 +52,20 @@ pub(crate) struct Evidence<'a> {
     pub(crate) is_unit: bool,
 }
 
-/// The result of evaluating the `backend` block of a module without declarations.
+/// The result of evaluating the `backend` block of a module that no `states` block declares.
 #[derive(Default)]
 struct Inferred {
     /// The location, if the block names one.
     backend: Option<Backend>,
     /// The reason why the module may have other locations.
     uncertainty: Option<String>,
-    /// The settings, if Terragrunt or this command's inputs chose them.
+    /// The evaluated backend, if Terragrunt or this command's inputs chose its settings.
     chosen: Option<Backend>,
 }
 
 impl Evidence<'_> {
-    /// Every location, including that of a module without a backend or a state.
+    /// Every location of the module. A module without a `backend` block gets the default local one,
+    /// even if it has no state.
     pub(crate) fn locations(&self) -> Result<Vec<Location>> {
         let (module, declared) = (&self.module, &self.declared.locations);
         let data_directory = self.environment.data_directory(module.working);
@@ -88,8 +89,8 @@ impl Evidence<'_> {
         let is_initialized = saved.is_some();
         let is_covered = |saved: &Backend| locations.iter().any(|it| it.site.backend.covers(saved));
         if let Some(saved) = saved.filter(|saved| !is_covered(saved)) {
-            // It may be left over from another environment, branch or module, which has another
-            // key.
+            // Refuse a saved backend that contradicts the chosen one. It may be left over from
+            // another environment, branch or module, which has another key.
             if inferred
                 .chosen
                 .is_some_and(|chosen| !chosen.agrees_with(&saved))
@@ -241,7 +242,8 @@ impl Evidence<'_> {
         }
     }
 
-    /// The configuration in which to declare the module, its label there, and the block.
+    /// For help messages: the configuration in which to declare the module, the module's label
+    /// there, and an example `module` block.
     fn example(&self) -> (&Path, String, String) {
         let (config, path) = match &self.declared.nearest {
             Some((config, path)) => (config.as_path(), path.to_string_lossy()),

@@ -59,9 +59,11 @@ impl Lookup {
         self.start.as_deref()
     }
 
-    /// The repository's root. Outside a repository, the directory that the command started in.
+    /// The root of the repository that contains the starting configuration, or `PWD` if there is no
+    /// such configuration or lookup is disabled. Outside a repository, that directory itself.
     pub(crate) fn top(&self) -> PathBuf {
-        // Terragrunt passes on the `PWD` in which it was started.
+        // Use `PWD` instead of the working directory, because Terragrunt passes on the `PWD` in
+        // which it was started.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
         let directory = match self.start().filter(|_| self.is_enabled) {
             Some(config) => directory_of(config),
@@ -89,7 +91,8 @@ impl Lookup {
                 .find(|unit| download.belongs_to(unit, environment))
                 .cloned()
         };
-        // Terragrunt generates the units of a stack while it runs.
+        // Terragrunt generates the units of a stack while it runs, so the cached tree may lack the
+        // unit and has to be read again.
         let in_current_tree = || {
             lock(&self.tree).take();
             in_tree()
@@ -100,8 +103,8 @@ impl Lookup {
         unit.map_or(Origin::UnknownUnit, Origin::Source)
     }
 
-    /// The configurations in and above a source directory, nearest first. One that cannot be used
-    /// is an error in its position.
+    /// The configurations in and above a source directory, nearest first. An unusable configuration
+    /// appears as an error at its position in the list.
     pub(crate) fn candidates(&self, source: &Path) -> Vec<Result<PathBuf>> {
         if !self.is_enabled {
             return Vec::from_iter(self.start.clone().map(Ok));
@@ -163,6 +166,6 @@ pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
 pub(crate) struct Declared {
     pub(crate) is_excluded: bool,
     pub(crate) locations: Vec<Declaration>,
-    /// The nearest configuration, and the directory relative to it.
+    /// The nearest configuration, and the source directory relative to it.
     pub(crate) nearest: Option<(PathBuf, PathBuf)>,
 }

@@ -77,7 +77,8 @@ impl Resolver {
         let mut nearest = None;
         for path in self.candidates(lookup, &site) {
             let loaded = load(&path?)?;
-            // A file may exist only for ephemeral resources or a credentials helper.
+            // Prefer the nearest configuration that encrypts states or plans. A nearer one may
+            // exist only for ephemeral resources or a credentials helper.
             if loaded.has_targets() {
                 nearest = Some(loaded);
                 break;
@@ -88,7 +89,8 @@ impl Resolver {
         }
         let loaded = match (nearest, &site.origin) {
             (Some(loaded), _) => loaded,
-            // Terragrunt only reads here, but `tofu` demands an encryption key even so.
+            // Terragrunt only reads a dependency's state, but `tofu` still demands an encryption
+            // key, so the starting configuration supplies one.
             (None, Origin::Dependency) => load(start)?,
             (None, _) if lookup.has_one_config() => load(start)?,
             (None, Origin::UnknownUnit) => return Err(UnitError::UnknownUnit(site.working).into()),
@@ -114,7 +116,8 @@ impl Resolver {
 
     fn candidates(&self, lookup: &Lookup, site: &Site) -> Vec<Result<PathBuf>> {
         match site.origin {
-            // Its `keyhost.hcl` may have come with the module's source.
+            // A `keyhost.hcl` in the copy is not trusted, because it may have come with the
+            // module's source.
             Origin::UnknownUnit => Vec::new(),
             _ => lookup.candidates(site.source()),
         }
@@ -153,7 +156,7 @@ impl Resolver {
         if self.lookup.is_enabled {
             for path in &self.lookup.tree().configs {
                 let directory = path.parent().unwrap_or(path);
-                // The lookup refuses a file of another user.
+                // Go through the lookup, because it refuses a file that another user owns.
                 let path = self.lookup.candidates(directory).into_iter().next();
                 let load = |path: Result<PathBuf>| {
                     self.loader

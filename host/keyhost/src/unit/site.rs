@@ -40,7 +40,8 @@ pub(crate) struct StateVariables {
 }
 
 impl StateVariables {
-    /// The variables of the declaration that covers `backend`.
+    /// The variables of the declaration that covers `backend`. If no declaration does, or several
+    /// disagree, the variables that the declarations set may not take their defaults.
     pub(crate) fn of(
         module: &Module<'_>,
         declared: &[Declaration],
@@ -85,7 +86,7 @@ impl StateVariables {
 pub(crate) struct Module<'a> {
     pub(crate) source: &'a Path,
     pub(crate) working: &'a Path,
-    /// Holds the variables files that were read, which may be pipes.
+    /// Caches the variables files that were read, because a pipe can be read only once.
     pub(crate) context: &'a Context,
     pub(crate) inputs: &'a Inputs,
     /// The arguments of `tofu init`, if they are known.
@@ -142,7 +143,8 @@ impl Site {
             inputs: &lookup.environment.inputs(),
             init: &CommandLine::default(),
         };
-        // Without these options, `tofu init` keeps the values of an earlier `-backend-config`.
+        // In an initialized module, `tofu init` configures a new backend only with one of these
+        // options. Without them, it keeps the values of an earlier `-backend-config`.
         let (init, options) = (
             &caller.command,
             [
@@ -167,7 +169,8 @@ impl Site {
         Ok(site)
     }
 
-    /// The module or unit, or the working directory if that is not known.
+    /// The source directory of the module or unit, or the working directory if the source is not
+    /// known.
     pub(crate) fn source(&self) -> &Path {
         match &self.origin {
             Origin::Source(source) => source,
@@ -178,7 +181,8 @@ impl Site {
     /// The workspace whose state the caller's command reads and writes.
     pub(crate) fn workspace<'a>(&self, caller: &'a Caller) -> &'a str {
         let (command, backend) = (&caller.command, &self.backend);
-        // The local backend creates only a directory, which needs no key of the new workspace.
+        // `tofu workspace` can access the state of the workspace that it names. To create a
+        // workspace, however, the local backend only creates a directory, which needs no key.
         match command.words()[..] {
             ["workspace", "new", .., name] if !backend.is_local() || command.has("state") => name,
             ["workspace", "select", .., name]
@@ -213,7 +217,8 @@ impl Site {
             return false;
         }
         let migrates = ["migrate-state", "force-copy"].map(|name| command.flag(name));
-        // Without those options, `tofu` offers to copy only the states beside the module.
+        // Without `-migrate-state` or `-force-copy`, `tofu` offers to copy only the local states
+        // beside the module.
         let source = match migrates.contains(&Some(true)) {
             true => self.backend.clone(),
             false if self.next_backend.is_some() => Backend::implicit(&self.working),

@@ -18,7 +18,8 @@ use crate::error::Result;
 /// The nearest configuration of the module or Terragrunt unit that `directory` is, or is a copy of.
 ///
 /// # Errors
-/// If it belongs to another user, or the directory is a copy of a unit that cannot be found.
+/// If the configuration belongs to another user, or the directory is a copy of a unit that cannot
+/// be found.
 pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let environment = Environment::current();
     let (caller, start) = (Caller::new(&environment, directory), enclosing_config());
@@ -42,18 +43,19 @@ pub fn enclosing_config() -> Option<PathBuf> {
     Enclosing::of(&Environment::current()).map(|enclosing| enclosing.config)
 }
 
-/// Whether the enclosing `keyhost exec` has read exactly these variables files, or there are none.
+/// Whether the enclosing `keyhost exec` has read exactly these variables files, or `files` is
+/// empty.
 pub fn has_enclosing_files(files: &[PathBuf]) -> bool {
     let absolute = files.iter().filter_map(|path| path::absolute(path).ok());
     files.is_empty()
         || Enclosing::of(&Environment::current()).is_some_and(|it| absolute.eq(it.var_files))
 }
 
-/// Loads a configuration for the module in the working directory. `is_found` says that it came
+/// Loads a configuration for the module in the working directory. `is_found` says that `path` came
 /// from [`find_config`].
 ///
 /// # Errors
-/// [`Error::Config`](crate::Error::Config) if it is invalid.
+/// [`Error::Config`](crate::Error::Config) if the configuration is invalid.
 pub fn load_config(
     path: &Path,
     is_found: bool,
@@ -86,8 +88,8 @@ pub fn load_config_for_tofu(path: &Path, is_found: bool, inputs: &Inputs) -> Res
     )
 }
 
-/// Like [`load_config`], for a command that touches no state. The location that the module is
-/// initialized with sets no variable.
+/// Like [`load_config`], for a command that touches no state. The `var_files` that the `states`
+/// block declares for the module's current location are not applied.
 ///
 /// # Errors
 /// As for [`load_config`].

@@ -18,17 +18,19 @@ const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 /// The settings that at least one of the modules has.
 #[derive(Default)]
 pub(crate) struct Survey {
-    /// A mention of `terraform_remote_state`, which may be in a string that Terragrunt generates a
-    /// file from.
+    /// Whether a file mentions `terraform_remote_state`. Any mention counts, because it may be in a
+    /// string from which Terragrunt generates a file.
     pub(crate) reads_remote_state: bool,
     /// Whether the command may install or generate modules that do not exist yet.
     pub(crate) is_incomplete: bool,
     pub(crate) has_remote_default: bool,
-    /// A default for remote states whose keys differ from those of the module's state.
+    /// Whether a module has a default for remote states whose keys differ from those of its own
+    /// state.
     pub(crate) has_other_remote_default: bool,
     pub(crate) has_state_fallback: bool,
     pub(crate) has_plan_fallback: bool,
-    /// The metadata keys of the modules' own blocks that get their state key from keyhost.
+    /// The metadata keys of the modules' own `encryption` blocks that get their state key from
+    /// keyhost.
     pub(crate) own_keys: BTreeSet<String>,
 }
 

@@ -15,7 +15,7 @@ pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json
 pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
 pub(crate) const STACK_DIRECTORY: &str = ".terragrunt-stack";
 
-/// Directories that hold only what a tool downloaded.
+/// Directories that hold only a tool's downloads, and are never listed.
 const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
 
 /// A [`Tree`] is listed while a key request waits, so it stops after this many directory entries.
@@ -73,7 +73,8 @@ impl Listing {
 
     /// Whether Terragrunt or `tofu init` put copies of modules here.
     pub(crate) fn is_download(&self) -> bool {
-        // `TF_DATA_DIR` gives `.terraform` any name.
+        // `TF_DATA_DIR` can give `.terraform` any name, so downloaded modules are recognized by
+        // their manifest.
         let is_manifest = || {
             let text = file::read(&self.path.join("modules.json"), 4 << 20);
             text.is_ok_and(|text| text.starts_with(br#"{"Modules":["#))
@@ -87,15 +88,16 @@ impl Listing {
 /// The directories that can affect a command, nearest to the top first.
 pub(crate) struct Tree {
     pub(crate) listings: Vec<Listing>,
-    /// Every `keyhost.hcl` that is not a copy.
+    /// Every `keyhost.hcl` outside the download directories of Terragrunt and `tofu`.
     pub(crate) configs: Vec<PathBuf>,
-    /// Every Terragrunt unit that is not a copy.
+    /// Every Terragrunt unit outside the download directories of Terragrunt and `tofu`.
     pub(crate) units: Vec<PathBuf>,
     pub(crate) is_complete: bool,
 }
 
 impl Tree {
-    /// Skips links, unreadable directories, and hidden ones except Terragrunt's.
+    /// Lists `top` and the directories below it. Skips links, unreadable directories, and hidden
+    /// directories except Terragrunt's.
     pub(crate) fn read(top: &Path) -> Self {
         let mut tree = Self {
             listings: Vec::new(),

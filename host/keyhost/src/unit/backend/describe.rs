@@ -39,7 +39,7 @@ impl Backend {
             }
             "cos" | "oss" => join(&[get("bucket"), get("prefix"), &suffix(""), get("key")]),
             "consul" => format!("{}{}", get("path"), suffix("-env:")),
-            "http" => server(&or_variable("address", "TF_HTTP_ADDRESS", "")),
+            "http" => without_credentials(&or_variable("address", "TF_HTTP_ADDRESS", "")),
             "kubernetes" => format!(
                 "{}/tfstate-{workspace}-{}",
                 or_variable("namespace", "KUBE_NAMESPACE", "default"),
@@ -47,7 +47,7 @@ impl Backend {
             ),
             "pg" => format!(
                 "{} schema {}",
-                server(&or_variable("conn_str", "PG_CONN_STR", "")),
+                without_credentials(&or_variable("conn_str", "PG_CONN_STR", "")),
                 or_variable("schema_name", "PG_SCHEMA_NAME", "terraform_remote_state")
             ),
             _ => String::new(),
@@ -57,9 +57,10 @@ impl Backend {
 }
 
 /// The host and path of a URL, or the host and database of a PostgreSQL connection string.
-fn server(address: &str) -> String {
+fn without_credentials(address: &str) -> String {
     match Url::parse(address) {
-        // A password with an unescaped slash would appear in the path.
+        // An `@` after the host suggests a password with an unescaped slash. Part of that password
+        // would appear in the path, so such a URL is not shown.
         Ok(url) if url.has_host() && !url[url::Position::BeforePath..].contains('@') => {
             url[url::Position::BeforeHost..url::Position::AfterPath].to_owned()
         }
@@ -74,7 +75,7 @@ fn server(address: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::server;
+    use super::without_credentials;
 
     #[test]
     fn an_address_is_shown_without_credentials() {
@@ -88,7 +89,7 @@ mod tests {
             ("postgres://u:hun/ter2@db/tofu", ""),
             ("host=db password='a host=hunter2' dbname=tofu", "db/tofu"),
         ] {
-            assert_eq!(server(address), expected);
+            assert_eq!(without_credentials(address), expected);
         }
     }
 }
