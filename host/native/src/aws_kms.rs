@@ -32,12 +32,13 @@ pub(crate) const NATIVE: Native = Native {
 /// The stored metadata, in OpenTofu's format.
 #[derive(Deserialize, Serialize)]
 struct Metadata {
-    /// In base64.
+    /// The wrapped data key, in base64.
     ciphertext_blob: String,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     encryption_context: BTreeMap<String, String>,
 }
 
+/// The response to `GenerateDataKey`:
 /// <https://docs.aws.amazon.com/kms/latest/APIReference/API_GenerateDataKey.html>
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 /// Parses a non-negative duration such as `1h30m` or `1.5h`, as Go's `time.ParseDuration` does.
+/// Unlike Go, it rejects `0` without a unit.
 pub(crate) fn parse(text: &str) -> Option<Duration> {
     let is_numeric = |character: char| character.is_ascii_digit() || character == '.';
     let mut rest = text.strip_prefix('+').unwrap_or(text);

@@ -109,6 +109,7 @@ struct Metadata {
     associated_data: String,
 }
 
+/// The response to a data key request:
 /// <https://openbao.org/api-docs/secret/transit/#generate-data-key>
 #[derive(Deserialize)]
 struct DataKey {
@@ -216,9 +217,10 @@ impl KeyProvider for OpenBao {
             self.post(&path, json!({ "ciphertext": ciphertext }), associated_data)
         };
         let mut response = decrypt(&metadata.associated_data)?;
-        // Existing metadata may name associated data that the server never bound to the key.
-        // Omitting it weakens nothing: an attacker could remove it from the metadata too.
-        // New keys get no second try, so that their round-trip check detects such a server.
+        // Existing metadata may name associated data that the server never bound to the key, so
+        // retry without it. That weakens nothing, because an attacker could remove it from the
+        // metadata too. New keys are not retried, so that their round-trip check detects such a
+        // server.
         if response.status == StatusCode::BAD_REQUEST
             && !metadata.associated_data.is_empty()
             && !self.bound().contains(&ciphertext)

@@ -1,10 +1,10 @@
-//! Lets a program answer the prompts of private keys and age plugins.
+//! Lets an application answer the prompts of private keys and age plugins.
 
 use std::sync::Arc;
 
 use keyhost_secrets::secret::Secret;
 
-/// A program's response to a prompt.
+/// An application's response to a prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Reply<T> {

@@ -28,8 +28,8 @@ pub enum Error {
     /// A key could not be generated or decrypted.
     #[error("{0}")]
     Failed(String),
-    /// This user may not decrypt the key, although others may. When a new key is checked,
-    /// only this error counts as encrypt-only use.
+    /// This user may not decrypt the key, although others may. If the round-trip check of a new key
+    /// fails with this error, and only then, the user is treated as having encrypt-only access.
     #[error("{0}")]
     AccessDenied(String),
 }
@@ -115,8 +115,8 @@ pub trait KeyProvider: Send + Sync {
         Vec::new()
     }
 
-    /// Where new keys come from, on one line and without credentials. A team key file stores and
-    /// compares it, so it must not change between releases.
+    /// Describes the source of new keys, on one line and without credentials. A team key file
+    /// stores and compares this string, so it must not change between releases.
     #[doc(hidden)]
     fn service(&self) -> String {
         self.explain()

@@ -18,7 +18,7 @@ pub struct Recipient {
     /// The SSH key type, or the abbreviated age key.
     pub key: String,
     /// The SHA-256 fingerprint, as `ssh-keygen -l` prints it. If the metadata does not record the
-    /// recipient, it is abbreviated for SSH keys and absent for other keys.
+    /// recipient, the fingerprint is abbreviated for SSH keys and absent for other keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprint: Option<String>,
     /// The comment after the key, usually its owner.
@@ -27,7 +27,7 @@ pub struct Recipient {
 }
 
 impl Recipient {
-    /// Whether both are known to describe the same public key.
+    /// Whether `self` and `other` are known to describe the same public key.
     pub fn has_same_key(&self, other: &Self) -> bool {
         let (Some(left), Some(right)) = (&self.fingerprint, &other.fingerprint) else {
             return false;

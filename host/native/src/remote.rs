@@ -32,7 +32,8 @@ pub(crate) fn attributes<T: DeserializeOwned>(settings: &Settings) -> Result<T> 
         .map_err(|error| Error::Configuration(error.to_string()))
 }
 
-/// Removes an object's unset fields. Nested maps keep theirs: there, `""` is data.
+/// Removes an object's unset fields. Nested maps are left unchanged, because an empty string is a
+/// real value there.
 pub(crate) fn without_unset(mut object: Map<String, Value>) -> Value {
     object.retain(|_, value| {
         !(value.is_null()
@@ -55,7 +56,8 @@ pub(crate) fn causes(error: &(dyn std::error::Error + 'static)) -> Vec<String> {
         .collect()
 }
 
-/// Decodes a data key. `requested` is the length of a new key; a stored one may have any.
+/// Decodes a data key. For a new key, `requested` is the length in bytes that it must have. A
+/// stored key may have any length.
 pub(crate) fn data_key(base64: &str, requested: Option<usize>) -> Result<Secret> {
     let key = STANDARD.decode(base64).map(Secret::new);
     let key =

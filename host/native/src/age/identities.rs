@@ -47,8 +47,8 @@ pub struct Identities {
     advice: &'static str,
 }
 
-/// The outer error says why one private key failed, and the search continues. The inner result ends
-/// the search.
+/// The result of trying one private key. The outer error says why that key failed, and the search
+/// continues. The inner result ends the search.
 pub(super) type Attempt<T> = std::result::Result<Result<T>, DecryptError>;
 
 enum Source {
@@ -95,12 +95,13 @@ impl Identities {
     /// Reads every source now instead of on first use.
     ///
     /// # Errors
-    /// [`Error::AccessDenied`] if one has no usable key.
+    /// [`Error::AccessDenied`] if a source has no usable key.
     pub fn load(&self) -> Result<()> {
         self.load_with(&default_prompter())
     }
 
-    /// Like [`Identities::load`]. The keys that this reads send all their prompts to `prompter`.
+    /// Like [`Identities::load`]. The private keys that this call loads send all their prompts to
+    /// `prompter`.
     #[doc(hidden)]
     pub fn load_with(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
@@ -124,13 +125,14 @@ impl Identities {
         self.unwrap_key_with(metadata, &default_prompter())
     }
 
-    /// Like [`Identities::unwrap_key`]. The keys that this reads send all their prompts to
-    /// `prompter`.
+    /// Like [`Identities::unwrap_key`]. The private keys that this call loads send all their
+    /// prompts to `prompter`.
     #[doc(hidden)]
     pub fn unwrap_key_with(&self, metadata: &str, prompter: &Arc<dyn Prompter>) -> Result<Secret> {
         let wrapped = WrappedKey::parse(metadata)?;
         let key = self.find(true, prompter, |key| decrypt(&wrapped, &*key.identity))?;
-        // Planted metadata must not make keyhost hand out a team's secret as a data key.
+        // An attacker could put a team member's age file into the metadata. keyhost must not return
+        // the team's secret as a data key.
         match key.expose().starts_with(SECRET_PREFIX) {
             true => Err(damaged("it holds a team secret instead of a data key")),
             false => Ok(key),
@@ -214,7 +216,8 @@ impl Source {
 }
 
 fn read(path: &Path) -> io::Result<Secret> {
-    // A process can read a pipe only once, however many providers and modules name it.
+    // A pipe can be read only once, but several providers and modules may name it. So its contents
+    // are cached, by device and inode.
     static PIPES: Mutex<BTreeMap<(u64, u64), Secret>> = Mutex::new(BTreeMap::new());
 
     let read = || {

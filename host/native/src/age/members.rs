@@ -20,10 +20,12 @@ use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 use crate::recipient::Recipient;
 
-/// Precedes the secret in a member's file, so that it cannot pass for a data key.
+/// Precedes the team's secret in a member's file, so that the secret cannot be mistaken for a data
+/// key.
 pub(super) const SECRET_PREFIX: &[u8] = b"keyhost team v1 secret ";
 
-/// Bounds the work that one entry of an unverified file can cause.
+/// The maximum number of stanzas in a member's file. It bounds the work that one entry of an
+/// unverified team key file can cause.
 const MAXIMUM_STANZAS: usize = 4;
 
 /// A public key that age can encrypt to.
@@ -34,7 +36,7 @@ impl Key {
     /// Parses one key.
     ///
     /// # Errors
-    /// [`Error::Configuration`] if it is malformed or cannot decrypt.
+    /// [`Error::Configuration`] if the key is malformed or age cannot use it.
     pub fn parse(line: &str) -> Result<Self> {
         let key = PublicKey::parse(line).map(Self);
         key.map_err(|reason| Error::Configuration(reason.to_string()))
@@ -43,7 +45,7 @@ impl Key {
     /// Parses a file with one key per line. `name` is its name in errors.
     ///
     /// # Errors
-    /// [`Error::Configuration`] if it has no key, or one that [`Key::parse`] refuses.
+    /// [`Error::Configuration`] if the file has no key, or has a key that [`Key::parse`] refuses.
     pub fn parse_file(bytes: &[u8], name: &str) -> Result<Vec<Self>> {
         let text = text::decode(bytes);
         let keys = text::lines(&text).map(|(number, line)| {
@@ -87,7 +89,7 @@ impl Key {
         self
     }
 
-    /// Returns this member's age file.
+    /// Encrypts the team's secret to this member, and returns the age file.
     ///
     /// # Errors
     /// [`Error::Failed`] if the key's plugin is missing or fails.
@@ -101,7 +103,7 @@ impl Key {
         )
     }
 
-    /// Returns the recovery entry for a data key.
+    /// Encrypts a data key to the members and the recovery keys, and returns the recovery entry.
     ///
     /// # Errors
     /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
@@ -161,8 +163,8 @@ impl PrivateKeys {
     }
 }
 
-/// Several age files. A private key gets all their stanzas in one call, because a plugin may
-/// need a touch for each call.
+/// Several age files. A private key gets all their stanzas in one call, because a plugin may ask
+/// the user to touch a hardware key for each call.
 struct Files {
     files: Vec<WrappedKey>,
     stanzas: Vec<Stanza>,
@@ -176,7 +178,7 @@ impl Files {
             if file.stanzas().count() > MAXIMUM_STANZAS {
                 return Err(damaged("a member's secret has several recipients"));
             }
-            // This always fails. The collector only records the stanzas.
+            // Decryption always fails here. The call only lets the collector record the stanzas.
             let _ = decrypt(&file, &collector);
             files.push(file);
         }

@@ -1,4 +1,4 @@
-//! Passes the prompts of age plugins to the program.
+//! Passes the prompts of age plugins to the application's [`Prompter`].
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use age::secrecy::SecretString;
 
 use crate::prompter::{Prompter, Reply};
 
-/// Asks `prompter` first, and `default` if it leaves a prompt to keyhost.
+/// Asks `prompter` first, and falls back to `default` if the reply is [`Reply::Default`].
 #[derive(Clone)]
 pub(super) struct PluginCallbacks<C> {
     prompter: Arc<dyn Prompter>,

@@ -12,10 +12,10 @@ const AGE_PREFIX: &str = "age1";
 /// The length of an X25519 recipient.
 const AGE_KEY_LENGTH: usize = 62;
 
-/// The characters of an age key that reports show.
+/// The number of characters of an age key that reports show.
 const ABBREVIATED_LENGTH: usize = 20;
 
-/// The characters of a comment that the metadata records.
+/// The maximum number of characters of a comment that the metadata records.
 const MAXIMUM_COMMENT_LENGTH: usize = 80;
 
 /// A public key that age can encrypt to.
@@ -69,7 +69,8 @@ impl PublicKey {
                 "the key belongs to a certificate authority",
             ));
         }
-        // A key after `//`, `-` or `removed:` was probably meant to lose its access.
+        // Only a host name or options may precede the key. A key after `//`, `-` or `removed:` was
+        // probably commented out to revoke its access, so it is rejected.
         let is_host_or_options = !first.ends_with(':')
             && first
                 .starts_with(|start: char| start.is_ascii_alphanumeric() || "[|:".contains(start));
@@ -161,11 +162,13 @@ fn split_field(text: &str) -> (&str, &str) {
 
 fn is_ssh_key(text: &str) -> bool {
     let (kind, rest) = split_field(text);
-    // The wire format starts with a small 32-bit length.
+    // The SSH wire format starts with a small 32-bit length, whose leading zero bytes are `AAAA` in
+    // base64.
     (kind.contains("ssh-") || kind.contains("ecdsa-")) && rest.starts_with("AAAA")
 }
 
-/// Concatenating files without final newlines would turn the second key into a comment.
+/// Fails if `text` contains another public key. Concatenating files without final newlines puts two
+/// keys on one line, and the second would otherwise be read as a comment.
 fn refuse_second_key(text: &str) -> Result<(), Rejected> {
     let has_ssh_key = text
         .split_whitespace()

@@ -112,7 +112,7 @@ impl Recipients {
     }
 }
 
-/// Returns an age file.
+/// Encrypts `plaintext` to `keys`, and returns the age file.
 pub(super) fn encrypt(
     keys: &[PublicKey],
     plaintext: &[u8],
@@ -130,7 +130,7 @@ pub(super) fn encrypt(
     encrypt().map_err(|error| Error::Failed(format!("age encryption failed: {}", one_line(error))))
 }
 
-/// Finds the plugins that the keys need.
+/// Converts the keys to age recipients, and finds the plugins that they need.
 fn resolve(
     keys: &[PublicKey],
     prompter: &Arc<dyn Prompter>,
@@ -142,7 +142,8 @@ fn resolve(
             None => native.push(key.encoded.clone()),
         }
     }
-    // `read_recipients` would connect plugins directly to the terminal.
+    // Only keys without a plugin go through `read_recipients`, because it would connect plugins
+    // directly to the terminal and bypass `prompter`.
     let recipients = read_recipients(native, vec![], vec![], None, &mut StdinGuard::new(true));
     let mut recipients = recipients.map_err(one_line)?;
     for name in BTreeSet::from_iter(plugins.iter().map(plugin::Recipient::plugin)) {
@@ -153,7 +154,8 @@ fn resolve(
     Ok(recipients)
 }
 
-/// Tagged keys look like those of a plugin, but age encrypts to them by itself.
+/// Parses `key` if it needs a plugin. Tagged recipients look like plugin recipients, but the `age`
+/// crate encrypts to them without a plugin.
 fn plugin_recipient(key: &str) -> Option<plugin::Recipient> {
     let is_native = key.parse::<x25519::Recipient>().is_ok()
         || key.parse::<tag::Recipient>().is_ok()

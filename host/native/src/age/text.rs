@@ -1,4 +1,4 @@
-//! Decodes key files as editors, PowerShell and CI systems save them.
+//! Decodes key files in the encodings that editors, PowerShell and CI systems produce.
 
 use std::fmt::Display;
 
@@ -12,7 +12,8 @@ pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
         _ => return Zeroizing::new(String::from_utf8_lossy(bytes).into_owned()),
     };
     let units = bytes.as_chunks().0.iter().copied().map(unit);
-    // Reallocation would leave copies of a private key behind.
+    // Reserve enough capacity up front, because reallocation would leave copies of a private key in
+    // memory.
     let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
     text.extend(char::decode_utf16(units).map(|unit| unit.unwrap_or(char::REPLACEMENT_CHARACTER)));
     text
@@ -20,7 +21,7 @@ pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
 
 /// The trimmed lines and their numbers, without blank lines and comments.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    // Concatenating files leaves byte order marks on any line.
+    // Byte order marks are trimmed too, because concatenating files can leave one on any line.
     let is_blank = |character: char| character.is_whitespace() || character == '\u{feff}';
     let lines = text.lines().flat_map(|line| line.split('\r'));
     (1..)

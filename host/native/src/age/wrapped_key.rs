@@ -11,7 +11,7 @@ use super::text::one_line;
 use crate::provider::{Error, Result};
 use crate::recipient::{ELLIPSIS, Recipient};
 
-/// Bounds the work that untrusted metadata can cause.
+/// The maximum number of recipients of a key. It bounds the work that untrusted metadata can cause.
 pub(super) const MAXIMUM_RECIPIENTS: usize = 200;
 
 /// The limit for the recovery entry of a team key, which lists members and recovery keys.
@@ -37,7 +37,7 @@ impl WrappedKey {
     /// Parses stored metadata.
     ///
     /// # Errors
-    /// [`Error::Metadata`] if it is malformed or has too many recipients.
+    /// [`Error::Metadata`] if the metadata is malformed or has too many recipients.
     pub fn parse(metadata: &str) -> Result<Self> {
         let metadata: Metadata<Value, Value> = serde_json::from_str(metadata).map_err(damaged)?;
         let mut file = Vec::new();
@@ -127,7 +127,8 @@ impl WrappedKey {
             };
             match kind {
                 "ssh-ed25519" | "ssh-rsa" => {
-                    // The tag is the first 32 bits of the fingerprint: five whole characters.
+                    // The tag is the first 32 bits of the fingerprint, which determine its first
+                    // five base64 characters.
                     found.fingerprint = Some(format!("SHA256:{tag:.5}{ELLIPSIS}"));
                     if !all.iter().any(|known| known.has_same_key(&found)) {
                         all.push(found);
@@ -135,7 +136,8 @@ impl WrappedKey {
                 }
                 "X25519" if age_keys > 0 => age_keys -= 1,
                 "X25519" => all.push(found),
-                // Plugins choose the number and names of their stanzas.
+                // Plugins choose the number and names of their stanzas, so those cannot be matched
+                // to recorded recipients. Grease stanzas have no recipient.
                 _ if is_recorded || kind.ends_with("-grease") => {}
                 _ => all.push(found),
             }
@@ -158,8 +160,8 @@ pub(super) fn damaged(error: impl std::fmt::Display) -> Error {
     Error::Metadata(one_line(error))
 }
 
-/// Returns the whole header when asked for a line. The `age` crate reparses the header after
-/// each line, which takes quadratic time.
+/// A reader that returns the whole header when asked for a line. The `age` crate reparses the
+/// header after each line, which would otherwise take quadratic time.
 struct WholeHeader<'a>(io::Chain<&'a [u8], &'a [u8]>);
 
 impl Read for WholeHeader<'_> {

@@ -152,7 +152,8 @@ async fn client(
     files: &EnvConfigFiles,
 ) -> Result<Client> {
     let profile = attributes.profile.clone().map(Into::into);
-    // The credential provider reports a malformed file, if it needs that file.
+    // A load error is ignored here. The credential provider reports a malformed file if it needs
+    // that file.
     let profiles = aws_config::profile::load(&Fs::real(), &Env::real(), files, profile).await;
     let bundle = attributes
         .custom_ca_bundle
@@ -173,12 +174,14 @@ async fn client(
         .build()?)
 }
 
-/// Overrides the environment field by field. Here, an empty string turns a proxy off.
+/// The proxies from the environment, each overridden by its attribute. Unlike for other attributes,
+/// an empty string is not treated as unset: it turns the proxy off.
 fn proxies(settings: &Settings, attributes: &Attributes) -> Proxies {
     let attribute = |name: &str| Some(settings.attributes.get(name)?.as_str()?.to_owned());
     let mut proxies = Proxies::from_env();
     if let Some(proxy) = attribute("http_proxy") {
-        // The attribute is more specific than `ALL_PROXY`.
+        // `http_proxy` also applies to HTTPS unless `HTTPS_PROXY` is set. It overrides `ALL_PROXY`,
+        // because the attribute is more specific.
         let has_variable = variable("HTTPS_PROXY")
             .or_else(|| variable("https_proxy"))
             .is_some();

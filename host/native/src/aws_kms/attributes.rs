@@ -44,7 +44,7 @@ impl Attributes {
         })
     }
 
-    /// Describes each attribute that asks for something keyhost does not do.
+    /// Returns a warning for each attribute whose setting keyhost ignores.
     pub(super) fn warnings(&self) -> Vec<String> {
         let use_arn = "use a key ARN as kms_key_id to pin the account";
         [

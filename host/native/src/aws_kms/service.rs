@@ -42,7 +42,7 @@ impl Service {
     }
 
     pub(super) fn new(config: &SdkConfig, region: &str, client: &Client) -> Result<Self> {
-        // The region becomes part of a host name.
+        // Validate the region, because it becomes part of a host name.
         if region.is_empty()
             || !region
                 .bytes()
@@ -137,7 +137,8 @@ fn endpoint_of(config: &SdkConfig, region: &str) -> String {
     format!("https://kms{fips}.{region}.{domain}")
 }
 
-/// KMS throttles with status 400, not 429.
+/// Whether KMS throttled the request. It reports that with status 400 instead of 429, so the error
+/// type has to be checked.
 pub(super) fn is_throttled(response: &Response) -> bool {
     response.status.is_client_error() && ErrorResponse::of(response).kind.contains("Throttling")
 }

@@ -24,7 +24,8 @@ pub(super) fn select(
     let credentials = expand_all(&attributes.shared_credentials_files);
     let mut config = expand_all(&attributes.shared_config_files);
     if config.is_empty() {
-        // Paths in variables are relative to the working directory.
+        // A path in an environment variable is relative to the working directory, so it is expanded
+        // with empty settings.
         config.extend(
             variable("AWS_SHARED_CONFIG_FILE").map(|path| expand(&Settings::default(), &path)),
         );
@@ -44,7 +45,7 @@ pub(super) fn select(
                     "{} is ignored: the file does not exist",
                     shown_text::path(&path)
                 ));
-                // The builder panics if it ends up without any file.
+                // Add an empty file instead, because the builder panics if it has no file at all.
                 files = files.with_contents(kind, "");
             }
         }

@@ -19,7 +19,7 @@ use crate::remote::{causes, exposed, variable};
 const DEFAULT_SESSION_NAME: &str = "keyhost";
 
 pub(super) struct Roles {
-    /// The STS region, if it differs from the key's.
+    /// The value of `sts_region`. Without it, STS is called in the same region as KMS.
     pub(super) region: Option<String>,
     pub(super) web_identity: Option<(Role, WebToken)>,
     pub(super) role: Option<Role>,
@@ -117,8 +117,8 @@ async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
     let provider = provider.ok_or_else(|| Error::Failed("found no AWS credentials".to_owned()))?;
     provider.provide_credentials().await.map_err(|error| {
         if matches!(error, CredentialsError::CredentialsNotLoaded(_)) {
-            let cure = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
-            return Error::Failed(format!("found no AWS credentials\nhelp: {cure}"));
+            let help = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
+            return Error::Failed(format!("found no AWS credentials\nhelp: {help}"));
         }
         let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
         Error::Failed(format!("cannot load AWS credentials\n  {causes}"))

@@ -14,11 +14,11 @@ use keyhost_secrets::secret::Secret;
 use serde_json::Value;
 use url::form_urlencoded;
 
-/// The timeout for one attempt. The SDK does the retries.
+/// The timeout for one attempt, unless the SDK sets its own. The SDK does the retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The SDK hands over plain bytes, so its credentials are identified by their names in the APIs
-/// of STS, SSO, Sign-In and the metadata services.
+/// The headers that carry credentials in the APIs of STS, SSO, Sign-In and the metadata services.
+/// The SDK does not mark its secrets, so they are recognized by name.
 const SECRET_HEADERS: [&str; 4] = [
     "authorization",
     "x-amz-security-token",
@@ -32,7 +32,8 @@ pub(super) fn convert_request(request: http::Request<Vec<u8>>) -> keyhost_http::
     let headers = SECRET_HEADERS
         .iter()
         .filter_map(|name| request.headers().get(*name)?.to_str().ok());
-    // The scope before a signature is public, and errors about the region quote it.
+    // Redact only the signature in `authorization`. The credential scope before it is public, and
+    // errors about the region quote it.
     let headers = headers.filter_map(|value| value.rsplit("Signature=").next());
     let json: Value = serde_json::from_slice(request.body()).unwrap_or_default();
     let fields = SECRET_FIELDS.iter().filter_map(|name| json[name].as_str());
@@ -63,7 +64,7 @@ struct Transport {
 }
 
 impl HttpConnector for Transport {
-    /// Blocks, which is harmless: the account's runtime has no other task.
+    /// This blocks the thread, which is harmless because the account's runtime has no other task.
     fn call(&self, request: HttpRequest) -> HttpConnectorFuture {
         HttpConnectorFuture::ready(self.send(request))
     }

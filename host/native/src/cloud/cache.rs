@@ -7,15 +7,16 @@ use keyhost_secrets::secret::Secret;
 
 use crate::provider::Result;
 
-/// How long before its expiry a token is replaced. It must outlive the request that uses it, even
-/// with some clock skew.
+/// How long before its expiry a token is replaced. The token must outlive the request that uses it,
+/// even with some clock skew.
 const MARGIN: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
 pub(super) struct TokenCache(Mutex<Option<(Secret, SystemTime)>>);
 
 impl TokenCache {
-    /// `fetch` returns a token and its expiry. Failures are not cached.
+    /// Returns the cached token, or calls `fetch` for a new token and its expiry. Failures are not
+    /// cached.
     pub(super) fn get(
         &self,
         fetch: impl FnOnce() -> Result<(Secret, SystemTime)>,

@@ -7,10 +7,11 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::provider::{Error, Result};
 
-/// Half of the minute that OpenTofu gives a key provider.
+/// The timeout for getting a token: half of the minute that OpenTofu gives a key provider.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Shorter than [`TIMEOUT`], so that the error names the host.
+/// The timeout for an HTTP request. It is shorter than [`TIMEOUT`], so that the user gets the HTTP
+/// error, which names the host.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A runtime with one thread, started on first use.
@@ -37,7 +38,7 @@ impl Worker {
             .spawn(async move { sender.send(task.await) });
         receiver.recv_timeout(TIMEOUT).map_err(|error| {
             task.abort();
-            // Give the task a moment to kill its child process before this one exits.
+            // Give the task a moment to kill its child process before this process exits.
             let _ = receiver.recv_timeout(Duration::from_secs(1));
             Error::Failed(match error {
                 RecvTimeoutError::Timeout => format!("timed out after {TIMEOUT:?}"),

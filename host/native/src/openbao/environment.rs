@@ -10,7 +10,8 @@ use keyhost_secrets::secret::Secret;
 use crate::provider::{Error, Result};
 use crate::{duration, files};
 
-/// `BAO_NAME` if it is set, even to an empty string, and otherwise `VAULT_NAME`.
+/// The name of the variable to read: `VAULT_NAME` if only that one is set, and otherwise
+/// `BAO_NAME`. An empty variable counts as set.
 pub(super) fn full_name(name: &str) -> String {
     let (bao, vault) = (format!("BAO_{name}"), format!("VAULT_{name}"));
     match (env::var_os(&bao), env::var_os(&vault)) {
@@ -35,9 +36,9 @@ pub(super) fn client(warnings: &mut Vec<String>) -> Result<ClientBuilder> {
     let mut client = Client::builder()
         .tls(tls)
         .proxies(proxies)
-        // A standby node redirects to the active one.
+        // Allow one redirect, because a standby node redirects to the active node.
         .max_redirects(u32::from(!flag("DISABLE_REDIRECTS", warnings)))
-        // A node that has not caught up yet responds with 412.
+        // Retry 412, which a node sends if its replica of the data is not yet up to date.
         .retry_if(|response| response.status == StatusCode::PRECONDITION_FAILED);
     let timeout = parsed(
         "CLIENT_TIMEOUT",

@@ -26,10 +26,11 @@ struct Attributes {
 pub(super) enum Login {
     /// A token, and a description of its origin.
     Token(Secret, String),
-    /// Read for each request, because an agent may rotate it.
+    /// A file with the token. It is read for each request, because an OpenBao or Vault agent may
+    /// rotate the token.
     TokenFile(PathBuf),
     Role(Role),
-    /// No token is sent. An agent or proxy may add its own.
+    /// No token is sent. An OpenBao or Vault agent, or a proxy, may add its own.
     Anonymous,
 }
 

@@ -106,8 +106,8 @@ impl Server {
         };
         let token = self.role_token(role, None)?;
         let response = send(&token)?;
-        // The token may have expired. If a new login fails, as it does with a single-use
-        // secret ID, the denial is the more useful error.
+        // The token may have expired, so log in again and retry. If a new login fails, as it does
+        // with a single-use secret ID, the denial is the more useful error.
         if response.status == StatusCode::FORBIDDEN
             && let Ok(token) = self.role_token(role, Some(&token))
         {
@@ -193,7 +193,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // A token that cannot be revoked still expires.
+        // An error is ignored, because a token that cannot be revoked still expires.
         let _ = self.revoke_issued_tokens();
     }
 }
@@ -218,7 +218,8 @@ fn reason(response: &Response) -> String {
         .json::<Errors>()
         .map(|body| body.errors)
         .unwrap_or_default();
-    // The server formats some errors as "2 errors occurred:" and a bulleted list.
+    // The server formats some errors as "2 errors occurred:" and a bulleted list. Keep only the
+    // list's items.
     let lines = errors.iter().flat_map(|error| error.lines());
     let lines = lines.map(|line| line.trim().trim_start_matches("* "));
     let lines: Vec<_> = lines

@@ -17,10 +17,11 @@ use crate::age::public_key::{PublicKey, Rejected};
 use crate::age::text::{self, one_line};
 use crate::prompter::Prompter;
 
-/// The most unusable entries that an error lists.
+/// The maximum number of unusable entries that an error lists for one file.
 const MAXIMUM_REASONS: usize = 3;
 
-/// The limit of the `age` program. The crate's default depends on the machine's load.
+/// The maximum scrypt work factor, as in the `age` program. The `age` crate's default is not used,
+/// because it depends on the machine's load.
 const MAXIMUM_WORK_FACTOR: u8 = 22;
 
 const BINARY_HEADER: &str = "age-encryption.org/v1";
@@ -38,11 +39,11 @@ pub(in crate::age) enum Prompt {
     Never,
     /// Only for SSH stanzas with this tag.
     ForTag(String),
-    /// A plugin decides.
+    /// The key belongs to a plugin, which may prompt at any time.
     Unknown,
 }
 
-/// The usable keys in a file, and why the other entries are not.
+/// The usable keys in a file, and the reasons why the other entries were skipped.
 #[derive(Default)]
 pub(in crate::age) struct KeyFile {
     pub(super) keys: Vec<PrivateKey>,

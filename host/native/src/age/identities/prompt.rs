@@ -24,13 +24,14 @@ const MAXIMUM_ATTEMPTS: usize = 3;
 /// How long a failed prompt is remembered. A long-running process must be able to ask again.
 const FAILURE_LIFETIME: Duration = Duration::from_secs(60);
 
-/// In seconds, as in age's own prompts.
+/// The timeout of a pinentry dialog, in seconds. The `age` crate's own prompts use the same value.
 const PINENTRY_TIMEOUT: u16 = 30;
 
-/// When and why the user did not unlock a key. One command can need a key many times.
+/// When and why each key failed to unlock. One command can need a key many times, and should not
+/// repeat a prompt that has just failed.
 static FAILURES: Mutex<BTreeMap<Digest, (Instant, Unusable)>> = Mutex::new(BTreeMap::new());
 
-/// Held during a prompt, so that two never share the terminal.
+/// Held during a prompt, so that two prompts never share the terminal.
 static TERMINAL: Mutex<()> = Mutex::new(());
 
 /// Lets a private key prompt again at once after a cancelled prompt or a wrong passphrase.
@@ -121,7 +122,8 @@ fn read_passphrase(description: &str) -> Result<SecretString, Unusable> {
         Err(pinentry::Error::Io(error)) if is_cancellation(error.kind()) => {
             return Err(Unusable::Cancelled);
         }
-        // Ctrl-C ends pinentry without a response. The parser's message could quote a passphrase.
+        // Ctrl-C ends pinentry without a response, which causes this parse error. The error's
+        // message is not shown, because it could quote a passphrase.
         Err(pinentry::Error::Io(error)) if error.kind() == ErrorKind::InvalidData => {
             match pinentry_starts() {
                 true => return Err(Unusable::Cancelled),
@@ -164,7 +166,7 @@ fn pinentry_program() -> OsString {
     env::var_os("PINENTRY_PROGRAM").unwrap_or_else(|| "pinentry".into())
 }
 
-/// Ctrl-C or Ctrl-D at the terminal prompt.
+/// Whether the error means that the user pressed Ctrl-C or Ctrl-D at the terminal prompt.
 fn is_cancellation(kind: ErrorKind) -> bool {
     matches!(kind, ErrorKind::Interrupted | ErrorKind::UnexpectedEof)
 }
@@ -183,7 +185,8 @@ fn pinentry_starts() -> bool {
 pub(super) struct PluginPrompts;
 
 impl PluginPrompts {
-    /// A plugin learns only that it got no answer, so its error cannot say why.
+    /// Returns `answer`, and warns the user if it is missing because no terminal is available. A
+    /// plugin learns only that it got no answer, so its own error cannot say why.
     fn explain<T>(self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && terminal::is_released() {
             self.display_message(&format!("warning: {}", terminal::UNAVAILABLE));

@@ -34,7 +34,8 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         }
     }
 
-    /// Parses the source called `name` into `loaded`. An encrypted file prompts.
+    /// Parses the source called `name` into `loaded`. For an encrypted file, this prompts for the
+    /// passphrase.
     pub(super) fn load(&mut self, name: &str, bytes: &Secret, loaded: &mut Option<KeyFile>) {
         if self.is_cancelled {
             return;
@@ -82,7 +83,8 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         }
     }
 
-    /// `advice` follows the list of keys that are not recipients.
+    /// The error for a search that found no key. `advice` follows the list of keys that are not
+    /// recipients.
     pub(super) fn into_error(mut self, advice: &str) -> Error {
         if !self.unmatched.is_empty() && !self.is_cancelled {
             let names = self.unmatched.join(", ");

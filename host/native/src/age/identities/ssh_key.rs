@@ -37,7 +37,8 @@ pub(super) fn parse(
     if label == "ENCRYPTED PRIVATE KEY" || body.contains("Proc-Type:") {
         return Err(convert("passphrase-protected PEM and PKCS#8 keys"));
     }
-    // CI systems turn line breaks into spaces or `\n`.
+    // Accept spaces and a literal `\n` as line breaks, because CI systems convert line breaks to
+    // those.
     let parts: Vec<_> = body.split("\\n").flat_map(str::split_whitespace).collect();
     let der = STANDARD.decode(Zeroizing::new(parts.concat()).as_bytes());
     let der = Zeroizing::new(der.map_err(|_| DAMAGED)?);
@@ -77,7 +78,8 @@ pub(super) fn parse(
     }
 }
 
-/// The `age` crate accepts only cleanly formatted PEM.
+/// Encodes the key as PEM again and parses that, because the `age` crate accepts only cleanly
+/// formatted PEM.
 fn decode(label: &str, der: &[u8]) -> Result<Identity, &'static str> {
     let body = Zeroizing::new(STANDARD.encode(der));
     let pem = Zeroizing::new(

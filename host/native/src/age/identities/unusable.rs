@@ -11,7 +11,8 @@ pub(super) enum Unusable {
     Cancelled,
     #[error("wrong passphrase")]
     WrongPassphrase,
-    /// No prompt was allowed, or the process has released its terminal and has no pinentry.
+    /// The key needs a passphrase, but either no prompt was allowed, or the process has released
+    /// its terminal and has no pinentry.
     #[error("it needs a passphrase")]
     NeedsPrompt,
     /// The process has released its terminal, and pinentry failed for this reason.
@@ -27,7 +28,8 @@ impl From<String> for Unusable {
     }
 }
 
-/// A locked SSH key passes its reason through the `age` crate as an I/O error.
+/// Recovers the `Unusable` that a passphrase-protected SSH key passes through the `age` crate as an
+/// I/O error.
 impl From<DecryptError> for Unusable {
     fn from(error: DecryptError) -> Self {
         let own = match &error {

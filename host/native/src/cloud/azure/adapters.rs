@@ -20,7 +20,7 @@ use tokio::process::Command;
 
 use crate::remote::exposed;
 
-/// Sends the crate's requests through keyhost's HTTP client.
+/// Sends the requests of `azure_identity` through keyhost's HTTP client.
 #[derive(Debug)]
 pub(super) struct Transport {
     pub(super) client: Client,
@@ -34,7 +34,7 @@ impl Transport {
     pub(super) fn into_options(self) -> ClientOptions {
         ClientOptions {
             transport: Some(http::Transport::new(Arc::new(self))),
-            // The client retries.
+            // keyhost's HTTP client already retries.
             retry: RetryOptions::none(),
             ..ClientOptions::default()
         }
@@ -57,7 +57,7 @@ impl Transport {
 
 #[async_trait]
 impl HttpClient for Transport {
-    /// Blocks, which is harmless: the runtime has no other task.
+    /// This blocks the thread, which is harmless because the runtime has no other task.
     async fn execute_request(
         &self,
         request: &http::Request,
@@ -67,7 +67,7 @@ impl HttpClient for Transport {
             .send(request)
             .map_err(|error| failed(error.to_string()))?;
         let body: Value = response.json().unwrap_or_default();
-        // The crate panics if the expiry date overflows.
+        // Reject a huge lifetime, because `azure_identity` panics if the expiry date overflows.
         if body["expires_in"]
             .as_i64()
             .is_some_and(|seconds| i32::try_from(seconds).is_err())
@@ -82,7 +82,8 @@ impl HttpClient for Transport {
                 body,
             ));
         }
-        // The crate cannot parse a description that contains escapes such as line breaks.
+        // Build the error here, because `azure_identity` cannot parse a description that contains
+        // escapes such as line breaks.
         let description = body["error_description"].as_str();
         Err(failed(
             description.map_or_else(|| response.summary(), str::to_owned),
@@ -107,7 +108,8 @@ pub(super) struct Subprocess;
 #[async_trait]
 impl Executor for Subprocess {
     async fn run(&self, program: &OsStr, arguments: &[&OsStr]) -> io::Result<Output> {
-        // The crate starts `az` through a shell, and killing that shell would leave `az` running.
+        // `azure_identity` starts `az` through a shell, and killing that shell would leave `az`
+        // running. With `exec`, `az` replaces the shell.
         let arguments = arguments.iter().map(|argument| {
             argument
                 .to_string_lossy()

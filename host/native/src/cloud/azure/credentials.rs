@@ -44,7 +44,8 @@ impl Credentials {
         let mut warnings = Vec::new();
         let client = Client::builder()
             .timeout(REQUEST_TIMEOUT)
-            // The instance metadata service sends these while it is being updated.
+            // Retry 404 and 410, which the instance metadata service sends while it is being
+            // updated.
             .retry_if(|response| {
                 matches!(response.status, StatusCode::NOT_FOUND | StatusCode::GONE)
             });
@@ -185,7 +186,7 @@ fn explain(error: azure_core::Error) -> Error {
     let root = successors(Some(error), |cause| (*cause).source())
         .last()
         .unwrap_or(error);
-    // serde's errors quote their input, which may be a token.
+    // serde's errors are not shown, because they quote their input, which may be a token.
     if root.is::<serde_json::Error>() {
         return Error::Failed("the response is not a valid token response".to_owned());
     }

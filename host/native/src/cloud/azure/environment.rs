@@ -86,7 +86,7 @@ impl Environment {
         })
     }
 
-    /// The URL of Microsoft Entra ID. A custom cloud is asked for it.
+    /// The URL of Microsoft Entra ID. For a custom cloud, it is fetched from `metadata_host`.
     pub(super) fn authority(&self, client: &Client) -> Result<String> {
         let Some(host) = &self.metadata_host else {
             return Ok(self.authority.clone());

@@ -35,7 +35,8 @@ pub(super) enum Proof {
 impl Method {
     /// Selects the first complete method, and adds a warning for each incomplete one.
     pub(super) fn select(inputs: Inputs<'_>, warnings: &mut Vec<String>) -> Result<Self> {
-        // OpenTofu prefers a certificate, so skipping it could select another identity.
+        // A certificate is an error, not a warning. OpenTofu prefers it to the other methods, so
+        // ignoring it could select another identity.
         if inputs.secret("client_certificate").is_some()
             || inputs.text("client_certificate_path").is_some()
         {
@@ -115,7 +116,8 @@ impl Method {
             )));
         }
         let tenant = inputs.text("tenant_id");
-        // `az` takes one or the other, and the tenant alone determines the token.
+        // `az` accepts a tenant or a subscription, but not both. The tenant wins, because it is
+        // enough to determine the token.
         let subscription = inputs.text("subscription_id").filter(|_| tenant.is_none());
         Ok(Self::Cli {
             tenant,

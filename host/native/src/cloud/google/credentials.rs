@@ -49,7 +49,7 @@ impl Credentials {
                 "invalid Google credentials in {origin}\n  {reason}"
             ))
         };
-        // Syntax errors give a position and quote nothing.
+        // The error is safe to show, because JSON syntax errors give a position and quote no input.
         let file: Value =
             serde_json::from_slice(json.expose()).map_err(|error| invalid(error.to_string()))?;
         let (build, kind, help): (Build, _, _) = match file["type"].as_str() {
@@ -120,7 +120,8 @@ impl TokenSource for Credentials {
     }
 }
 
-/// The crate caches failures too, so each retry needs new credentials.
+/// Fetches a token, and retries transient errors. `google-cloud-auth` caches failures too, so each
+/// retry builds new credentials.
 async fn fetch(
     build: Build,
     file: Value,
@@ -143,7 +144,8 @@ async fn fetch(
     }
 }
 
-/// The crate builds its own HTTP clients, and panics without a default provider or system CAs.
+/// Installs a default rustls provider and checks that the system has CA certificates.
+/// `google-cloud-auth` builds its own HTTP clients, and panics if either is missing.
 fn prepare_tls() -> Result<()> {
     // An error means that the process already has a provider.
     let _ = rustls::crypto::ring::default_provider().install_default();

@@ -40,7 +40,8 @@ pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
     Ok(Box::new(Credentials::from_json(&json, &origin)?))
 }
 
-/// A path that does not exist is never shown: it may be a mangled key.
+/// Reads a credentials file. A path that does not exist is never shown, because it may be a mangled
+/// private key instead of a path.
 fn read(path: &Path, origin: &str) -> Result<Secret> {
     if !path.exists() {
         return Err(Error::Configuration(format!(
@@ -50,7 +51,8 @@ fn read(path: &Path, origin: &str) -> Result<Secret> {
     read_credential(path)
 }
 
-/// OpenTofu ignores `CLOUDSDK_CONFIG`, so the default directory applies if that one has no login.
+/// The file that `gcloud auth application-default login` wrote. OpenTofu ignores `CLOUDSDK_CONFIG`,
+/// so the default directory is also tried if that variable's directory has no login.
 fn gcloud_login() -> Option<PathBuf> {
     let directories = [
         variable("CLOUDSDK_CONFIG").map(PathBuf::from),

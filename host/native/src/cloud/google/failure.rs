@@ -1,4 +1,5 @@
-//! Makes the errors of `google-cloud-auth` short and safe to print. They quote whole responses.
+//! Makes the errors of `google-cloud-auth` short and safe to print. The original errors quote whole
+//! responses.
 
 use keyhost_http::Redactions;
 use serde_json::Value;
@@ -16,7 +17,8 @@ pub(super) fn explain(error: &(dyn std::error::Error + 'static), file: &Value) -
     let reason = reason.or_else(|| causes.pop()).unwrap_or_default();
     let mut secrets = Redactions::default();
     remember_secrets(file, &mut secrets);
-    // The crate obtains intermediate tokens that keyhost never sees, so those are masked by shape.
+    // `google-cloud-auth` obtains intermediate tokens that keyhost never sees, so any word that
+    // looks like a token is redacted too.
     let words = reason.split_whitespace().map(|word| {
         let mut runs = word
             .split(|character: char| !character.is_alphanumeric() && !"-_+%".contains(character));

@@ -112,7 +112,8 @@ impl TokenSource for Impersonation {
         format!("the impersonated service account {}", self.account)
     }
 
-    /// The source's quota project is not inherited: the account may lack access to it.
+    /// The quota project of the source credentials is not inherited, because the impersonated
+    /// account may lack access to it.
     fn headers(&self) -> Vec<(String, String)> {
         quota::headers(None)
     }

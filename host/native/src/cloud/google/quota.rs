@@ -2,7 +2,8 @@
 
 use crate::remote::variable;
 
-/// As in Google's clients, the variable overrides the credential file's `quota_project_id`.
+/// The header that names the quota project, if there is one. As in Google's clients,
+/// `GOOGLE_CLOUD_QUOTA_PROJECT` overrides the credential file's `quota_project_id`.
 pub(super) fn headers(from_file: Option<&str>) -> Vec<(String, String)> {
     variable("GOOGLE_CLOUD_QUOTA_PROJECT")
         .or(from_file.map(str::to_owned))
