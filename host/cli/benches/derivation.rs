@@ -38,7 +38,7 @@ fn one_key_of_four_blocks(hash: HashFunction) -> Vec<Secret> {
 }
 
 #[divan::bench(args = [HashFunction::Sha256, HashFunction::Sha512])]
-fn one_key_by_the_plain_crate(bencher: Bencher<'_, '_>, hash: HashFunction) {
+fn one_key_with_the_pbkdf2_crate(bencher: Bencher<'_, '_>, hash: HashFunction) {
     let job = job(hash, 32);
     bencher.bench(|| {
         let mut key = [0; 32];

@@ -33,14 +33,14 @@ fn start_the_engine() -> Engine {
     Engine::new().expect("engine")
 }
 
-/// With compilation.
+/// Loads a component without a compile cache, so the time includes compilation.
 #[divan::bench(args = ["static", "pbkdf2"], sample_count = 20)]
 fn load_cold(bencher: Bencher<'_, '_>, name: &str) {
     let engine = Engine::new().expect("engine");
     bencher.bench(|| guests::load(name, &engine, &Cache::none()));
 }
 
-/// From the compile cache.
+/// Loads a component that is already in the compile cache.
 #[divan::bench(args = ["static", "pbkdf2"])]
 fn load_warm(bencher: Bencher<'_, '_>, name: &str) {
     let engine = Engine::new().expect("engine");
@@ -50,14 +50,14 @@ fn load_warm(bencher: Bencher<'_, '_>, name: &str) {
     bencher.bench(|| guests::load(name, &engine, &cache));
 }
 
-/// Instantiation, and the cheapest call.
+/// Instantiates a component and calls `describe`, its cheapest export.
 #[divan::bench(args = ALLOCATIONS)]
 fn describe(bencher: Bencher<'_, '_>, allocation: Allocation) {
     let component = loaded(allocation);
     bencher.bench(|| component.describe().expect("descriptor"));
 }
 
-/// Instantiation and `provide`.
+/// Instantiates a component and calls `provide`.
 #[divan::bench(args = ALLOCATIONS, threads = [1, 2])]
 fn provide(bencher: Bencher<'_, '_>, allocation: Allocation) {
     let component = loaded(allocation);

@@ -1,4 +1,4 @@
-//! Arguments, options and their help.
+//! The command-line arguments and options. Their doc comments are the help text.
 
 mod authors;
 mod compliance;
@@ -34,7 +34,7 @@ pub(crate) use state::{
 pub(crate) use values::Format;
 use values::{parse_method, parse_old_method};
 
-/// The variable with which a shell requests completions.
+/// The environment variable that a shell sets to request completions.
 pub(crate) const COMPLETION_VARIABLE: &str = "_KEYHOST_COMPLETE";
 
 /// Encrypts OpenTofu states and plans with keys from sandboxed key providers.
@@ -81,7 +81,7 @@ pub(crate) struct Global {
     pub(crate) color: clap::ColorChoice,
 }
 
-/// How much of components' messages is shown.
+/// The lowest level of component log messages to show.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum LogLevel {
     Debug,
@@ -169,13 +169,14 @@ pub(crate) struct Init {
     pub(crate) command: Vec<String>,
 }
 
-/// Where the guard file is written.
+/// Options that choose which modules get the guard file, `keyhost_override.tofu`.
 #[derive(Args)]
 pub(crate) struct Guards {
     /// Do not write keyhost_override.tofu, which makes tofu fail without `keyhost exec`
     #[arg(long)]
     pub(crate) no_guard: bool,
-    /// Also write keyhost_override.tofu in every root module and Terragrunt unit below
+    /// Also write keyhost_override.tofu in every root module and Terragrunt unit below this
+    /// directory
     #[arg(long, conflicts_with = "no_guard")]
     pub(crate) all_guards: bool,
 }
@@ -187,7 +188,7 @@ pub(crate) enum Kdf {
     Argon2id,
 }
 
-/// How a block is printed.
+/// The form in which `init --print` prints the settings.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum InitPrint {
     Hcl,
@@ -220,19 +221,20 @@ pub(crate) struct External {
     /// The key provider: key_provider.TYPE.NAME
     #[arg(required = true, value_parser = |text: &str| Address::parse(PluginKind::KeyProvider, text))]
     pub(crate) address: Option<Address>,
-    /// What the key is for. A team key is stricter with plans, and refuse_reader_changes applies
-    /// only to the state
+    /// The kind of data that the key protects. A team key is stricter with plans, and
+    /// refuse_reader_changes applies only to the state
     #[arg(long = "for", value_name = "DATA", default_value = "state")]
     pub(crate) data: Data,
     /// Fail with an explanation after this time; tofu stops a key provider after 60s
     #[arg(long, value_name = "TIME", default_value = "55s", value_parser = values::parse_time)]
     pub(crate) time_limit: Duration,
-    /// A call from the TF_ENCRYPTION that `keyhost exec` generates
+    /// Internal: the encoded request of a callback in the TF_ENCRYPTION that `keyhost exec`
+    /// generates
     #[arg(long, hide = true, conflicts_with = "address")]
     pub(crate) keyhost_call: Option<Callback>,
 }
 
-/// What `tofu` encrypts or decrypts with a key.
+/// The kind of data that `tofu` encrypts or decrypts with a key.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Data {
     State,
@@ -294,10 +296,12 @@ pub(crate) struct Exec {
     /// environment
     #[arg(long)]
     pub(crate) keep_env: bool,
-    /// Hold the leases for another keyhost
+    /// Internal: run as the lease supervisor, which opens, renews and closes ephemeral resources
+    /// for a parent `keyhost exec`
     #[arg(long, hide = true)]
     pub(crate) keep: bool,
-    /// End with the first signal, for another keyhost
+    /// Internal: run as the signal probe, which exits on its first signal, so that a parent
+    /// `keyhost exec` can detect signals sent to the whole process group
     #[arg(long, hide = true)]
     pub(crate) witness: bool,
     /// The command and its arguments

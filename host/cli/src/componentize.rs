@@ -16,8 +16,7 @@ use wit_component::ComponentEncoder;
 use crate::contract::Kind;
 use module::Module;
 
-/// What becomes of imports of WASI's first preview (`wasi_snapshot_preview1`),
-/// which most libraries of C want.
+/// How to handle imports of WASI preview 1 (`wasi_snapshot_preview1`), which most C libraries need.
 #[derive(Clone, Copy, ValueEnum)]
 pub(crate) enum Wasi {
     /// Import WASI 0.2, without access to files, sockets or the environment

@@ -24,8 +24,8 @@ pub(crate) struct StartFailed {
     pub(crate) cause: io::Error,
 }
 
-/// Exits with this code and prints nothing: it is the code of a child process, or the error has
-/// already been reported.
+/// Makes keyhost exit with this code and print nothing. Either the code comes from a child process,
+/// or the error has already been reported.
 #[derive(Debug, thiserror::Error)]
 #[error("the command exited with code {0}")]
 pub(crate) struct CommandEnded(pub(crate) u8);
@@ -104,7 +104,7 @@ pub(crate) fn exit_code(error: &anyhow::Error) -> u8 {
     } else if let Some(SeveralFailed { exit_code, .. }) = error.downcast_ref() {
         *exit_code
     } else if let Some(StartFailed { cause, .. }) = error.downcast_ref() {
-        // The same codes as `env`.
+        // As in `env` and shells: 127 if the program is missing, and 126 if it cannot be run.
         match cause.kind() {
             io::ErrorKind::NotFound => 127,
             _ => 126,

@@ -66,7 +66,8 @@ pub(crate) fn replace_with(
 fn write(path: &Path, content: Content<'_>, access: Access) -> io::Result<()> {
     match fs::metadata(path) {
         Ok(metadata) if metadata.is_file() => {}
-        // If standard output was closed at startup, /dev/stdout resolves to /dev/null.
+        // If standard output was closed at startup, /dev/stdout resolves to /dev/null. Fail instead
+        // of silently discarding the content.
         Ok(_)
             if is_output_closed()
                 && path != Path::new("/dev/null")

@@ -32,7 +32,8 @@ use crate::error::UsageError;
 use crate::files;
 use crate::stderr::{self, StderrLog};
 
-/// One process has one user, who unlocks each team key once.
+/// The unlocked team keys. All configurations in this process share them, so that the user unlocks
+/// each team key only once.
 static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
 
 impl Global {
@@ -41,12 +42,14 @@ impl Global {
         self.config.clone().unwrap_or_else(defaults::config)
     }
 
-    /// The configuration that `--config` or `KEYHOST_CONFIG` names. It turns the lookup off.
+    /// The configuration that `--config` or `KEYHOST_CONFIG` names. If there is one, keyhost does
+    /// not search for the nearest `keyhost.hcl`.
     pub(crate) fn named_config(&self) -> Option<PathBuf> {
         self.config.clone().or_else(defaults::named_config)
     }
 
-    /// The configuration for a directory.
+    /// The path of the configuration for `directory`: the named configuration, or else the nearest
+    /// one.
     fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
         if let Some(path) = self.named_config() {
             return Ok(path);
@@ -68,7 +71,9 @@ impl Global {
         })
     }
 
-    /// The workspace of the working directory, or of a named configuration's directory.
+    /// The selected workspace. If the named configuration is a module directory, it comes from that
+    /// directory. Otherwise it comes from the working directory or, if that selects the default
+    /// workspace, from the directory of the named file.
     fn workspace(&self) -> String {
         match self.named_config() {
             Some(path) if path.is_dir() => workspace::chosen(&path),
@@ -102,7 +107,7 @@ impl Global {
         command.arg("--color").arg(self.color.to_string());
     }
 
-    /// The configuration, with its variables.
+    /// Loads the configuration with its variables, and prints its warnings.
     pub(crate) fn load_config(&self) -> anyhow::Result<Config> {
         self.load_config_with(None)
     }
@@ -129,7 +134,8 @@ impl Global {
         })
     }
 
-    /// The configuration for a command that touches no state, so that only its options set variables.
+    /// Loads the configuration for a command that touches no state. The backend location that the
+    /// module was initialized with therefore sets no variables.
     pub(crate) fn load_config_without_state(&self) -> anyhow::Result<Config> {
         let inputs = self.inputs()?;
         self.load_config_by(&inputs, |path, is_found| {
@@ -150,17 +156,19 @@ impl Global {
         })
     }
 
-    /// Loads the configuration with `load`, unless it comes from standard input, and prints its
-    /// warnings.
+    /// Loads the configuration and prints its warnings. `load` receives the path, and whether the
+    /// path was found by searching. A configuration on standard input is parsed without `load`.
     fn load_config_by(
         &self,
         inputs: &Inputs,
         load: impl FnOnce(&Path, bool) -> keyhost::Result<Config>,
     ) -> anyhow::Result<Config> {
-        let path = self.find_config(Path::new("")).map_err(plain)?;
+        let path = self
+            .find_config(Path::new(""))
+            .map_err(unwrap_config_error)?;
         let config = match files::is_standard_stream(&path) {
             true => Self::parse_config(&path, inputs)?,
-            false => load(&path, self.named_config().is_none()).map_err(plain)?,
+            false => load(&path, self.named_config().is_none()).map_err(unwrap_config_error)?,
         };
         for warning in config.warnings() {
             stderr::warning(warning);
@@ -206,28 +214,31 @@ impl Global {
         local(&config, self.key_providers(&config))
     }
 
-    /// A client of the `keyhost exec` that started this process, unless an option changes the keys.
+    /// A client for the agent of the enclosing `keyhost exec`. `None` if there is no agent, or if
+    /// this command's options could select different keys.
     pub(crate) fn agent_client(&self) -> Option<Client> {
         let client = Client::from_environment(&self.config_path());
         Some(
             client
-                .filter(|_| self.has_no_own_inputs())?
+                .filter(|_| self.can_use_enclosing_agent())?
                 .workspace(&self.workspace()),
         )
     }
 
-    /// Whether the options leave the keys as the enclosing `keyhost exec` has them.
-    pub(crate) fn has_no_own_inputs(&self) -> bool {
+    /// Whether this command may use the keys of an enclosing `keyhost exec`, because none of its
+    /// options could select different keys.
+    pub(crate) fn can_use_enclosing_agent(&self) -> bool {
         self.var.is_empty()
             && self.recovery_identity.is_none()
             && !self.allow_retired
             && unit::has_enclosing_files(&self.var_file)
     }
 
-    /// The settings for an agent that serves the module in `directory`, among others.
+    /// The options for an agent. Its configuration is that of the working directory or, failing
+    /// that, of `directory`.
     pub(crate) fn agent_options(&self, directory: &Path) -> anyhow::Result<Options> {
         self.agent_options_with(directory, self.inputs()?)
-            .map_err(plain)
+            .map_err(unwrap_config_error)
     }
 
     /// Like [`Self::agent_options`], with other inputs.
@@ -245,7 +256,8 @@ impl Global {
         Ok(self.with_providers(Options::new(path, inputs).lookup(self.named_config().is_none())))
     }
 
-    /// Gives an agent this program's cache, log and terminal.
+    /// Sets up an agent's key providers with this command's cache, log, terminal and decryption
+    /// options.
     pub(crate) fn with_providers(&self, options: Options) -> Options {
         let (directory, log) = (self.cache_dir.clone(), self.log_sink());
         let options = options.callbacks(Arc::new(Terminal));
@@ -263,7 +275,8 @@ impl Global {
         Ok(Encryption::new(self.program()?))
     }
 
-    /// This program and its variables files, for use in any directory.
+    /// The command line that runs this executable with the same `--var-file` options. Its paths are
+    /// absolute, so it works in any directory.
     pub(crate) fn program(&self) -> anyhow::Result<Vec<String>> {
         let program = std::env::current_exe().context("keyhost cannot find its own executable")?;
         let mut words = vec![utf8(&program)?];
@@ -298,8 +311,9 @@ impl Global {
     }
 }
 
-/// Unwraps an error in the configuration, which has more specific help on its own.
-pub(crate) fn plain(error: keyhost::Error) -> anyhow::Error {
+/// Converts an error to `anyhow`. A [`ConfigError`] is unwrapped first, because it then gets a more
+/// specific `help:` line.
+pub(crate) fn unwrap_config_error(error: keyhost::Error) -> anyhow::Error {
     match error {
         keyhost::Error::Config(error) => error.into(),
         error => error.into(),
@@ -325,7 +339,7 @@ impl Callbacks for Terminal {
     }
 }
 
-/// A path for use in HCL.
+/// Converts a path to a string for use in HCL. Fails if the path is not UTF-8.
 pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
     let text = path.to_str().map(str::to_owned);
     text.with_context(|| format!("the path {} is not UTF-8", files::shown(path)))

@@ -8,10 +8,11 @@ use keyhost::tofu::program::is_named_tofu;
 
 use crate::error::UsageError;
 
-/// The program name that clients look for. They also accept a version suffix.
+/// The file name under which `tofu` and Terraform look for the credentials helper. They also accept
+/// a version suffix.
 pub(crate) const HELPER_PROGRAM: &str = "terraform-credentials-keyhost";
 
-/// The protocol's verbs.
+/// The verbs of the credentials helper protocol.
 const VERBS: [&str; 3] = ["get", "store", "forget"];
 
 /// How the program was called.

@@ -29,7 +29,8 @@ keyhost_secrets::detect_closed_output!();
 
 fn main() -> ExitCode {
     keyhost_secrets::process::harden();
-    // Exceeding the file size limit then fails the write instead of killing the process.
+    // Catch SIGXFSZ, so that exceeding the file size limit fails the write instead of killing the
+    // process.
     let _ = signal_hook::flag::register(signal_hook::consts::SIGXFSZ, Arc::default());
     clap_complete::CompleteEnv::with_factory(cli::Cli::command)
         .var(cli::COMPLETION_VARIABLE)
@@ -42,7 +43,7 @@ fn main() -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Another process has already reported this failure.
+            // A `CommandEnded` failure has already been reported, by this process or by a child.
             if !error.is::<error::CommandEnded>() {
                 stderr::error(&error);
             }
@@ -51,8 +52,9 @@ fn main() -> ExitCode {
     }
 }
 
-/// `tofu` runs `external` many times per command, so it is parsed without building the other
-/// subcommands. Help and errors come from the full parser.
+/// A fast path that parses `keyhost external` without building the other subcommands, because
+/// `tofu` runs it many times per command. Returns `None` for other commands, help and errors, which
+/// the full parser handles.
 fn parse_external(arguments: &[std::ffi::OsString]) -> Option<cli::Cli> {
     #[derive(Parser)]
     struct Call {
@@ -89,8 +91,11 @@ fn quotes_key(error: &clap::Error) -> bool {
     error.context().any(|(_, value)| matches!(value, ContextValue::String(text) if shown_text::is_key_material(text)))
 }
 
-/// Runs as a credentials helper. Clients sometimes hide standard error, and write all of their
-/// input even if the arguments are invalid, so a usage error drains standard input first.
+/// Runs as a credentials helper.
+///
+/// Clients sometimes hide standard error, so a clap error becomes an ordinary error, which is also
+/// copied to the log file. Clients write all of their input even if the arguments are invalid, so
+/// standard input is drained before a usage error is returned.
 fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> anyhow::Result<()> {
     let usage_error = match arguments.map(cli::Cli::try_parse_from) {
         Ok(Ok(cli)) => return commands::run(cli),

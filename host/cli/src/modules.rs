@@ -18,7 +18,7 @@ use signal_hook::flag;
 
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
-use crate::global::plain;
+use crate::global::unwrap_config_error;
 use crate::progress::Progress;
 use crate::{files, stderr};
 
@@ -28,7 +28,8 @@ pub(crate) struct Place<'a> {
     pub(crate) workspace: Option<&'a str>,
     /// The backend location, if the module has several.
     location: Option<&'a str>,
-    /// The location's number, and the number of locations.
+    /// This backend location's position among all locations, counted from 1, and their total
+    /// number.
     pub(crate) progress: (usize, usize),
 }
 
@@ -91,14 +92,15 @@ pub(crate) fn scan<'a>(
     }
     let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
     if keeps_environment {
-        // An inherited `TF_ENCRYPTION` describes the old method.
+        // An inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must not
+        // override keyhost's own configuration.
         inputs.encryption = None;
     }
     let mut inventory = Inventory::new(encryption, migration, inputs, move |directory, inputs| {
         let options = global.agent_options_with(directory, inputs)?;
         Ok(options
             .shares_environment(keeps_environment)
-            .uses_enclosing_agent(global.has_no_own_inputs()))
+            .uses_enclosing_agent(global.can_use_enclosing_agent()))
     });
     if let Some(program) = tofu {
         inventory = inventory.program(program);
@@ -154,7 +156,7 @@ pub(crate) fn visit<T: Send>(
         };
         let result = visited.result.map_err(|error| match place.workspace {
             Some(_) => error.into(),
-            None => plain(error),
+            None => unwrap_config_error(error),
         });
         match report(&place, result) {
             Ok(()) => ControlFlow::Continue(()),
@@ -199,7 +201,7 @@ impl Interrupt {
     }
 }
 
-/// `1 state` or `2 states`.
+/// Formats a number of states, as in `1 state` or `2 states`.
 pub(crate) fn count(states: usize) -> String {
     format!("{states} state{}", if states == 1 { "" } else { "s" })
 }

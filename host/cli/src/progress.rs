@@ -9,14 +9,14 @@ use keyhost_secrets::{terminal, threads};
 
 use crate::files;
 
-/// The bar on the terminal, which prompts and messages suspend.
+/// The bar that is currently shown. It is hidden while a prompt or message uses the terminal.
 static VISIBLE: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
-/// Clears its bar when dropped.
+/// A progress bar that is cleared when dropped.
 pub(crate) struct Progress(ProgressBar);
 
 impl Progress {
-    /// The bar is visible only on a terminal, and for more than one item.
+    /// Creates a bar, which is shown only on a terminal and only for more than one item.
     pub(crate) fn new(items: usize) -> Self {
         if items < 2 || !io::stderr().is_terminal() {
             return Self(ProgressBar::hidden());

@@ -41,7 +41,8 @@ pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(
             .replace("{{kind}}", kind)
             .replace("{{version}}", env!("CARGO_PKG_VERSION"))
             .replace("{{world}}", &world)
-            // Cargo would not package a directory that contains a Cargo.toml.
+            // The templates name their manifest `{{cargo}}.toml`, because Cargo would leave a
+            // directory with a Cargo.toml out of keyhost's package.
             .replace("{{cargo}}", "Cargo")
     };
     let layers = [

@@ -15,13 +15,14 @@ use keyhost_config::inputs::TF_ENCRYPTION;
 use crate::error::StartFailed;
 use crate::files;
 
-/// Counts nested shims. A version manager that searches `PATH` for `tofu` finds the shim again.
+/// The environment variable that counts nested shims, to detect a loop: a version manager that
+/// searches `PATH` for `tofu` finds the shim again.
 const DEPTH_VARIABLE: &str = "KEYHOST_SHIM_DEPTH";
 
-/// Enough for provisioners that run `tofu`.
+/// The limit on nested shims. It leaves room for provisioners that run `tofu` themselves.
 const MAXIMUM_DEPTH: u32 = 8;
 
-/// Replaces this process with the real program, or with `keyhost exec` for it.
+/// Replaces this process with the real `tofu`, run through `keyhost exec` if necessary.
 pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
     let keyhost = env::current_exe().and_then(|path| path.canonicalize());
     let keyhost = keyhost.context("keyhost cannot find its own executable")?;
@@ -40,7 +41,8 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
         program::VARIABLE
     );
     let name = Path::new(&arguments[0]).file_name().unwrap_or_default();
-    // The shim can be started by its path, so `PATH` may have no program with this name.
+    // `PATH` may have no real program with this name, because the shim can also be started by its
+    // path.
     arguments[0] = program::real(name).with_context(|| {
         format!(
             "keyhost's shim found no other {} in PATH\nhelp: install OpenTofu, or set {} to its path",
@@ -59,7 +61,9 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
     Err(StartFailed { program, cause }.into())
 }
 
-/// A command that uses a state always gets keys or is refused, even without a configuration.
+/// Whether to run `command` through `keyhost exec`. A command that uses a state needs it even
+/// without a configuration, so that the command either gets keys or is refused. It is not needed
+/// again inside an enclosing `keyhost exec`.
 fn needs_exec(command: &[OsString]) -> bool {
     let is_set = |name| env::var_os(name).is_some_and(|value| !value.is_empty());
     if is_set(SOCKET_VARIABLE) && is_set(TF_ENCRYPTION) {
@@ -69,7 +73,8 @@ fn needs_exec(command: &[OsString]) -> bool {
     if is_set("COMP_LINE") {
         return false;
     }
-    // Tools ask for the version at startup, wherever they are.
+    // Version and help requests bypass keyhost, because tools ask for the version at startup, in
+    // any directory.
     let first = command.get(1).and_then(|first| first.to_str());
     if first.is_some_and(|first| {
         matches!(

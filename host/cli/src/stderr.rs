@@ -14,7 +14,8 @@ static COLOURED: AtomicBool = AtomicBool::new(false);
 
 static COPIES_WARNINGS: AtomicBool = AtomicBool::new(false);
 
-/// Shows warnings on the terminal too, because the parent process hides standard error.
+/// Makes later warnings also appear on the terminal, for a command whose parent process hides
+/// standard error.
 pub(crate) fn copy_warnings_to_terminal() {
     COPIES_WARNINGS.store(!std::io::stderr().is_terminal(), Ordering::Relaxed);
 }
@@ -93,11 +94,11 @@ pub(crate) fn is_colourless() -> bool {
     std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
 }
 
-/// Shows components' messages.
+/// Prints components' log messages to standard error.
 pub(crate) struct StderrLog {
     minimum_level: LogLevel,
-    /// The last error, to suppress repeats: a component that crashes for a new key also crashes for
-    /// a stored one.
+    /// The last error message, to suppress repeats: a component that crashes when asked for a new
+    /// key also crashes when asked for a stored key.
     error: Mutex<String>,
 }
 

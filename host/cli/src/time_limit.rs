@@ -36,7 +36,8 @@ pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Re
     Ok(TimeoutGuard(cancel))
 }
 
-/// The terminal's settings before any prompt. A prompt cannot restore them after a timeout.
+/// The terminal's settings from before any prompt. A timeout exits the process, so an open prompt
+/// cannot restore them itself.
 struct Terminal {
     device: File,
     settings: Termios,
@@ -49,11 +50,13 @@ impl Terminal {
         Some(Self { device, settings })
     }
 
-    /// Also discards a half-typed passphrase, which the shell would otherwise read.
+    /// Restores the settings, and discards a half-typed passphrase, which the shell would otherwise
+    /// read.
     fn restore(&self) {
         let is_changed =
             tcgetattr(&self.device).is_ok_and(|now| now.local_modes != self.settings.local_modes);
-        // The kernel would stop a background process that changes the settings.
+        // Restore only in the foreground, because the kernel stops a background process that
+        // changes the settings.
         if is_changed && tcgetpgrp(&self.device) == Ok(getpgrp()) {
             let _ = tcsetattr(&self.device, OptionalActions::Flush, &self.settings);
         }

@@ -59,14 +59,14 @@ pub(crate) struct Compliance {
 
 #[cfg(feature = "oci")]
 impl Compliance {
-    /// The options of `keyhost compliance COMPONENT`.
+    /// The options that `keyhost compliance COMPONENT` has when no flag is given.
     pub(crate) fn with_defaults(component: &std::path::Path) -> Result<Self, clap::Error> {
         let parser = Self::augment_args(clap::Command::new("compliance").no_binary_name(true));
         clap::FromArgMatches::from_arg_matches(&parser.try_get_matches_from([component])?)
     }
 }
 
-/// A form of report.
+/// The format of the compliance report.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ReportFormat {
     Text,

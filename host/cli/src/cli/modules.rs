@@ -15,7 +15,7 @@ pub(crate) struct Modules {
     /// Directories to search for root modules, Terragrunt units and stacks
     #[arg(value_name = "DIR", default_value = ".")]
     pub(crate) directories: Vec<PathBuf>,
-    /// Also accept states under this method: unencrypted, opentofu, parent, or a
+    /// Also accept states that use this method: unencrypted, opentofu, parent, or a
     /// method.TYPE.NAME of the module
     #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
     pub(crate) migrate_from: Option<OtherMethod>,

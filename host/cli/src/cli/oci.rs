@@ -1,6 +1,7 @@
 //! Arguments of `keyhost push`, `add` and `pull`.
 //!
-//! References are parsed by the commands, because clap would echo one that contains a password.
+//! OCI references stay strings here and are parsed by the commands, because a clap error would echo
+//! a reference that contains a password.
 
 use std::path::PathBuf;
 

@@ -29,7 +29,7 @@ pub(crate) struct StateTextconv {
     pub(crate) file: PathBuf,
 }
 
-/// What commands on encrypted files share.
+/// The input files and the options that `state decrypt`, `encrypt`, `rotate` and `verify` share.
 #[derive(Args)]
 pub(crate) struct StateFiles {
     /// The states or plans; - is standard input
@@ -64,7 +64,7 @@ pub(crate) struct StateInspect {
     pub(crate) format: Format,
 }
 
-/// Where to write what becomes of files.
+/// Where the decrypted or encrypted output goes: to standard output, to a file, or in place.
 #[derive(Args)]
 pub(crate) struct Destination {
     /// Write to this file; a new file gets mode 600 [default: standard output]

@@ -25,7 +25,7 @@ pub(crate) enum TeamCommand {
     Init(TeamInit),
     /// Replace the configured key with a team key for the same readers
     Convert {
-        /// Further members, as for `add`
+        /// Additional members, in the forms that `team add` accepts
         #[arg(value_name = "MEMBER")]
         members: Vec<PathBuf>,
     },
@@ -59,7 +59,8 @@ pub(crate) enum TeamCommand {
     },
     /// Check that the key file is authentic
     Verify {
-        /// Also check that it undoes nothing in this earlier version; - is standard input
+        /// Also check that the key file reverts no change recorded in this earlier version; - is
+        /// standard input
         #[arg(long, value_name = "FILE")]
         base: Option<PathBuf>,
     },
@@ -83,17 +84,19 @@ pub(crate) struct TeamAdd {
     /// key_provider.TYPE.NAME
     #[arg(required = true, value_name = "MEMBER")]
     pub(crate) members: Vec<PathBuf>,
-    /// Add them as recovery keys, which starts a new generation
+    /// Add the keys as recovery keys, which starts a new generation
     #[arg(long)]
     pub(crate) recovery: bool,
-    /// The name for the keys, also for existing ones [default: that of a .pub file, or else the key's comment]
+    /// The name for the keys, which also renames existing ones [default: the name of the .pub file,
+    /// or else the key's comment]
     #[arg(long)]
     pub(crate) name: Option<String>,
 }
 
 #[derive(Args)]
 pub(crate) struct TeamRetire {
-    /// With --config, the directories that hold all of its modules [default: the repository]
+    /// With --config, the directories that hold all modules that use the configuration [default:
+    /// the repository]
     #[arg(value_name = "DIR")]
     pub(crate) directories: Vec<PathBuf>,
     /// Also delete the configuration's fallbacks that accept data from outside the team
@@ -103,8 +106,8 @@ pub(crate) struct TeamRetire {
 
 #[derive(Args)]
 pub(crate) struct Revoked {
-    /// Confirm that those who leave have lost access to the passphrases and KMS keys that are
-    /// members
+    /// Confirm that the departing members have lost access to every passphrase and KMS key that is
+    /// itself a member
     #[arg(long)]
     pub(crate) revoked: bool,
 }

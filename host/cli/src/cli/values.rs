@@ -1,4 +1,4 @@
-//! Values that several commands take.
+//! Types and parsers for the option values that several commands share.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use keyhost::tofu::OtherMethod;
 use keyhost_policy::descriptor::is_name;
 use keyhost_policy::limits::Unit;
 
-/// A form of output.
+/// The value of `--format`.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
     Text,

@@ -26,7 +26,7 @@ use crate::progress;
 use crate::stderr::{self, StderrLog};
 use report::{Digests, Tested};
 
-/// The size of the largest case file, in bytes.
+/// The maximum size of a case file, in bytes.
 const MAXIMUM_CASES_SIZE: usize = 1 << 20;
 
 /// Runs the compliance suite on components, and writes the report.
@@ -61,7 +61,8 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
         engine: Engine::pooling()?,
         cache: global.cache(),
         cases: command.cases.as_deref().map(named_cases).transpose()?,
-        // The suite makes thousands of calls, so their messages need `--log info` or `debug`.
+        // The suite makes thousands of calls, so the components' log messages are shown only with
+        // `--log info` or `--log debug`.
         log: (global.log < LogLevel::Warn).then(|| global.log_sink()),
         grants: grants::from_flags(command)?,
         mock: command.mock.clone(),
@@ -79,7 +80,8 @@ pub(super) fn test(global: &Global, command: &Compliance) -> anyhow::Result<Vec<
     }))
 }
 
-/// The report may overwrite an existing file, but not a component or case file under test.
+/// Fails if `--output` names a component or case file under test. The report may overwrite any
+/// other file.
 fn check_output_path(command: &Compliance) -> Result<(), UsageError> {
     let Some(output) = &command.output else {
         return Ok(());
@@ -105,7 +107,8 @@ fn default_cases(component: &Path) -> PathBuf {
     component.with_extension("compliance.toml")
 }
 
-/// Selects every N-th component. Sorting makes the shard independent of the order of the arguments.
+/// Selects shard K of N: every N-th component, starting with the K-th. Sorting makes the shard
+/// independent of the order of the arguments.
 fn shard(components: &[PathBuf], shard: Option<(usize, usize)>) -> Vec<PathBuf> {
     let (part, parts) = shard.unwrap_or((1, 1));
     let mut sorted = components.to_vec();
@@ -160,7 +163,8 @@ impl Tester {
     fn run_checks(&self, path: &Path, digests: &mut Digests) -> Result<Vec<Judgement>, String> {
         let beside = default_cases(path);
         let beside = match self.cases {
-            // The link came with the component, and could point anywhere.
+            // Do not follow a link: it came with the untrusted component, and could point to any
+            // file.
             None if beside.is_symlink() => {
                 let name = files::shown(&beside);
                 return Err(format!(

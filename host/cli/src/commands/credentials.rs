@@ -48,7 +48,8 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
             let early_limit = (!is_typed)
                 .then(|| limit(command, "store", host))
                 .transpose()?;
-            // Read before validating, because the client writes all of its input regardless.
+            // Read the input before validating the host, because the client writes all of it even
+            // if the host is invalid.
             let object = read_object()?;
             let limit = match early_limit {
                 Some(limit) => limit,

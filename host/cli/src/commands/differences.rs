@@ -2,7 +2,8 @@ use serde::Deserialize;
 
 use crate::files;
 
-/// The tests read this file too, for the OpenTofu vectors that each entry affects.
+/// The known differences from OpenTofu. The tests also read this file, to find the OpenTofu test
+/// vectors that each difference affects.
 const DEVIATIONS: &str = include_str!("../../deviations.json");
 
 #[derive(Deserialize)]

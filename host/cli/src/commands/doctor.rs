@@ -75,8 +75,8 @@ impl Report {
     }
 }
 
-/// Checks everything that a call needs, and reports each problem with its fix. Keys are derived and
-/// discarded, and nothing is modified.
+/// Checks the configuration, keys, components, storage and clients, and reports each problem with
+/// its fix. Keys are derived and discarded, and nothing is modified.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut report = Report {
         text: String::new(),
@@ -117,14 +117,16 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
 }
 
 fn check(global: &Global, config: &Config, report: &mut Report) {
-    // Under `keyhost exec`, only the agent has the secrets.
+    // Under `keyhost exec`, only the agent has the secrets, so this process cannot test the key
+    // providers and plugins itself.
     let has_agent = global
         .agent_client()
         .is_some_and(|agent| agent.is_available());
     let provided_by_agent = || Ok("provided by the running keyhost exec".to_owned());
     let providers = global.key_providers(config);
     for address in config.addresses(PluginKind::KeyProvider) {
-        // Its passphrase or credentials may be another member's.
+        // Skip a provider that serves only as a member of the team key, because its passphrase or
+        // credentials may belong to someone else.
         if providers.is_only_member(address) {
             report.note(
                 &address.to_string(),
@@ -142,7 +144,8 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
         report.add(&address.to_string(), result);
     }
     check_secrets_and_components(global, config, report);
-    // After a key provider has failed, the methods would report the same error again.
+    // Test the methods only if nothing has failed so far, because they would repeat the error of a
+    // failed key provider.
     if report.exit_code.is_none() {
         check_methods(global, config, report);
     }
@@ -166,8 +169,8 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     }
 }
 
-/// Checks that secrets have not changed and stay out of Git, and that component files load,
-/// including unused ones.
+/// Checks that each secret matches its source, that secret files stay out of Git, and that
+/// component files load, including unused ones.
 fn check_secrets_and_components(global: &Global, config: &Config, report: &mut Report) {
     if let Err(error) = global.key_providers(config).confirm() {
         report.add("variables", Err(error.into()));
@@ -193,7 +196,7 @@ fn check_secrets_and_components(global: &Global, config: &Config, report: &mut R
         ) {
             (false, loaded) => report.add(&name, loaded.map(|_| "ready, but unused".to_owned())),
             (true, Ok(lines)) => lines.iter().for_each(|line| report.note(&name, line)),
-            // The check of its block reports the error.
+            // The error is reported by the check of the block that uses the component.
             (true, Err(_)) => {}
         }
     }
@@ -208,7 +211,8 @@ fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report
         );
         report.note("age", &message);
     }
-    // The check of its block reports a file that cannot be used.
+    // An unusable key file is reported by the check of the team key's `key_provider` block, so it
+    // is ignored here.
     let Ok(key) = TeamKey::find(providers, None) else {
         return;
     };
@@ -296,7 +300,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     }
 }
 
-/// Encrypts a sample, and decrypts it as another process would.
+/// Encrypts a sample state, and decrypts it with fresh key providers, as another process would.
 fn try_method(global: &Global, config: &Config, target: Target) -> anyhow::Result<&'static str> {
     let target = Target {
         name: TargetName::State,

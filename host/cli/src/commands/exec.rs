@@ -1,8 +1,8 @@
-//! `keyhost exec`: runs a command, and serves its requests, such as those of `tofu` for keys.
+//! `keyhost exec`: runs a command, and serves its requests, such as `tofu`'s requests for keys.
 //!
-//! Ephemeral values need two processes. This one runs the command. The lease supervisor, which is
-//! unlikely to be killed by accident, holds the leases and closes them when this process exits for
-//! any reason. If the supervisor exits first, this process takes over the leases.
+//! Ephemeral values need two processes. This process runs the command. The lease supervisor, which
+//! is unlikely to be killed by accident, holds the leases and closes them when this process exits
+//! for any reason. If the supervisor exits first, this process takes over the leases.
 
 mod encryption;
 mod environment;
@@ -69,7 +69,8 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let config = setup.agent.root().config();
     let mut variables = Map::new();
     if !command.addresses.is_empty() {
-        // The lease supervisor runs in the background, where it cannot prompt.
+        // The lease supervisor runs in the background, where it cannot prompt, so read and confirm
+        // its variables here.
         variables = config.read_variables()?;
         setup.agent.root().providers().confirm()?;
     }
@@ -100,11 +101,12 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
             server.configure(child);
         }
     };
-    // Start the thread first: if that failed later, nothing would wait for the command.
+    // Start the waiting thread before the command. In the other order, a failure to start the
+    // thread would leave the command running with nothing to wait for it.
     let (running, started) = mpsc::channel::<Child>();
     let waiter = background::start(move || {
         if let Ok(mut child) = started.recv() {
-            // The receiver is gone after an error.
+            // Ignore a failure to send, which only means that `run` has already returned.
             let _ = events.send(Event::CommandExited(child.wait()));
         }
     });
@@ -157,7 +159,8 @@ fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
         let message = "`exec` cannot read the configuration from a pipe\nhelp: save it to a file";
         return Err(UsageError(message.to_owned()).into());
     }
-    // The command would inherit a substitute for the closed stream.
+    // Rust's runtime replaces a closed standard output with /dev/null. The command would inherit
+    // that, and silently lose its output.
     anyhow::ensure!(!is_output_closed(), "standard output is closed");
     Ok(())
 }
@@ -171,7 +174,8 @@ fn start(
     let mut child = Command::new(program);
     child.args(arguments);
     configure_environment(&mut child);
-    // Only the command keeps the file: this process closes it once the command has started.
+    // Hold the in-memory file open until the command has inherited it. After this function returns,
+    // only the command has it open.
     let _file = if command.file_descriptor {
         Some(values.as_file(&mut child)?)
     } else {
@@ -204,7 +208,7 @@ fn wait(
             }
             Ok(Event::Signal(signal)) => {
                 if let Some(pid) = pid.filter(|pid| !probe.has_reached(*pid, signal)) {
-                    // The command may have just exited.
+                    // Ignore a failure, because the command may have just exited.
                     let _ = kill_process(pid, signal);
                 }
             }
@@ -214,7 +218,7 @@ fn wait(
     }
 }
 
-/// As in a shell: 128 plus the signal's number if a signal ended the command.
+/// The command's exit code or, if a signal ended it, 128 plus the signal's number, as in a shell.
 fn exit_code(status: ExitStatus) -> u8 {
     let code = status
         .code()

@@ -1,4 +1,4 @@
-//! The program that `tofu` starts for a key.
+//! `keyhost external`: the process that `tofu` starts to request a key.
 
 use std::io;
 
@@ -29,7 +29,8 @@ pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
             )
         })?);
     }
-    // OpenTofu shows why a provider failed only if it has seen the header.
+    // Print the header before any step below can fail, because OpenTofu shows why a provider failed
+    // only if it has seen the header.
     files::print(HEADER)?;
     let address = command
         .address

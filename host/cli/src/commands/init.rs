@@ -36,13 +36,13 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     let keyhost = command_prefix(global, &config);
     let name = files::shown(&config);
     let mut report = String::new();
-    let names_no_key =
+    let has_no_key_options =
         command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none();
     let inherited = global.config_path();
     let inherits = inherited != config && inherited.is_file();
     if config.exists() {
         ensure!(
-            names_no_key,
+            has_no_key_options,
             "{name} already exists\n\
              help: to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
         );
@@ -61,8 +61,10 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             let file = files::shown(file);
             report += &format!("{file} is missing; get a copy from a team member\n");
         }
-    } else if inherits && names_no_key && global.load_config()?.has_target(&TargetName::State) {
-        // A new passphrase would lock out everyone who shares the inherited configuration.
+    } else if inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State)
+    {
+        // Write no configuration: a new passphrase would lock out everyone who shares the inherited
+        // configuration.
         report += &format!(
             "this directory already uses {}; for a separate passphrase, pass `--kdf pbkdf2`\n",
             files::shown(&inherited)
@@ -84,7 +86,8 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         let recipients = command.recipients.as_ref();
         let recipients = recipients.map(|file| match files::parent(&config) {
             directory if directory == Path::new(".") => Ok(file.clone()),
-            // Paths in the configuration are relative to its directory.
+            // Make the path absolute, because a relative path in the configuration is resolved
+            // against the configuration's directory, not the working directory.
             _ => std::path::absolute(file).map(|path| path.display().to_string()),
         });
         let recipients = recipients.transpose()?;
@@ -106,7 +109,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             (None, false) => {
                 let words: Vec<_> = command.command.iter().map(|word| quoted(word)).collect();
                 let source = format!("command = [{}]", words.join(", "));
-                // The command may read an existing passphrase file.
+                // The command may read an existing passphrase file, so keep that file out of Git.
                 (template, source, passphrase::ignore_if_present(&config)?)
             }
         };
@@ -131,13 +134,15 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     files::print(report + &next_steps(&config, &keyhost))
 }
 
-/// The prefix of suggested commands.
+/// The start of the commands that messages suggest: `keyhost`, with `cd` and `--config` if they are
+/// needed to use `config`.
 pub(super) fn command_prefix(global: &Global, config: &Path) -> String {
     let keyhost = match (&global.config, config.file_name()) {
         (Some(_), Some(name)) => format!("keyhost --config {}", files::in_shell(name.as_ref())),
         _ => "keyhost".to_owned(),
     };
-    // `tofu` must also run in the configuration's directory.
+    // Suggest `cd` instead of a longer `--config` path, because `tofu` must also run in the
+    // configuration's directory.
     match files::parent(config) {
         directory if directory == Path::new(".") => keyhost,
         directory => format!("cd {} && {keyhost}", files::in_shell(directory)),

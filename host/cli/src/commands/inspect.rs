@@ -74,8 +74,8 @@ impl Inspection {
     ) -> anyhow::Result<Self> {
         let limits = Limits::default();
         let request = Request {
-            // Grant every import so that the component loads. It gets no secrets and reaches no
-            // host.
+            // Grant every import so that the component loads. This is safe, because it gets no
+            // secrets and can reach no network host.
             grants: Grants::to_look_at(),
             ..Request::new(path, bundled, &limits)
         };

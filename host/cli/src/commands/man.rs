@@ -5,7 +5,7 @@ use clap::{Command, CommandFactory};
 use crate::cli::Cli;
 use crate::files;
 
-/// Prints the manual page: the program's, then each command's.
+/// Prints the manual page of the program, followed by the page of each subcommand.
 pub(crate) fn run() -> anyhow::Result<()> {
     let mut page = Vec::new();
     let mut program = Cli::command();

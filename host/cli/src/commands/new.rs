@@ -39,14 +39,14 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
     for (path, text) in project::files(name, *language, *kind) {
         write(&staging.path().join(path), &text).with_context(write_failed)?;
     }
-    // This replaces nothing but an empty directory.
+    // `rename` can replace only an empty directory, so no existing file is lost.
     fs::rename(staging.path(), &directory).map_err(|error| match error.kind() {
         ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists => {
             anyhow::anyhow!("{shown} already exists")
         }
         _ => anyhow::Error::new(error).context(write_failed()),
     })?;
-    // The temporary directory has been renamed.
+    // The temporary directory has been renamed, so cancel its deletion.
     let _ = staging.keep();
     files::print(format!(
         "wrote {shown}: {article} {kind} in {language}\n\n    cd {shown}\n    make         # builds {name}.wasm; see BUILDING.md for the requirements\n    make test    # runs the compliance suite\n",

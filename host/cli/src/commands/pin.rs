@@ -40,7 +40,8 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         if needs_pin {
             text = pinned(&text, &path, &[(name.clone(), digest)])?;
         }
-        // A component that cannot describe itself never receives an attribute.
+        // A component that cannot describe itself never receives an attribute, so there is nothing
+        // to list for it.
         if let Ok(descriptor) = component.describe() {
             for line in config.visible_attributes(configured, &descriptor) {
                 report += &format!("  {line}\n");
@@ -73,7 +74,8 @@ fn load(
 ) -> anyhow::Result<Component> {
     let mut request = keyhost::request(configured);
     match configured.source {
-        // Only `keyhost add`, which verifies the signature, changes this digest.
+        // A downloaded component must match its existing pin. Only `keyhost add`, which verifies
+        // the signature, may change that digest.
         Some(_) => config.require_pin(configured)?,
         None => request.sha256 = None,
     }

@@ -21,7 +21,7 @@ pub(crate) fn run(global: &Global, command: &Precompile) -> anyhow::Result<()> {
         }
         config.require_pin(component)?;
         let request = Request {
-            // The component is only compiled, never run.
+            // Granting every import is safe, because the component is only compiled, never run.
             grants: Grants::to_look_at(),
             ..keyhost::request(component)
         };

@@ -26,7 +26,7 @@ struct Response {
 
 #[derive(Serialize)]
 struct Key {
-    /// In bytes.
+    /// The key's length in bytes.
     length: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     hex: Option<Zeroizing<String>>,
@@ -86,7 +86,8 @@ fn purpose(command: &Provide) -> anyhow::Result<Purpose> {
     };
     let mut stored: BTreeMap<String, Box<RawValue>> =
         serde_json::from_slice(bytes).with_context(invalid_metadata)?;
-    // This command's own output.
+    // Also accept the whole output of `keyhost provide`, which has the metadata in its `metadata`
+    // field.
     if stored.contains_key("address")
         && let Some(metadata) = stored.remove("metadata")
     {

@@ -12,12 +12,15 @@ use crate::{files, stderr};
 
 /// Shows how states are encrypted, and whether they match the configuration.
 pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
+    // With `--recovery-identity`, this is a recovery drill: it tests whether that identity decrypts
+    // every state.
     let is_drill = global.recovery_identity.is_some();
     let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
     let (mut unretired, mut has_fallback) = (BTreeSet::new(), false);
     let status = |module: &tofu::Module<'_>, workspace: &str| {
         let status = module.status(workspace)?;
-        // Ctrl-C at a prompt is not a finding about the state.
+        // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
+        // nothing about the state.
         let is_cancelled =
             terminal::is_interrupted() && status.encrypted && status.method.is_none();
         Ok((!is_cancelled).then_some(status))

@@ -76,7 +76,7 @@ fn providers<'a>(global: &Global, config: &'a Config) -> KeyProviders<'a> {
     global.key_providers(config).with_agent(None)
 }
 
-/// Another version of the key file.
+/// Another version of the key file: its contents, and its name for messages.
 struct Version(Zeroizing<Vec<u8>>, String);
 
 impl Version {
@@ -145,7 +145,7 @@ fn command_prefix(global: &Global, key: &TeamKey<'_>) -> String {
     words
 }
 
-/// The `rekey` that reaches all modules below the configuration.
+/// The `rekey` command line that covers all modules below the configuration's directory.
 fn rekey_command(global: &Global, keyhost: &str) -> String {
     let config = global.config_path();
     match files::parent(&config) {
@@ -171,7 +171,8 @@ fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {
     Ok(members.collect::<Result<_, _>>()?)
 }
 
-/// Reads arguments that are files, public keys or addresses.
+/// Converts arguments to members. Each is a file of public keys, a public key or the address of a
+/// key provider.
 fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
     let mut members = Vec::new();
     for path in arguments {
@@ -208,6 +209,8 @@ fn identify(arguments: &[String]) -> anyhow::Result<Vec<String>> {
     Ok(names)
 }
 
+/// Whether the user confirms, with `--revoked` or at a prompt, that the departing members have lost
+/// access to the `shared` passphrases and KMS keys.
 fn confirm(option: &Revoked, shared: &[String]) -> bool {
     let question = format!(
         "Have those who leave lost access to {}?",

@@ -15,7 +15,7 @@ pub(super) struct Module {
     pub(super) has_world: bool,
     /// The module name, item name and, for a function, type of each import.
     pub(super) imports: Vec<(String, String, Option<FuncType>)>,
-    /// The names of its exports.
+    /// The names of the module's exports.
     pub(super) exports: Vec<String>,
 }
 

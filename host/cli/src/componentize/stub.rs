@@ -92,14 +92,15 @@ fn body(name: &str, function: &FuncType) -> Function {
             discard_output(&mut code);
             code.i32_const(SUCCESS);
         }
-        // This error ends libc's search for preopened directories.
+        // Other file descriptor functions return `BADF`, because that error ends libc's search for
+        // preopened directories.
         _ if name.starts_with("fd_") && returns_errno => {
             code.i32_const(BADF);
         }
         _ if returns_errno => {
             code.i32_const(NOSYS);
         }
-        // proc_exit, and unknown functions.
+        // Functions that return no error number, such as `proc_exit`, trap.
         _ => {
             code.unreachable();
         }
@@ -108,8 +109,8 @@ fn body(name: &str, function: &FuncType) -> Function {
     body
 }
 
-/// `fd_write`: succeeds for standard output and standard error. Go's runtime overflows its
-/// stack if it cannot print a panic.
+/// Emits `fd_write`, which discards the data. Writes to standard output and standard error must
+/// succeed, because Go's runtime overflows its stack if it cannot print a panic.
 fn discard_output(code: &mut InstructionSink<'_>) {
     let (fd, buffers, count, written) = (0, 1, 2, 3);
     code.local_get(fd)

@@ -64,7 +64,7 @@ fn detects_the_kind_from_the_exports() {
 
 #[test]
 fn the_two_kms_interfaces_are_distinguished() {
-    let second = module(
+    let v2_module = module(
         r#"(module
           (memory (export "memory") 1)
           (func (export "cabi_realloc") (param i32 i32 i32 i32) (result i32) unreachable)
@@ -82,10 +82,10 @@ fn the_two_kms_interfaces_are_distinguished() {
         )"#,
     );
     for kind in [None, Some(Kind::KmsV2)] {
-        componentize(&second, kind, Wasi::Shut).expect("component");
+        componentize(&v2_module, kind, Wasi::Shut).expect("component");
     }
     assert_eq!(
-        error_message(&second, Some(Kind::Kms)),
+        error_message(&v2_module, Some(Kind::Kms)),
         "the module exports kms-provider-v2, not kms-provider\n\
          help: pass --kind kms-v2, or omit --kind"
     );
@@ -179,9 +179,10 @@ fn truncated_modules_fail_without_panicking() {
     }
 }
 
-/// Each changed module's embedded world names a package in two versions.
+/// Changes one occurrence of the version at a time, so that the module's embedded world names the
+/// same package in two versions.
 #[test]
-fn two_versions_of_a_package_do_not_panic() {
+fn a_world_with_two_versions_of_a_package_does_not_panic() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../components/pbkdf2.wasm");
     let component = std::fs::read(path).expect("component");
     let core = Parser::new(0).parse_all(&component);

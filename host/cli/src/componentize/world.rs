@@ -101,7 +101,8 @@ fn names(resolve: &Resolve, world: WorldId) -> Vec<String> {
 }
 
 fn missing(module: &Module, resolve: &Resolve, world: WorldId) -> Vec<String> {
-    // Newer bindings use other names, which wit-component checks.
+    // Newer bindings use `cm32p2` export names instead of those in `MANGLING`. Leave checking them
+    // to wit-component.
     if module.exports.iter().any(|name| name.starts_with("cm32p2")) {
         return Vec::new();
     }

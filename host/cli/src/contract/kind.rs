@@ -4,8 +4,8 @@ use std::fmt;
 
 use clap::ValueEnum;
 
-/// A world, as `--kind` names it. Unlike `PluginKind`, it distinguishes the worlds of key
-/// providers.
+/// A WIT world, as `--kind` names it. Unlike `PluginKind`, this has separate variants for the three
+/// worlds that a key provider can implement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
     KeyProvider,
@@ -24,7 +24,7 @@ impl Kind {
     pub(crate) fn detect(exports: &[String]) -> Option<Self> {
         Self::all().find(|kind| {
             let interface = format!("keyhost:plugin/{}", kind.interface());
-            // Newer bindings add this prefix.
+            // Newer bindings prefix their export names with `cm32p2|`.
             let mut names = exports
                 .iter()
                 .map(|name| name.trim_start_matches("cm32p2|"));
@@ -51,7 +51,7 @@ impl Kind {
 
     pub(crate) fn world(self) -> String {
         match self {
-            // A superset of `key-provider-plugin`.
+            // This world is a superset of `key-provider-plugin`, so it suits every key provider.
             Self::KeyProvider => "kdf-key-provider-plugin".to_owned(),
             _ => format!("{}-plugin", self.interface()),
         }
@@ -94,7 +94,7 @@ mod tests {
     use super::Kind;
 
     #[test]
-    fn an_interface_is_not_mistaken_for_one_with_a_shorter_name() {
+    fn detection_distinguishes_kms_provider_v2_from_kms_provider() {
         for (export, kind) in [
             ("keyhost:plugin/kms-provider@0.2.0#unwrap", Kind::Kms),
             ("keyhost:plugin/kms-provider-v2@0.2.0#unwrap", Kind::KmsV2),

@@ -49,8 +49,9 @@ fn generate(world: &str) -> Vec<u8> {
         format: true,
         generate_all: true,
         pub_export_macro: true,
-        // The helper keeps a world's imports linked, and this world has none. It would be linked
-        // into every component, and change the digests of the bundled ones.
+        // The generated link helper keeps a world's imports linked, and `kms-provider-v2` has no
+        // imports. Its helper would still be linked into every component, and change the digests of
+        // the bundled ones.
         disable_custom_section_link_helpers: world == "kms-provider-v2",
         default_bindings_module: Some(format!("keyhost_guest::bindings::{}", module(world))),
         with: match world {
@@ -75,7 +76,7 @@ fn module(world: &str) -> String {
 
 /// `UPDATE=1` regenerates the bindings.
 #[test]
-fn the_sdk_has_the_bindings_of_the_contract() {
+fn the_sdk_bindings_match_the_wit_files() {
     let directory = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../../guest-providers/sdk/src/bindings"

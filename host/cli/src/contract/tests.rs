@@ -1,4 +1,5 @@
-//! No function that receives a secret returns anything visible, unless it needs a grant.
+//! Checks the WIT files: a host function that receives a secret handle must return nothing that the
+//! component can read, unless the function needs a grant.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +7,7 @@ use wit_parser::{Function, LiveTypes, Resolve, Type, TypeDefKind, TypeId, WorldI
 
 use super::{GRANTED, Kind};
 
+/// Functions that deliberately leak a secret, and one that does not, to test the leak detection.
 const PLANTED_LEAKS: &str = "
 package keyhost:planted;
 interface leaks {
@@ -47,7 +49,7 @@ fn nested_types(resolve: &Resolve, types: impl IntoIterator<Item = Type>) -> Vec
     live.iter().collect()
 }
 
-/// Whether a type is only a handle to a secret.
+/// Whether a type is just a handle to a secret, which reveals nothing to the component.
 fn is_opaque(resolve: &Resolve, ty: Type) -> bool {
     let is_opaque = |id: TypeId| match resolve.types[id].kind {
         TypeDefKind::Handle(_) | TypeDefKind::Type(Type::Id(_)) => true,
@@ -71,7 +73,7 @@ fn leaks(resolve: &Resolve, function: &Function) -> Option<bool> {
     (!secrets.is_empty()).then_some(is_visible || !others.is_empty())
 }
 
-/// The imports of a world that receive a secret, and do or do not leak it.
+/// The imported functions that receive a secret, and that leak it (if `leaking`) or do not.
 fn imports(resolve: &Resolve, world: WorldId, leaking: bool) -> BTreeSet<&str> {
     let items = resolve.worlds[world].imports.values();
     let functions = items.flat_map(|item| match item {

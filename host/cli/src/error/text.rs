@@ -12,7 +12,8 @@ use keyhost_secrets::message;
 
 use super::{StartFailed, UsageError};
 
-/// A line for the error and for each cause, then their own help lines.
+/// Formats the error and each cause on its own line, followed by any `help:` lines that they
+/// contain.
 pub(crate) fn lines(error: &anyhow::Error) -> String {
     let causes: Vec<_> = error.chain().map(ToString::to_string).collect();
     message::arrange(&causes.join("\n  "))
@@ -23,7 +24,7 @@ pub(crate) fn with_help(error: &anyhow::Error) -> String {
     message::with_help(&lines(error), general_help(error))
 }
 
-/// The error as the value of a JSON field.
+/// Formats the error on one line, for use as the value of a JSON field.
 pub(crate) fn one_line(error: &anyhow::Error) -> String {
     message::one_line(&lines(error))
 }

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 use super::names::{is_standard_stream, name};
 use crate::error::UsageError;
 
-/// The largest input, in bytes.
+/// The maximum size of an input, in bytes.
 pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
 
 /// Locks standard input for its first reader. A second reader gets an error, because it would

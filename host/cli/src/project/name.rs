@@ -43,7 +43,7 @@ impl FromStr for ProjectName {
             let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
             !part.is_empty() && part.bytes().all(is_allowed)
         };
-        // A Rust project depends on the SDK crate, which has this name.
+        // These names are reserved for the SDK crate, which every Rust project depends on.
         if matches!(text, "keyhost-guest" | "keyhost_guest") {
             return Err(InvalidName);
         }

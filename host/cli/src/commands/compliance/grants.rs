@@ -11,7 +11,8 @@ use keyhost_sandbox::component::imports::{Interface, InterfaceError};
 use crate::cli::Compliance;
 use crate::files;
 
-/// Every component gets temporary storage, and can reach only the mock.
+/// The grants that the flags select. Every component also gets temporary storage, and the only host
+/// that it can reach is the `--mock` server.
 pub(super) fn from_flags(command: &Compliance) -> anyhow::Result<Grants> {
     let has = |grant: &str| command.grant.iter().any(|name| name == grant);
     Ok(Grants {
@@ -26,7 +27,8 @@ pub(super) fn from_flags(command: &Compliance) -> anyhow::Result<Grants> {
     })
 }
 
-/// Explains a refusal. Missing grants are named as flags, because there is no configuration.
+/// Explains why a component was not loaded. Missing grants are named as flags, because this command
+/// has no configuration in which to grant them.
 pub(super) fn explain(refused: &Refused) -> String {
     if let Refused::Interface(path, InterfaceError::NotGranted { .. }) = refused
         && let Some(flags) = required_flags(path)
@@ -36,7 +38,7 @@ pub(super) fn explain(refused: &Refused) -> String {
     refused.to_string()
 }
 
-/// Returns `None` if no flags would let the component load.
+/// The `--grant` flags that the component's imports need, or `None` if no flags would let it load.
 fn required_flags(path: &Path) -> Option<String> {
     let interface = Interface::of(&files::read(path).ok()?).ok()?;
     let kind = interface.kind(None).ok()?;
@@ -51,7 +53,7 @@ fn required_flags(path: &Path) -> Option<String> {
     })
 }
 
-/// The flags that a check needs in order to give the same result again.
+/// The flags needed to reproduce the results of this run.
 pub(super) fn rerun_flags(command: &Compliance) -> Vec<String> {
     let mut flags = Vec::new();
     let mut add =

@@ -48,8 +48,8 @@ pub(crate) struct HostedComponent {
     recorder: Arc<Recorder>,
 }
 
-/// Loads a component for testing, with the default limits. Its messages also go to `stderr`, if
-/// given.
+/// Loads a component for testing, with the default limits. Its log messages are recorded for the
+/// checks, and also printed if `stderr` is given.
 pub(crate) fn load(
     engine: &Engine,
     cache: &Cache,
@@ -76,9 +76,9 @@ pub(crate) fn load(
     })
 }
 
-/// The seed for the random bytes, which must be the same in all runs that a check compares. It is
-/// random itself, because a component could recognize a fixed seed and behave only while it is
-/// tested.
+/// Chooses the seed for a component's random bytes, which must be the same in all calls that a
+/// check compares. The seed is itself random, because a component could recognize a fixed seed and
+/// behave well only under test.
 fn seed() -> u64 {
     let bytes = random::bytes(size_of::<u64>()).unwrap_or_default();
     let bytes = bytes.iter();
@@ -133,11 +133,11 @@ impl Subject for HostedComponent {
     }
 
     fn log(&self) -> Vec<String> {
-        calls::log()
+        calls::take_log()
     }
 
     fn visible_secrets(&self) -> Vec<Vec<u8>> {
-        calls::visible_secrets()
+        calls::take_visible_secrets()
     }
 
     fn successful_requests(&self) -> u64 {

@@ -12,9 +12,10 @@ use super::subject::{self, HostedComponent};
 use super::{LoadedCases, cases, grants, sanitize};
 use crate::cli::{Compliance, Global};
 
-/// Checks that `new` reads the metadata of `old`. Each is a component's path and its case file.
+/// Checks that `new` reads the metadata of `old`. Each argument holds the paths of a component and
+/// of its case file.
 ///
-/// Both run with made-up secrets, and can reach only `mock`.
+/// Both components run with test secrets, and can reach only `mock`.
 pub(crate) fn check(
     global: &Global,
     old: (&Path, Option<PathBuf>),

@@ -1,7 +1,8 @@
 //! Locates the plugin directory and CLI configuration of OpenTofu and Terraform.
 //!
-//! `tofu` ignores its XDG configuration directory once `~/.terraform.d` exists, and the `tofurc` in
-//! it once `~/.tofurc` or `~/.terraformrc` does. Installing the helper must not hide either.
+//! `tofu` ignores its XDG configuration directory if `~/.terraform.d` exists. It also ignores the
+//! `tofurc` in that directory if `~/.tofurc` or `~/.terraformrc` exists. Installing the helper must
+//! not make `tofu` ignore files that it reads now.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -65,7 +66,8 @@ fn has_configuration(directory: &Path) -> bool {
     })
 }
 
-/// `tofu` has no defaults for the XDG variables.
+/// The `opentofu` directory under the XDG variable `name`. `None` if the variable is not set,
+/// because `tofu` does not apply the XDG defaults.
 fn xdg_directory(name: &str) -> Option<PathBuf> {
     Some(env_path::get(name)?.join("opentofu"))
 }

@@ -30,7 +30,7 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         .and_then(fs::canonicalize)
         .context("keyhost cannot find its own executable")?;
     let outcome = install(&directory, &link, &program)?;
-    // Clients run the helper in any directory.
+    // The path must be absolute, because clients can run the helper in any directory.
     let config = std::path::absolute(global.config_path())?;
     let path = config
         .to_str()
@@ -46,7 +46,8 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
         client_files::cli_configuration(),
         arguments.join(", "),
     ))?;
-    // The client would show another error, or none.
+    // Report configuration problems now, because the client would later show a different error, or
+    // none at all.
     match global.load_config() {
         Err(error) => stderr::warning(&format!(
             "the helper is not ready\n  {}",
@@ -89,7 +90,8 @@ fn install(directory: &Path, link: &Path, program: &Path) -> anyhow::Result<&'st
     }
 }
 
-/// The helper's links whose program has been moved or removed. Clients silently ignore them.
+/// The installed helper links whose target has been moved or removed. `tofu` and Terraform silently
+/// ignore such links.
 pub(crate) fn broken_links() -> Vec<PathBuf> {
     let mut links = possible_links().unwrap_or_default();
     links.retain(|link| link.is_symlink() && !link.exists());
@@ -130,8 +132,8 @@ fn uninstall(link: &Path) -> anyhow::Result<()> {
     files::print(format!("{outcome}: {shown}\n"))
 }
 
-/// Whether `link` is a link to keyhost, even a dangling one. Any other file is left alone, and
-/// causes an error with `help`.
+/// Whether `link` is a symbolic link to keyhost, even a dangling one. Any other file at that path
+/// is an error, with `help` as its help line, so that callers never replace or remove it.
 fn is_installed(link: &Path, help: &str) -> anyhow::Result<bool> {
     let shown = files::shown(link);
     if fs::symlink_metadata(link).is_err() {

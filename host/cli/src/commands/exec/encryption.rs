@@ -12,7 +12,7 @@ use keyhost_secrets::threads::side_by_side;
 use zeroize::Zeroizing;
 
 use crate::cli::{Exec, Global};
-use crate::global::plain;
+use crate::global::unwrap_config_error;
 use crate::{files, stderr};
 
 /// How the command's states are encrypted.
@@ -33,7 +33,8 @@ impl Setup {
         let invocation = Invocation::new(&command.command);
         let mut inputs = global.inputs()?;
         if invocation.mode == Mode::Stateless {
-            // CI systems set a secret that a job may not read to the empty string.
+            // Treat empty variables as unset, because CI systems pass the empty string for a secret
+            // that the job may not read.
             inputs.environment.retain(|(_, value)| !value.is_empty());
         }
         let mut migration = match (&command.migrate_from, &command.migrate_to) {
@@ -45,13 +46,14 @@ impl Setup {
         let load = |inputs: Inputs| {
             let options = global
                 .agent_options_with(&invocation.directory, inputs)
-                .map_err(plain)?;
+                .map_err(unwrap_config_error)?;
             let options = options.shares_environment(keeps_environment);
             anyhow::Ok(Agent::new(options.releases_terminal())?)
         };
         let mut agent = load(inputs.clone())?;
         if migration.uses_module_method() && agent.root().config().is_overridden() {
-            // The inherited block is the other side of the migration.
+            // The inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must
+            // not override keyhost's own configuration. Load again without it.
             agent = load(Inputs {
                 encryption: None,
                 ..inputs.clone()
@@ -67,7 +69,9 @@ impl Setup {
                 .methods
                 .contains(address)
         {
-            // The block has moved from the module into keyhost's configuration.
+            // The method's block has moved from the module into keyhost's configuration, where
+            // `tofu` cannot see it. Use OpenTofu's own key provider with the configured settings
+            // instead.
             *method = OtherMethod::OpenTofu;
         }
         let agent = Arc::new(agent);
@@ -83,7 +87,8 @@ impl Setup {
         Ok(setup)
     }
 
-    /// Does everything that can prompt, while the terminal is still ours.
+    /// Reads the variables and unlocks the keys. Both can prompt, so this must run before the
+    /// command takes over the terminal.
     pub(super) fn unlock(&mut self, global: &Global, command: &Exec) -> anyhow::Result<()> {
         let mode = self.invocation.mode;
         if mode == Mode::Stateless {
@@ -111,7 +116,9 @@ impl Setup {
         Ok(())
     }
 
-    /// Whether `TF_ENCRYPTION` has key providers, rather than being absent, a probe or a refusal.
+    /// Whether the generated `TF_ENCRYPTION` provides keys. It does not if it is absent, only lets
+    /// the agent check modules (`Encryption::probe`), or only makes `tofu` fail
+    /// ([`tofu::refusal`]).
     pub(super) fn provides_keys(&self) -> bool {
         let is_refusal = |text: &Zeroizing<String>| text.starts_with("keyhost_error");
         self.module.has_targets() && self.variable.as_ref().is_some_and(|text| !is_refusal(text))
@@ -162,7 +169,8 @@ impl Setup {
             Ok(text) => Some(text),
             Err(_) if self.invocation.mode == Mode::Terraform => None,
             Err(error) if is_tofu || is_migrating => return Err(error.into()),
-            // The command may still start `tofu`.
+            // The command may need no key, so let it run. If it does start `tofu`, this value makes
+            // `tofu` fail instead of writing an unencrypted state.
             Err(error) => Some(tofu::refusal(&error.to_string())?.into()),
         })
     }

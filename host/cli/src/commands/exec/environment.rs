@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 
 use crate::error::UsageError;
 
-/// The variable that names the file of values.
+/// The environment variable that holds the path of the in-memory file with the values.
 #[cfg(target_os = "linux")]
 const FILE_VARIABLE: &str = "KEYHOST_VALUES";
 
@@ -23,7 +23,7 @@ pub(super) struct Values {
     of: BTreeMap<String, BTreeMap<String, Output>>,
 }
 
-/// One value, of the type that its component declares.
+/// One output of a resource, with the type that its component declares.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 pub(super) enum Output {
@@ -32,7 +32,7 @@ pub(super) enum Output {
 }
 
 impl Output {
-    /// A string unchanged, and any other value as JSON.
+    /// The value as text: a string unchanged, and any other value as JSON.
     fn text(&self) -> Zeroizing<String> {
         match self {
             Self::Text(text) => text.clone(),
@@ -86,7 +86,8 @@ impl Values {
         Ok(())
     }
 
-    /// The value of an attribute, or of `ADDRESS.attribute`.
+    /// Finds an output by `path`, which is `OUTPUT` or `ADDRESS.OUTPUT`. Fails unless exactly one
+    /// output matches.
     pub(super) fn find(&self, path: &str) -> anyhow::Result<&Output> {
         let (address, name) = match path.rsplit_once('.') {
             Some((address, name)) => (Some(address), name),

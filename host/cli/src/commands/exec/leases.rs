@@ -1,4 +1,4 @@
-//! The parent process's view of the leases.
+//! Tracks the leases in the process that runs the command, which is the lease supervisor's parent.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, Sender};

@@ -45,13 +45,15 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
     if exit_code == 0 && is_unused && is_for_keys {
         stderr::warning("the command requested no key; only tofu reads TF_ENCRYPTION");
     }
-    // `tofu plan -detailed-exitcode` exits with 2 if there are changes.
+    // Exit code 2 counts as success, because `tofu plan -detailed-exitcode` uses it to report
+    // changes.
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
     if succeeded {
         setup.agent.remember_metadata(&setup.invocation);
     }
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
-    // The user of an interactive shell saw each failure when it happened, perhaps hours ago.
+    // Do not repeat decryption failures after an interactive shell. Its user saw each one when it
+    // happened, perhaps hours ago.
     if setup.invocation.mode == Mode::Wrapper && terminal::is_released() {
         findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     }

@@ -1,8 +1,8 @@
 //! Detects whether a signal has already reached the command.
 //!
 //! Signals from the terminal, and others sent to the whole process group (as `timeout` does), reach
-//! it directly. Forwarding one would deliver it twice, and `tofu` treats a second signal as "stop
-//! at once" and may lose its state.
+//! the command directly. Forwarding such a signal would deliver it twice, and `tofu` treats a
+//! second signal as "stop at once" and may lose its state.
 
 use std::fs;
 use std::io;
@@ -20,8 +20,9 @@ use crate::background;
 /// How long to wait for a signal to reach the probe.
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// A process in the command's process group that exits on the first signal. It also removes the
-/// agent's socket if `keyhost exec` is killed.
+/// A child process in keyhost's process group that exits on its first signal. If it receives the
+/// same signal as keyhost, that signal was sent to the whole group. It also removes the agent's
+/// socket if `keyhost exec` is killed.
 pub(super) struct SignalProbe {
     /// `None` if the probe failed to start, in which case every signal is forwarded.
     process: Option<Child>,
@@ -59,7 +60,8 @@ impl SignalProbe {
             }
         };
         *self = Self::start(self.socket.take());
-        // An interactive shell moves to its own process group.
+        // A signal to this process group reached the command only if the command is still in the
+        // group. An interactive shell, for example, moves to a group of its own.
         seen == Some(signal.as_raw())
             && getpgid(Some(command)).is_ok_and(|group| group == getpgrp())
     }
@@ -74,7 +76,9 @@ impl Drop for SignalProbe {
     }
 }
 
-/// The entry point of the probe process. It also exits when its standard input is closed.
+/// The entry point of the probe process. It exits with the number of the first signal that it
+/// receives. If its standard input closes first, the parent has died, so it removes `socket` and
+/// exits with 0.
 pub(super) fn run(socket: Option<PathBuf>) -> anyhow::Result<()> {
     let mut signals = signals::intercept()?;
     background::start(move || {

@@ -12,8 +12,8 @@ use crate::background;
 
 const FORWARDED: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
-/// Intercepts the signals, replacing their default actions. An ignored signal stays ignored, and
-/// the command inherits that, as `nohup` requires.
+/// Intercepts the [`FORWARDED`] signals, replacing their default actions. A signal that is already
+/// ignored is left alone, so that the command also ignores it, as `nohup` requires.
 pub(super) fn intercept() -> anyhow::Result<Signals> {
     let handled = FORWARDED.into_iter().filter(|signal| !is_ignored(*signal));
     Signals::new(handled).context("failed to install signal handlers")
@@ -21,8 +21,8 @@ pub(super) fn intercept() -> anyhow::Result<Signals> {
 
 #[allow(unsafe_code)]
 fn is_ignored(signal: i32) -> bool {
-    // SAFETY: all zeroes is a valid `sigaction`, and without a new action the call only reads the
-    // current one into it.
+    // SAFETY: all zeroes is a valid `sigaction`. With a null pointer as the new action, the call
+    // only writes the current action into `action`.
     unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         libc::sigaction(signal, std::ptr::null(), &raw mut action) == 0
@@ -30,7 +30,7 @@ fn is_ignored(signal: i32) -> bool {
     }
 }
 
-/// Sends every signal to a channel.
+/// Sends each intercepted signal to `events`.
 pub(super) fn listen(events: Sender<Event>) -> anyhow::Result<()> {
     let mut signals = intercept()?;
     background::start(move || {

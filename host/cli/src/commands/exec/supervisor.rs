@@ -25,8 +25,8 @@ use crate::cli::{Exec, Global};
 use crate::error::CommandEnded;
 use crate::{background, stderr};
 
-/// A message from the supervisor. It has the current leases and, once all resources are open, their
-/// values.
+/// A message from the supervisor to its parent, with the current leases. `values` is set in only
+/// one message, which is sent once all resources are open.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Update {
     pub(super) values: Option<Values>,
@@ -96,7 +96,7 @@ impl Supervisor {
                 let mut line = Zeroizing::new(Vec::new());
                 let read = output.read_until(b'\n', &mut line);
                 let update = read.ok().and_then(|_| serde_json::from_slice(&line).ok());
-                // The receiver is gone after an error.
+                // Ignore a failure, which only means that `exec` has stopped receiving events.
                 let _ = events.send(update.map_or(Event::SupervisorExited, Event::LeaseUpdate));
                 if line.is_empty() {
                     return;

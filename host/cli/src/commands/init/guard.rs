@@ -1,4 +1,4 @@
-//! Installs the file that stops `tofu` from running without keyhost.
+//! Installs the guard: the override file that makes `tofu` fail when it runs without keyhost.
 
 use std::path::{Path, PathBuf};
 
@@ -16,7 +16,8 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
     guard::own_method(&module).map(str::to_owned)
 }
 
-/// Writes the guards that the options ask for, beside `config` and below, and returns a report.
+/// Writes the guard beside `config` and, with `--all-guards`, in every root module below its
+/// directory. Returns the report for the user.
 pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
     let is_wanted = own_method(config).is_none() && !guards.no_guard;
     let mut report = String::new();
@@ -33,7 +34,8 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
     Ok(report)
 }
 
-/// The modules in which `tofu` can still write an unencrypted state. A stack's units are copies.
+/// The modules in which `tofu` can still write an unencrypted state. Units under
+/// `.terragrunt-stack` are left out, because they are generated copies.
 fn unguarded(modules: &[PathBuf]) -> impl Iterator<Item = &Path> {
     let is_unguarded = |module: &&PathBuf| {
         let path = module.join(guard::FILE_NAME);
@@ -65,11 +67,13 @@ fn install(config: &Path) -> anyhow::Result<String> {
         "wrote {}: commit it, so that tofu fails without `keyhost exec`\n",
         files::shown(&path)
     );
-    // The usual .gitignore for OpenTofu excludes override files.
+    // Check whether Git ignores the guard, because the usual .gitignore for OpenTofu excludes
+    // override files.
     Ok(report + &report_ignored(&path))
 }
 
-/// A line for a file that has to be committed, if Git ignores it.
+/// Returns a line that tells the user to force-add `path` if Git ignores it, or else an empty
+/// string.
 pub(crate) fn report_ignored(path: &Path) -> String {
     match passphrase::is_listed(path, &["--others", "--ignored", "--exclude-standard"]) {
         true => format!(

@@ -18,20 +18,21 @@ pub(in crate::commands) const FILE: &str = "keyhost.passphrase";
 /// The length of a new passphrase before it is encoded, in bytes.
 const LENGTH: usize = 32;
 
-/// The size of the largest `.gitignore` that keyhost appends to, in bytes.
+/// The maximum size of a `.gitignore` that keyhost appends to, in bytes.
 const MAXIMUM_GITIGNORE_SIZE: usize = 1 << 20;
 
 /// Generates a passphrase file beside the configuration, and returns a report.
 pub(super) fn create(config: &Path, keyhost: &str) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
-    // An existing file may have come with the module, in which case it is not secret.
+    // Never reuse an existing file: it may have come with the module, in which case it is not
+    // secret.
     ensure!(
         fs::symlink_metadata(&secret).is_err(),
         "{0} already exists, and states may be encrypted with it\n\
          help: to keep using it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, it is not secret, so move it away",
         files::shown(&secret)
     );
-    // Ignore the file before creating it, so that it can never be committed by accident.
+    // Add the file to .gitignore before creating it, so that it can never be committed by accident.
     let ignored = ignore(config)?;
     let bytes = Secret::new(random::bytes(LENGTH)?);
     let text = Zeroizing::new(hex::encode(bytes.expose()) + "\n");
@@ -42,7 +43,8 @@ pub(super) fn create(config: &Path, keyhost: &str) -> anyhow::Result<String> {
     ))
 }
 
-/// Keeps the passphrase beside the configuration out of git.
+/// Adds the passphrase file to the `.gitignore` beside `config`, and returns a report. Fails if Git
+/// already tracks the file.
 fn ignore(config: &Path) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
     ensure!(
@@ -86,7 +88,7 @@ pub(super) fn ignore_if_present(config: &Path) -> anyhow::Result<String> {
     }
 }
 
-/// Refuses a file with a secret that git would commit.
+/// Fails if Git tracks the file `secret`, or would add it because it is not ignored.
 pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
     let name = files::shown(secret);
     ensure!(
@@ -107,10 +109,11 @@ fn is_tracked(path: &Path) -> bool {
     is_listed(path, &["--cached"])
 }
 
+/// Whether `git ls-files` with `options` lists `path`. Returns `false` if Git fails.
 pub(super) fn is_listed(path: &Path, options: &[&str]) -> bool {
     let listed = Command::new("git")
-        // Otherwise git could run programs that the repository configures, to detect changes or to
-        // fetch.
+        // Turn off the file system monitor and fetching, because both can run programs that the
+        // repository's configuration names.
         .args(["-c", "core.fsmonitor=false", "ls-files"])
         .envs([("GIT_ALLOW_PROTOCOL", "none"), ("GIT_NO_LAZY_FETCH", "1")])
         .args(options)

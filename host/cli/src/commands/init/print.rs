@@ -35,7 +35,8 @@ pub(super) fn run(global: &Global, format: InitPrint) -> anyhow::Result<()> {
     )?)
 }
 
-/// A command that works in every checkout, because the block gets committed.
+/// The keyhost command line for a printed `terraform` block. It uses relative paths, because the
+/// block is committed and must work in every checkout.
 fn portable_command(global: &Global) -> anyhow::Result<Vec<String>> {
     let mut words = vec!["keyhost".to_owned()];
     let config = global.named_config();

@@ -9,7 +9,8 @@ use crate::cli::Global;
 
 pub(super) struct KmsInspection {
     pub(super) component: KmsComponent,
-    /// Wrap URLs by block.
+    /// The URL to which data keys are sent for wrapping, by the address of the `key_provider`
+    /// block.
     destinations: Map<String, Value>,
 }
 
@@ -21,8 +22,8 @@ impl KmsInspection {
         }
     }
 
-    /// Looks for blocks that use the component. `inspect` needs no configuration, so
-    /// reporting a missing or invalid one is left to `doctor`.
+    /// Fills `destinations` from the blocks that use the component with this `digest`. A missing or
+    /// invalid configuration is ignored, because `inspect` needs none and `doctor` reports it.
     pub(super) fn find_destinations(&mut self, global: &Global, digest: Digest) {
         let Ok(config) = global.load_config() else {
             return;

@@ -1,4 +1,4 @@
-//! Key providers that are built into keyhost.
+//! The output of `inspect` for the native key providers, which are built into keyhost.
 
 use keyhost_policy::descriptor::Descriptor;
 use serde_json::{Value, json};

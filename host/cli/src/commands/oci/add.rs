@@ -23,7 +23,8 @@ use summary::Summary;
 use target::Target;
 use upgrade::{Candidate, Installed};
 
-const UNBOUND: &str = "cannot tell which block uses which `kms` grant, so nothing was added";
+const AMBIGUOUS_KMS_GRANTS: &str =
+    "cannot tell which block uses which `kms` grant, so nothing was added";
 
 pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     let reference: Reference = command.reference.parse()?;
@@ -72,8 +73,10 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
     if let (Some(config), Some(replaced), Some(new)) = (&target.config, replaced, component.kms()) {
         let old = old.and_then(Described::kms);
         files::print(
-            &kms.insert(Upgrade::new(config, replaced, old.as_ref(), &new).context(UNBOUND)?)
-                .summary,
+            &kms.insert(
+                Upgrade::new(config, replaced, old.as_ref(), &new).context(AMBIGUOUS_KMS_GRANTS)?,
+            )
+            .summary,
         )?;
     }
     command

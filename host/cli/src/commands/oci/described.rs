@@ -46,8 +46,8 @@ pub(super) struct Described {
 }
 
 impl Described {
-    /// Runs `describe` in the sandbox, with no secrets and no reachable host. Errors call the
-    /// component `name`, since `path` may be temporary.
+    /// Runs `describe` in the sandbox, with no secrets and no reachable network host. Errors refer
+    /// to the component as `name`, because `path` may be temporary.
     pub(super) fn load(
         global: &Global,
         path: &Path,
@@ -81,7 +81,7 @@ impl Described {
         KmsComponent::new(component, &self.descriptor).ok()
     }
 
-    /// The grants that its imports require, with a placeholder for the network host.
+    /// The grants that the component's imports require, with a placeholder for the network host.
     pub(super) fn required_grants(&self) -> Grants {
         let interface = &self.contents.interface;
         let mut grants = Grants::to_look_at();

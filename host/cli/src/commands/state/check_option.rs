@@ -1,4 +1,4 @@
-//! `--check`: which files a command would change.
+//! The `--check` option, which lists the files that a command would change.
 
 use std::path::Path;
 

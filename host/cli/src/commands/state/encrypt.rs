@@ -44,7 +44,8 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
         };
         let (encryption, kind) = target?;
         let sealed = encryption.seal_with_identity(plaintext, kind, identity)?;
-        // OpenTofu allows this method, but this command explicitly asks for encryption.
+        // OpenTofu allows `unencrypted` as the primary method, but here it is an error, because the
+        // user explicitly asked for encryption.
         if matches!(sealed, Sealed::Unencrypted(_)) {
             bail!(
                 "the primary method is `unencrypted`\n\

@@ -58,7 +58,7 @@ pub(super) fn run(
                     .then_some(path)
                     .or(destination.output.as_deref());
                 if let Some(replaced) = written.filter(|path| path.is_file())
-                    && let Some(reason) = targets.encrypt_only(envelope.kind())
+                    && let Some(reason) = targets.encrypt_only_reason(envelope.kind())
                 {
                     let name = files::shown(replaced);
                     stderr::warning(&format!(
@@ -86,7 +86,8 @@ fn rewrite_file(
 ) -> anyhow::Result<Outcome> {
     let in_place = destination.in_place;
     let output = destination.output.as_deref();
-    // If the input and output are hard links to one file, the output path is replaced.
+    // If `--output` is the input file, lock it and replace it. If the two paths are different hard
+    // links to that file, only the output path gets the new contents.
     let same = output.filter(|output| files::is_same_file(path, output));
     if same.is_some() || in_place && !files::is_standard_stream(path) {
         return replace(same.unwrap_or(path), in_place, change)
@@ -109,8 +110,8 @@ fn access(sealed: &Sealed) -> Access {
     }
 }
 
-/// Overwrites the input file. With `--in-place` it keeps its permissions; as `--output` it gets
-/// those of an output file.
+/// Locks the input file and replaces it. With `--in-place`, the file keeps its permissions. If
+/// `--output` names it, it gets the permissions from [`access`].
 fn replace(
     path: &Path,
     in_place: bool,
@@ -162,7 +163,8 @@ fn summary(results: &[anyhow::Result<Outcome>], verb: &str) -> String {
     summary
 }
 
-/// A file that is listed twice, or through a symbolic link, is changed only once.
+/// Removes duplicate paths, so that a file that is listed twice, or also through a symbolic link,
+/// is changed only once.
 fn without_duplicates(paths: &[PathBuf]) -> Vec<PathBuf> {
     let mut seen = BTreeSet::new();
     let unique = paths.iter().filter(|path| match fs::canonicalize(path) {

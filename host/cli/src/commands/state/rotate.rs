@@ -49,7 +49,8 @@ pub(crate) fn run(global: &Global, command: &StateRotate) -> anyhow::Result<()> 
         };
         Ok((rotated.sealed, outcome))
     });
-    // After a failure, the changes may not have reached any file.
+    // After a failure, the reader changes may not have been written to any file, so the message is
+    // qualified.
     let prefix = if result.is_ok() {
         ""
     } else {

@@ -1,4 +1,4 @@
-//! Which target of the configuration a file belongs to.
+//! Selects the configuration's target (`state`, `plan` or a remote state) for each file.
 
 use keyhost::envelope::{Contents, Kind};
 use keyhost::key_provider::KeyProviders;
@@ -26,8 +26,8 @@ impl<'a> Targets<'a> {
         }
     }
 
-    /// Why this user cannot decrypt what a target has encrypted, if that is the case.
-    pub(super) fn encrypt_only(&self, kind: Kind) -> Option<String> {
+    /// If this user can encrypt files of this `kind` but not decrypt them, returns the reason.
+    pub(super) fn encrypt_only_reason(&self, kind: Kind) -> Option<String> {
         let name = self.chosen.unwrap_or(match kind {
             Kind::State => &TargetName::State,
             Kind::Plan => &TargetName::Plan,

@@ -8,8 +8,8 @@ use crate::cli::{Global, StateTextconv};
 use crate::error::text;
 use crate::{files, stderr};
 
-/// Prints a state for `git diff`. Git aborts if the converter fails, so neither the content nor
-/// the configuration causes an error.
+/// Prints a state for `git diff`. Git aborts if the converter fails, so a state that cannot be
+/// decrypted causes only a warning, and its digest is printed instead.
 pub(crate) fn run(global: &Global, command: &StateTextconv) -> anyhow::Result<()> {
     let bytes = files::read(&command.file)?;
     let print = |json: &[u8]| files::print_with(&|writer| write_indented(json, writer));

@@ -60,7 +60,7 @@ fn details(key: &KeySummary) -> String {
         (Some(text), Some(fingerprint)) => {
             match text.split_once(' ') {
                 Some((kind, _)) => format!("{kind} {fingerprint}"),
-                // The recipients of age plugins can be very long.
+                // Abbreviate the key, because the recipients of age plugins can be very long.
                 None if text.len() > 80 => format!("{text:.20}... {fingerprint}"),
                 None => text.clone(),
             }

@@ -1,7 +1,7 @@
 //! `keyhost team init` and `keyhost team convert`.
 //!
-//! The key file is written before the configuration that needs it. After an interruption, the same
-//! command keeps that file and does the rest.
+//! The key file is written before the configuration that needs it. If the command is interrupted
+//! and run again, it keeps the key file and completes the remaining steps.
 
 use std::path::{Path, PathBuf};
 
@@ -25,7 +25,7 @@ use crate::files;
 const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
 
-/// The keys of a new file.
+/// The members and recovery keys of a new key file.
 struct Keys {
     members: Vec<NewMember>,
     recovery: Vec<NewMember>,
@@ -42,7 +42,8 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     let providers = config.as_ref().map(|config| providers(global, config));
     if let Some(providers) = providers.as_ref().filter(|it| TeamKey::is_configured(it)) {
         let key = TeamKey::find(providers, team.key.as_ref())?;
-        // A subdirectory gets its own key, unless the inherited one has lost its file.
+        // Use the configured team key if the configuration is this directory's own, or if the key
+        // file is missing. Otherwise the key is inherited, and this directory gets a new one below.
         if own.exists() || !key.path().exists() {
             return files::print(create_configured(global, &key, &keys, command)?);
         }
@@ -170,7 +171,8 @@ Until you then remove the fallback, it still accepts states from outside the tea
     ))
 }
 
-/// The key file's name in HCL. Configurations in one directory must not share a file by accident.
+/// The key file's name as a quoted HCL string. It is derived from the configuration's name, so that
+/// two configurations in one directory do not share a key file by accident.
 fn key_file(config: &Path) -> String {
     let stem = config.file_stem().unwrap_or_default().to_string_lossy();
     quoted(&format!("{stem}.team"))

@@ -6,9 +6,11 @@ use wasmparser::ValType;
 /// The parameters of `clock_time_get`.
 pub(super) const READ_PARAMETERS: [ValType; 3] = [ValType::I32, ValType::I64, ValType::I32];
 
-/// The global that holds the monotonic time in nanoseconds.
+/// The index of the Wasm global that holds the monotonic time in nanoseconds.
 const NOW: u32 = 0;
+/// The monotonic clock's initial value, in nanoseconds.
 const START: i64 = 1_000_000_000;
+/// How far each read advances the monotonic clock, in nanoseconds.
 const TICK: i64 = 1_000;
 
 // Field offsets in preview 1's `subscription` and `event`.
@@ -29,7 +31,8 @@ pub(super) fn globals() -> GlobalSection {
     globals
 }
 
-/// `clock_time_get`: the wall clock, whose ID is 0, always reads 0.
+/// Emits `clock_time_get`. The wall clock, whose ID is 0, always reads 0. Every other clock reads
+/// the monotonic time.
 pub(super) fn read(code: &mut InstructionSink<'_>) {
     let (id, result) = (0, 2);
     code.local_get(result);
@@ -39,11 +42,11 @@ pub(super) fn read(code: &mut InstructionSink<'_>) {
     code.global_set(NOW);
 }
 
-/// `poll_oneoff`: a single relative timeout advances the clock and fires at once. Anything
-/// else returns `errno`.
+/// Emits `poll_oneoff`. A single relative timeout advances the clock and fires at once. Any other
+/// request returns `errno`.
 pub(super) fn sleep_or_return(code: &mut InstructionSink<'_>, errno: i32) {
     let (subscription, event, count, event_count) = (0, 1, 2, 3);
-    // A clock has the tag 0, and a relative timeout has no flags.
+    // Require exactly one subscription, with the tag 0 (a clock) and no flags (a relative timeout).
     code.local_get(count).i32_const(1).i32_ne();
     for field in [SUBSCRIPTION_TAG, SUBSCRIPTION_FLAGS] {
         code.local_get(subscription).i32_load8_u(at(field)).i32_or();

@@ -8,8 +8,8 @@ use crate::project::templates;
 
 const MODULE: &str = "keyhost";
 
-/// The module from which generated code imports its runtime support. The SDK replaces it,
-/// because this version's allocator traps if it starts the garbage collector.
+/// The Go module from which generated code imports its runtime support. The SDK replaces that
+/// module, because the upstream allocator traps if it triggers a garbage collection.
 const UPSTREAM_RUNTIME: &str = "go.bytecodealliance.org/pkg";
 
 pub(super) fn generate(kind: Kind) -> anyhow::Result<Files> {

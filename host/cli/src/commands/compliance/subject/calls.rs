@@ -20,7 +20,7 @@ thread_local! {
     static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Records how a component uses its grants.
+/// Records the secrets that a component sees, and counts its successful HTTP requests.
 #[derive(Default)]
 pub(super) struct Recorder {
     successful_requests: AtomicU64,
@@ -44,7 +44,7 @@ impl Observer for Recorder {
     }
 }
 
-pub(super) fn visible_secrets() -> Vec<Vec<u8>> {
+pub(super) fn take_visible_secrets() -> Vec<Vec<u8>> {
     SECRETS.take()
 }
 
@@ -63,7 +63,7 @@ impl LogSink for ThreadLog {
 }
 
 /// Takes the messages of this thread's last call.
-pub(super) fn log() -> Vec<String> {
+pub(super) fn take_log() -> Vec<String> {
     LOG.take()
 }
 

@@ -14,7 +14,8 @@ use keyhost_storage::{Bucket, KEY_LENGTH, MemoryStorage, SealedStorage};
 
 use super::calls::{call, failed};
 
-/// The initial time of the manual clock. Any time that is not near zero will do.
+/// The initial time of the manual clock, in seconds since the Unix epoch. Any time that is not near
+/// zero will do.
 const START: u64 = 1_800_000_000;
 
 pub(super) struct HostedEphemeral<'a> {

@@ -31,7 +31,8 @@ impl HostedKms {
         }
     }
 
-    /// The descriptor including the host's attributes.
+    /// The component's descriptor, extended with the attributes that the host adds to every KMS
+    /// block. `None` if the component is not a valid KMS component.
     pub(super) fn descriptor(&self) -> Option<Descriptor> {
         self.component.as_ref().ok().map(KmsComponent::descriptor)
     }
@@ -45,7 +46,8 @@ impl HostedKms {
     }
 
     fn configure(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
-        calls::log();
+        // Discard the log messages of the previous call.
+        calls::take_log();
         let component = self.component.as_ref().map_err(Clone::clone);
         let protocol = component.and_then(|component| component.configure(&settings.attributes));
         protocol.map_err(|error| failure(error, FailureKind::InvalidConfiguration))
@@ -96,7 +98,7 @@ impl Kms for HostedKms {
 
     fn wrap(&self, settings: &Settings, server: Server<'_>) -> Result<Provided, KmsFailure> {
         let protocol = self.configure(settings)?;
-        let wrapped = protocol.wrap(&Simulated(server, settings));
+        let wrapped = protocol.wrap(&SimulatedTransport(server, settings));
         let wrapped = wrapped.map_err(|error| failure(error, FailureKind::Failure))?;
         if self.is_first_interface
             && let Err(error @ Error::Violation(Rule::FixedFields, _)) =
@@ -118,7 +120,7 @@ impl Kms for HostedKms {
     ) -> Result<Vec<u8>, KmsFailure> {
         let key = self
             .build(settings)?
-            .unwrap(&Simulated(server, settings), metadata);
+            .unwrap(&SimulatedTransport(server, settings), metadata);
         Ok(key.map_err(unwrap_failure)?.expose().to_vec())
     }
 
@@ -137,7 +139,8 @@ impl Kms for HostedKms {
         metadata: &str,
     ) -> Option<Result<StoredParts, Failure>> {
         let protocol = self.build(settings).ok()?;
-        // The host must also accept the request.
+        // Build the unwrap request first, so that metadata that the host would reject is an error
+        // here too.
         let parts = protocol
             .unwrap_request(metadata)
             .and_then(|_| protocol.stored_parts(metadata));
@@ -160,9 +163,10 @@ impl Kms for HostedKms {
     }
 }
 
-struct Simulated<'a>(Server<'a>, &'a Settings);
+/// Sends requests to the suite's simulated KMS instead of the network.
+struct SimulatedTransport<'a>(Server<'a>, &'a Settings);
 
-impl Transport for Simulated<'_> {
+impl Transport for SimulatedTransport<'_> {
     fn post(&self, url: &str, body: &Secret) -> Result<Response, Error> {
         let Self(server, settings) = self;
         let (status, body) = server(url, body.expose()).map_err(Error::Transport)?;
@@ -198,7 +202,8 @@ fn unwrap_failure(error: Error) -> KmsFailure {
     }
 }
 
-/// `violation` is the kind under which a violated rule is reported.
+/// Converts a KMS error to the suite's failure type. An [`Error::Violation`] gets the kind
+/// `violation`.
 fn failure(error: Error, violation: FailureKind) -> KmsFailure {
     let (kind, check) = match error {
         Error::Component(error) => return KmsFailure::new(calls::failure(error), None),

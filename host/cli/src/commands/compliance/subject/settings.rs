@@ -16,7 +16,7 @@ use keyhost_secrets::secret::{KeyPair, Secret};
 
 use super::calls::failed;
 
-/// Decodes a block, with the case file's keys in the place of references.
+/// Decodes a block. References to other key providers resolve to the case file's `keys`.
 pub(super) fn decode(
     kind: PluginKind,
     descriptor: &Descriptor,

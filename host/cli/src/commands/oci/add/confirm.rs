@@ -7,7 +7,8 @@ use crate::error::UsageError;
 use crate::files;
 use crate::stderr::{ask, confirm, is_interactive};
 
-/// Returns only if every grant in the plan is confirmed.
+/// Prompts for each unconfirmed grant in the plan. Fails if one is declined, or if there is no
+/// terminal to prompt on.
 pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
     let unconfirmed = plan.unconfirmed();
     let mut missing: Vec<_> = unconfirmed.iter().map(ToString::to_string).collect();

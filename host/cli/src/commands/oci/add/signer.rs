@@ -12,8 +12,8 @@ use crate::cli::oci::Add;
 use crate::error::UsageError;
 use crate::files;
 
-/// The signer named by flags, or else the one that the block records. It never comes from the
-/// registry.
+/// The signature policy for the signer that the flags name, or else for the signer in the existing
+/// `component` block. The signer never comes from the registry.
 pub(super) fn policy(
     command: &Add,
     previous: Option<&ComponentSource>,
@@ -63,7 +63,8 @@ pub(super) fn verify(artifact: &mut Artifact, policy: &Policy) -> keyhost_oci::R
     })
 }
 
-/// A relative path keeps working in other checkouts of the configuration.
+/// Makes `path` relative to `directory`, so that it keeps working in other checkouts of the
+/// configuration. An absolute path outside `directory` stays absolute.
 fn relative_to(directory: &Path, path: &Path) -> anyhow::Result<String> {
     let resolve = |path: &Path| {
         path.canonicalize()

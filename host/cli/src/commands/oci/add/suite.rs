@@ -11,7 +11,8 @@ use crate::commands::compliance;
 use crate::commands::oci::described::{Described, Staged};
 use crate::files;
 
-/// The suite uses test secrets and no real host, so it may run before grants are confirmed.
+/// Runs the suite, and fails unless the component passes. The suite uses test secrets and no real
+/// network host, so it may run before the grants are confirmed.
 pub(super) fn run(
     global: &Global,
     command: &Add,

@@ -8,7 +8,7 @@ use keyhost_secrets::shown_text;
 use crate::commands::inspect::requirement;
 use crate::commands::oci::described::Described;
 
-/// Labelled lines, one for each fact.
+/// A component's origin and details as labelled lines, which can be printed or compared.
 pub(super) struct Summary {
     origin: Vec<String>,
     /// Empty if the component could not be loaded.

@@ -23,7 +23,8 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn open(global: &Global) -> anyhow::Result<Self> {
         if global.named_config().is_none() {
-            // A parent's configuration that is refused must not be shadowed by a new file.
+            // Fail if a parent directory has a configuration that keyhost refuses to use, so that a
+            // new file here does not silently shadow it.
             keyhost::unit::find_config(Path::new(""))?;
         }
         let path = own_file(&global.config_path())?;
@@ -83,7 +84,9 @@ impl Target {
         }
     }
 
-    /// A component chooses its own ID, and must not take over another one's blocks that way.
+    /// Returns `id` as the new component's type, unless that type is already in use. A component
+    /// chooses its own ID, and must not be able to take over another provider's blocks by claiming
+    /// its type.
     pub(super) fn unused_name<'a>(&self, id: &'a str) -> Result<&'a str, UsageError> {
         let is_built_in = keyhost_components::named(id).is_some()
             || keyhost_native::named(id).is_some()

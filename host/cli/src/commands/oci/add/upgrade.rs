@@ -25,7 +25,8 @@ pub(super) struct Installed {
 }
 
 impl Installed {
-    /// Downloads the component if necessary. Returns `None` if the pinned one is unavailable.
+    /// Loads the installed release, downloading it if necessary. Returns `None` if the pinned
+    /// release is unavailable or does not load.
     pub(super) fn load(
         global: &Global,
         previous: &ComponentConfig,
@@ -53,7 +54,8 @@ impl Installed {
         }
     }
 
-    /// The case file that was published with the release, or the one next to its file.
+    /// The case file that was published with the release or, for a local component, the case file
+    /// next to the component's file.
     fn cases(&self, previous: &ComponentConfig) -> Option<PathBuf> {
         let Some(source) = &previous.source else {
             let beside = previous.path.with_extension("compliance.toml");
@@ -75,6 +77,8 @@ pub(super) struct Candidate<'a> {
     pub(super) described: &'a Described,
 }
 
+/// Fails if stored metadata may hold values from an earlier `kms` grant that the new release no
+/// longer sends, unless `--skip-upgrade-check` is given.
 pub(super) fn check_earlier_values(command: &Add, upgrade: &Upgrade) -> anyhow::Result<()> {
     ensure!(
         upgrade.lost_values.is_empty() || command.skip_upgrade_check,
@@ -101,7 +105,8 @@ pub(super) fn check_metadata(
             .addresses(PluginKind::KeyProvider)
             .any(|address| address.kind() == name)
     });
-    // TF_ENCRYPTION may add blocks, so two releases of one provider are always compared.
+    // Compare two releases of the same provider even if no block uses it, because `TF_ENCRYPTION`
+    // may add such a block.
     let is_same_provider = old.is_some_and(|old| {
         old.contents.kind == PluginKind::KeyProvider
             && old.descriptor.id == new.described.descriptor.id
@@ -142,7 +147,8 @@ pub(super) fn check_metadata(
         Outcome::Passed(samples) => files::print(format!(
             "The new release reads the installed release's metadata ({samples}).\n"
         )),
-        // The operator chose another provider, and asked for no tests.
+        // Only warn: the operator is switching to a different provider, and passed
+        // `--skip-compliance`.
         Outcome::Failed(_) if command.skip_compliance && !is_same_provider => {
             stderr::warning(&format!(
                 "this is another provider, and cannot read data that \"{name}\" encrypted"
