@@ -6,18 +6,18 @@ use keyhost_policy::grants::Grants;
 /// A bundled component, which needs no `component` block.
 #[derive(Debug)]
 pub struct Official {
-    /// Its type: the first label of the blocks that use it.
+    /// The component's type, which is the first label of the blocks that use it.
     pub name: &'static str,
     /// The WebAssembly binary.
     pub bytes: &'static [u8],
     /// The component precompiled for Wasmtime's interpreter. It runs on any CPU without
     /// compilation.
     pub bytecode: &'static [u8],
-    /// Whether it stores values, and therefore gets the `storage` grant.
+    /// Whether the component stores values, and therefore gets the `storage` grant.
     storage: bool,
 }
 
-macro_rules! official {
+macro_rules! bundled {
     ($name:literal) => {
         Official {
             name: $name,
@@ -30,45 +30,46 @@ macro_rules! official {
 
 const SESSION: Official = Official {
     storage: true,
-    ..official!("session")
+    ..bundled!("session")
 };
 
 /// Every bundled component, ordered by name.
 pub static BUNDLED: &[Official] = &[
-    official!("argon2id"),
-    official!("azure_vault"),
-    official!("derived-key"),
-    official!("env"),
-    official!("exoscale_kms"),
-    official!("gcp_kms"),
-    official!("hkdf"),
-    official!("oci_kms"),
-    official!("openbao-kv"),
-    official!("ovh_kms"),
-    official!("pbkdf2"),
-    official!("scaleway_kms"),
+    bundled!("argon2id"),
+    bundled!("azure_vault"),
+    bundled!("derived-key"),
+    bundled!("env"),
+    bundled!("exoscale_kms"),
+    bundled!("gcp_kms"),
+    bundled!("hkdf"),
+    bundled!("oci_kms"),
+    bundled!("openbao-kv"),
+    bundled!("ovh_kms"),
+    bundled!("pbkdf2"),
+    bundled!("scaleway_kms"),
     SESSION,
-    official!("static"),
-    official!("storage"),
-    official!("xor"),
+    bundled!("static"),
+    bundled!("storage"),
+    bundled!("xor"),
 ];
 
-/// Eight of the bundled components. The length is part of the type, so the list cannot grow.
+/// An incomplete list of the bundled components. It cannot grow, because its length is part of its
+/// public type.
 #[deprecated(note = "use `BUNDLED`")]
 pub static ALL: [Official; 8] = [
-    official!("derived-key"),
-    official!("env"),
-    official!("openbao-kv"),
-    official!("pbkdf2"),
+    bundled!("derived-key"),
+    bundled!("env"),
+    bundled!("openbao-kv"),
+    bundled!("pbkdf2"),
     SESSION,
-    official!("static"),
-    official!("storage"),
-    official!("xor"),
+    bundled!("static"),
+    bundled!("storage"),
+    bundled!("xor"),
 ];
 
 /// Finds a bundled component by its type name.
 pub fn named(name: &str) -> Option<&'static Official> {
-    BUNDLED.iter().find(|official| official.name == name)
+    BUNDLED.iter().find(|bundled| bundled.name == name)
 }
 
 impl Official {
