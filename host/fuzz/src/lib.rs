@@ -26,7 +26,7 @@ use keyhost_sandbox::component::weigh;
 use keyhost_storage::{KEY_LENGTH, MemoryStorage, SealedStorage, Storage};
 use keyhost_terraform_plugin as terraform;
 
-/// Files of public and private keys, and data keys wrapped with age.
+/// Parses the input as a file of public or private keys, and as a data key wrapped with age.
 pub fn age_keys(data: &[u8]) {
     keyhost_native::age::parse_key_file(data);
     if let Ok(key) = keyhost_native::age::WrappedKey::parse(&String::from_utf8_lossy(data)) {
@@ -36,13 +36,13 @@ pub fn age_keys(data: &[u8]) {
     }
 }
 
-/// A team key file, and a state's team key metadata.
+/// Parses the input as a team key file, and as a state's team key metadata.
 pub fn team_file(data: &[u8]) {
     let report = keyhost::team::describe_for_fuzzing(data);
     assert!(!report.contains(['\u{1b}', '\u{202e}']));
 }
 
-/// Indenting a state changes only whitespace.
+/// Checks that indenting a state changes only whitespace.
 fn indent(data: &[u8]) {
     let mut indented = Vec::new();
     keyhost::state::indent::write_indented(data, &mut indented).expect("written");
@@ -54,21 +54,22 @@ fn indent(data: &[u8]) {
     );
 }
 
-/// Compliance case files, which are distributed with a component.
+/// Parses a compliance case file, which is untrusted because it is distributed with a component.
 pub fn cases(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         let _ = Cases::parse("fuzz.toml", text);
     }
 }
 
-/// A proxy URL and a `NO_PROXY` list, one per line, and the search for an echoed secret.
+/// Parses a proxy URL and a `NO_PROXY` list, one per line. Also checks that the input, once
+/// registered as a secret, is detected in a response that echoes it.
 pub fn http(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (proxy, no_proxy) = text.split_once('\n').unwrap_or_default();
     let url = keyhost_http::Url::parse("https://a.example").expect("valid");
     let mut proxies = keyhost_http::Proxies::default();
     proxies.https = proxy.to_owned();
-    // A proxy is used or refused, never skipped.
+    // A configured proxy must be used or cause an error, and never be silently bypassed.
     assert_eq!(proxies.for_url(&url) == Ok(None), proxy.is_empty());
     proxies.no_proxy = format!("{no_proxy},a.example");
     assert_eq!(proxies.for_url(&url), Ok(None));
@@ -78,8 +79,9 @@ pub fn http(data: &[u8]) {
     assert_eq!(secrets.occur_in(data), !data.is_empty());
 }
 
-/// A KMS component's description and unwrap request, on two lines. If the host accepts them, the
-/// wrap request has the key in its key field, and no unwrap field replaces a fixed one.
+/// Parses a KMS component's service description and unwrap request, one per line. If the host
+/// accepts them, the wrap request must have the key in its key field, and the unwrap request must
+/// keep the values of the fixed fields.
 pub fn kms_description(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (description, unwrap) = text.split_once('\n').unwrap_or((&text, ""));
@@ -101,13 +103,15 @@ pub fn kms_description(data: &[u8]) {
     }
 }
 
-/// A `login` attribute and a response, on two lines. No error shows the credential, `$SECRET`.
+/// Parses a `login` attribute and a response, one per line. No error may show the credential, for
+/// which `$SECRET` is the placeholder in the response.
 pub fn kms_login(data: &[u8]) {
     let secret = "Zq81vLmW0pXe47TbKd92Hs63Rc";
     let text = String::from_utf8_lossy(data);
     let (login, response) = text.split_once('\n').unwrap_or((&text, ""));
     let mut login: serde_json::Value = serde_json::from_str(login).unwrap_or_default();
-    // The fuzzer learns the secret from comparisons, and may use it as a name, which errors show.
+    // Skip input that contains the secret itself. The fuzzer learns it from comparisons and may use
+    // it as a field name, which errors are allowed to show.
     if login.to_string().contains(secret) {
         return;
     }
@@ -129,7 +133,8 @@ pub fn kms_login(data: &[u8]) {
     assert!(!error.unwrap_or_default().contains(secret));
 }
 
-/// A KMS response. Wherever it repeats the key or token (`$KEY`, `$TOKEN`), neither is visible.
+/// Parses a KMS response, in which `$KEY` and `$TOKEN` are placeholders for the data key and the
+/// credential. Neither may be visible in the result.
 pub fn kms_response(data: &[u8]) {
     let (key, encoded_key) = (
         "example key of 24 bytes.",
@@ -144,7 +149,8 @@ pub fn kms_response(data: &[u8]) {
     assert!(!visible.contains(encoded_key) && !visible.contains(token));
 }
 
-/// A KMS component's wrap URL, unwrap URL and key version, separated by spaces.
+/// Parses a KMS component's wrap URL, unwrap URL and key version, separated by spaces. Inserting
+/// the version must add no delimiter to the unwrap URL.
 pub fn kms_urls(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     if let [wrap, unwrap, version] = text.splitn(3, ' ').collect::<Vec<_>>()[..]
@@ -156,7 +162,7 @@ pub fn kms_urls(data: &[u8]) {
     }
 }
 
-/// Component files, before they are compiled.
+/// Runs the checks that a component file passes before it is compiled.
 pub fn component(data: &[u8]) {
     weigh(data);
     if let Ok(interface) = Interface::of(data)
@@ -166,7 +172,7 @@ pub fn component(data: &[u8]) {
     }
 }
 
-/// Configurations, in HCL and in JSON.
+/// Parses a configuration in HCL or JSON.
 pub fn configuration(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         let syntax = match text.trim_start().starts_with('{') {
@@ -177,7 +183,7 @@ pub fn configuration(data: &[u8]) {
     }
 }
 
-/// `TF_ENCRYPTION`, merged over a configuration.
+/// Parses `TF_ENCRYPTION`, merged over an empty configuration.
 pub fn tf_encryption(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         read("", Syntax::Hcl, Some(text));
@@ -191,7 +197,8 @@ fn may_be_unbounded(text: &str) -> bool {
     words.iter().any(|word| text.contains(word))
 }
 
-/// A module file with a backend, then a NUL byte and a `-backend-config` value.
+/// Parses and evaluates a backend block. The input is a module file, a NUL byte and a
+/// `-backend-config` value.
 pub fn backend(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (file, value) = text.split_once('\0').unwrap_or((&text, ""));
@@ -231,12 +238,13 @@ fn read(text: &str, syntax: Syntax, encryption: Option<&str>) {
     }
 }
 
-/// The credentials objects that clients store.
+/// Parses a credentials object, as a client passes it to the credentials helper.
 pub fn credentials_object(data: &[u8]) {
     let _ = CredentialsObject::parse(data);
 }
 
-/// Component descriptors, with one string per line.
+/// Builds and checks a component descriptor. The input has one string per line: the ID, the
+/// version, and then the name, default and description of each attribute.
 pub fn description(data: &[u8]) {
     const TYPES: [descriptor::AttributeType; 8] = [
         descriptor::AttributeType::String,
@@ -289,7 +297,7 @@ encryption {{
     Config::parse(source, Syntax::Hcl, ".".as_ref(), &Inputs::default()).expect("configuration")
 });
 
-/// States and plans, encrypted or not. Any plaintext that is recovered must round-trip.
+/// Parses a state or plan, encrypted or not. Any plaintext that is recovered must round-trip.
 pub fn envelope(data: &[u8]) {
     indent(data);
     let Ok(contents) = Contents::of(data.to_vec().into()) else {
@@ -312,30 +320,30 @@ pub fn envelope(data: &[u8]) {
     }
 }
 
-/// Responses from an external method or key provider.
+/// Parses a response from an external method or key provider.
 pub fn external_answer(data: &[u8]) {
     read_external_answer(data);
     keyhost::key_provider::is_external_response(data);
 }
 
-/// The messages between OpenTofu, a callback and the agent.
+/// Parses the messages between OpenTofu, the keyhost process that it starts, and the agent.
 pub fn agent_message(data: &[u8]) {
     keyhost::tofu::Callback::parse_messages(data);
 }
 
-/// OpenTofu's request to an external key provider.
+/// Parses OpenTofu's request to an external key provider.
 pub fn external_request(data: &[u8]) {
     let _ = read_request(data);
 }
 
-/// Key provider metadata, which an attacker can write.
+/// Checks key provider metadata, which an attacker can write.
 pub fn metadata(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         let _ = check("key_provider.pbkdf2.main", text, &Limits::default());
     }
 }
 
-/// An entry in a store that an attacker can write to.
+/// Checks that sealed storage rejects the input as a forged entry, and round-trips it as a value.
 pub fn storage_entry(data: &[u8]) {
     let storage = Arc::new(MemoryStorage::default());
     storage.set("bucket", "key", data).expect("set");
@@ -346,12 +354,13 @@ pub fn storage_entry(data: &[u8]) {
     assert_eq!(decrypted.expose(), data);
 }
 
-/// OCI references and manifests, Sigstore bundles, and registry credential files.
+/// Parses the input as an OCI reference, a manifest, a Sigstore bundle and a registry credentials
+/// file.
 pub fn oci(data: &[u8]) {
     keyhost_oci::fuzzing::parse(data);
 }
 
-/// Configurations as Terraform sends them.
+/// Decodes a configuration as Terraform sends it to a plugin.
 pub fn terraform_message(data: &[u8]) {
     const TYPES: [terraform::AttributeType; 5] = [
         terraform::AttributeType::String,
