@@ -23,8 +23,9 @@ impl Client {
         Self::new("tofu")
     }
 
-    /// Uses the program that `KEYHOST_TEST_CLIENT` names, or `tofu`. `make test` repeats the
-    /// test targets named `terraform` with Terraform, if it is installed.
+    /// Uses the program that `KEYHOST_TEST_CLIENT` names, or else `tofu`. If Terraform is
+    /// installed, `make test` sets that variable to run the test targets named `terraform` again
+    /// with it.
     pub fn from_env() -> Self {
         Self::new(env::var("KEYHOST_TEST_CLIENT").as_deref().unwrap_or("tofu"))
     }

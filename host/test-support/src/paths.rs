@@ -23,7 +23,8 @@ pub fn tool(name: &str) -> PathBuf {
 
 /// A built example. `cargo test` builds the examples unless it is given `--test`.
 pub fn example(name: &str) -> PathBuf {
-    // Test executables are in the build directory, which can be outside the target directory.
+    // Do not derive the path from the test executable, which is in Cargo's build directory. That
+    // can be outside the target directory, where the examples are.
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let examples = repository().join(target).join("debug/examples");
     built(examples.join(name), "cargo build --workspace --examples")

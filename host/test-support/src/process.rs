@@ -1,4 +1,4 @@
-//! Runs programs with a timeout, so that a hang fails one test.
+//! Runs programs with a timeout, so that a hang fails only one test instead of blocking the suite.
 
 use std::io::{Read, Write};
 use std::os::unix::process::CommandExt;
@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-/// Long enough for a loaded machine.
+/// How long a program may run before it is killed. This is long enough for a heavily loaded
+/// machine.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The end of every prompt from `tofu` and `terraform`.
@@ -20,9 +21,9 @@ const PROMPT: &str = "Enter a value:";
 pub struct Run {
     /// The exit code, or `None` if a signal killed the program.
     pub code: Option<i32>,
-    /// Its standard output.
+    /// The program's standard output.
     pub stdout: String,
-    /// Its standard error.
+    /// The program's standard error.
     pub stderr: String,
 }
 
@@ -41,7 +42,8 @@ impl Run {
         self
     }
 
-    /// Both streams on one line, because `tofu` wraps its diagnostics.
+    /// Standard output and standard error joined into one line, so that tests can match diagnostics
+    /// that `tofu` has wrapped.
     pub fn output(&self) -> String {
         let all = format!("{} {}", self.stdout, self.stderr);
         all.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -72,7 +74,7 @@ impl Running {
         let (_timeout, cancelled) = channel();
         thread::spawn(move || {
             if cancelled.recv_timeout(TIMEOUT) == Err(RecvTimeoutError::Timeout) {
-                // A surviving child would keep the pipes open.
+                // Kill the whole group, because a surviving child would keep the pipes open.
                 kill_process_group(group, Signal::KILL).ok();
             }
         });
@@ -125,13 +127,14 @@ pub fn run(command: &mut Command, input: &[u8]) -> Run {
     let mut running = Running::spawn(command.stdin(Stdio::piped()));
     let mut stdin = running.child.stdin.take().expect("stdin");
     thread::scope(|scope| {
-        // The program may exit without reading everything.
+        // Ignore a write error, because the program may exit without reading everything.
         scope.spawn(move || stdin.write_all(input).ok());
         running.finish()
     })
 }
 
-/// Answers prompts one at a time, because `tofu` discards input that arrives early.
+/// Runs a program, and sends each answer only after its prompt has appeared, because `tofu`
+/// discards input that arrives early.
 pub fn converse(command: &mut Command, answers: &[&str]) -> Run {
     let mut running = Running::spawn(command.stdin(Stdio::piped()));
     let mut stdin = running.child.stdin.take().expect("stdin");
@@ -144,7 +147,7 @@ pub fn converse(command: &mut Command, answers: &[&str]) -> Run {
                 length => seen.extend_from_slice(&buffer[..length]),
             }
         }
-        // If the program has exited, its stderr shows why.
+        // Ignore a write error: if the program has exited, its standard error shows why.
         writeln!(stdin, "{answer}").ok();
     }
     drop(stdin);

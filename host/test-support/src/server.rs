@@ -11,7 +11,7 @@ use crate::process::eventually;
 
 /// A server that runs until it is dropped.
 pub struct Server {
-    /// Its port on 127.0.0.1.
+    /// The server's port on 127.0.0.1.
     pub port: u16,
     process: Child,
     directory: TempDir,
@@ -21,7 +21,7 @@ impl Server {
     /// Starts `program` and waits until it accepts connections. `arguments` receives the port
     /// and a temporary directory.
     pub fn start(program: &str, arguments: impl Fn(&str, &str) -> Vec<String>) -> Self {
-        // Another process can take the port before the server binds it.
+        // Retry, because another process can take the port before the server binds it.
         for _ in 0..5 {
             let directory = tempfile::tempdir().expect("directory");
             let port = free_port();

@@ -1,4 +1,4 @@
-//! Tests that cannot run on this machine.
+//! Reports tests that cannot run on this machine.
 
 use std::io::{self, Write};
 
