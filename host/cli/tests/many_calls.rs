@@ -23,7 +23,7 @@ const CALLS: usize = 1_000;
 /// call exceeds it.
 const MAX_GROWTH: u64 = 8 << 20;
 
-/// Resident memory in bytes, open files and threads.
+/// Returns this process's resident memory in bytes, and its numbers of open files and threads.
 fn usage() -> (u64, usize, usize) {
     let status = fs::read_to_string("/proc/self/status").expect("status");
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -81,7 +81,8 @@ fn check(engine: &Engine) {
     }
 }
 
-/// Both engines run sequentially in one test, because each measures the whole process.
+/// Both engines run sequentially in one test, because the measurements cover the whole process and
+/// parallel tests would disturb each other.
 #[test]
 fn memory_stays_flat_with_on_demand_and_pooled_allocation() {
     check(&Engine::new().expect("engine"));

@@ -1,7 +1,7 @@
 //! Components learn nothing about secrets: each random program runs twice, with different
 //! secrets, and everything that the component sees and returns must be equal.
 //!
-//! `make secrecy` runs a million programs, `KEYHOST_PROGRAMS` sets another number.
+//! `make secrecy` runs a million programs. Set `KEYHOST_PROGRAMS` to run another number.
 
 #![allow(missing_docs)]
 
@@ -33,7 +33,7 @@ use serde_json::{Value, json};
 
 use instructions::{FOR_KEY_PROVIDERS, FOR_RESOURCES, GRANTED, instruction};
 
-/// How many programs run with the other tests.
+/// The number of programs, unless `KEYHOST_PROGRAMS` overrides it.
 const PROGRAMS: u64 = 5_000;
 
 thread_local! {
@@ -59,7 +59,8 @@ struct Program {
 }
 
 impl Program {
-    /// `planted` are functions to call besides those of the contract.
+    /// Generates the program for `seed`. `planted` names extra functions that it may call, which
+    /// the positive control uses to leak a secret.
     fn new(seed: u64, planted: &[&str]) -> Self {
         let is_for_resources = planted.is_empty() && seed.is_multiple_of(4);
         let functions = match is_for_resources {
@@ -89,11 +90,12 @@ impl Program {
         }
     }
 
-    /// The configuration in one run.
+    /// The component's configuration in run 0 or 1. Only the secrets differ between the runs.
     fn settings(&self, run: u64) -> Settings {
         let random = &mut StdRng::seed_from_u64(self.seed ^ (run << 63));
-        // The host refuses an HMAC key that is shorter than the digest, and reports that only to
-        // the operator.
+        // Resources get secrets of at least 32 bytes, because the host refuses an HMAC key that is
+        // shorter than the digest. Only the operator sees that error, so it is not a leak, but it
+        // would make the two runs differ.
         let minimum_length = if self.is_for_resources { 32 } else { 16 };
         let mut secret = || -> Vec<u8> {
             let length = random.random_range(minimum_length..40);
@@ -123,7 +125,7 @@ impl Program {
     }
 }
 
-/// A guest that runs programs.
+/// A guest that interprets the program in its `program` attribute.
 struct Runner {
     component: Component,
     descriptor: Descriptor,

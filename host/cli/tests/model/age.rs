@@ -1,4 +1,5 @@
-//! The suite for one checkout of a repository with `age` keys, in many layouts.
+//! The suite that generates repositories with `age` keys in many directory layouts. Each has a
+//! single checkout.
 
 use proptest::strategy::Strategy;
 

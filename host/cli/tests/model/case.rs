@@ -2,7 +2,8 @@
 //!
 //! The first variant of each enum is the simplest, because shrinking moves towards it.
 
-/// The directories that can have a configuration. The first is the root of the repository.
+/// The zones: the directories that can have a `keyhost.hcl`. A `zone` value is an index into this
+/// array. The first zone is the root of the repository.
 pub(crate) const ZONES: [&str; 3] = ["", "live/prod", "live/lab"];
 pub(crate) const ROOT: usize = 0;
 pub(crate) const ENVIRONMENTS: [&str; 2] = ["dev", "prod"];
@@ -18,15 +19,18 @@ pub(crate) struct Case {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Repository {
-    /// One for each of [`ZONES`].
+    /// One configuration for each of [`ZONES`].
     pub(crate) configs: [Config; 3],
     pub(crate) input: Input,
     pub(crate) modules: Vec<Module>,
-    /// The source of the Terragrunt units has a `keyhost.hcl`, which must never apply.
+    /// Whether the source module of the Terragrunt units has a `keyhost.hcl`, which keyhost must
+    /// never use.
     pub(crate) decoy: bool,
-    /// That source has an empty backend block. Otherwise Terragrunt generates the block.
+    /// Whether the source module of the Terragrunt units has an empty backend block. Otherwise
+    /// Terragrunt generates the block.
     pub(crate) source_has_backend: bool,
-    /// An example with a partial backend exists, and the root configuration excludes it.
+    /// Whether the repository has an example module with a partial backend, which the root
+    /// configuration excludes.
     pub(crate) example: bool,
 }
 
@@ -37,7 +41,8 @@ pub(crate) struct Config {
     pub(crate) enforced: bool,
     /// The label of the `age` block. A block only finds the metadata stored under its own label.
     pub(crate) provider: &'static str,
-    /// The file itself names one more recipient, so that an edit can change the readers.
+    /// Whether `keyhost.hcl` lists the auditor as an extra inline recipient. Toggling this lets an
+    /// edit of the configuration change the readers.
     pub(crate) auditor: bool,
 }
 
@@ -49,7 +54,7 @@ pub(crate) enum Selector {
     Workspace,
 }
 
-/// How the team sets the variable of [`Selector::Variable`].
+/// How commands set `var.env`, which selects the recipients file under [`Selector::Variable`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Input {
     Default,
@@ -59,16 +64,18 @@ pub(crate) enum Input {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Module {
-    /// Steps refer to this number, so that they keep their module while shrinking removes others.
+    /// The module's stable number. Steps use it instead of an index, so that they still refer to
+    /// the same module when shrinking removes other modules.
     pub(crate) slot: usize,
     pub(crate) zone: usize,
     pub(crate) kind: Kind,
     pub(crate) has_workspaces: bool,
     pub(crate) has_child: bool,
     pub(crate) protection: Protection,
-    /// Which [`ENVIRONMENTS`] of a partial backend are in a `states` block.
+    /// For a partial backend, whether a `states` block declares each of [`ENVIRONMENTS`].
     pub(crate) declared: [bool; 2],
-    /// The index of the unit whose output this unit reads.
+    /// For a Terragrunt unit, the index in [`Repository::modules`] of the unit whose output it
+    /// reads.
     pub(crate) dependency: Option<usize>,
 }
 
@@ -81,7 +88,8 @@ pub(crate) enum Kind {
     Stack,
 }
 
-/// The committed files that keep plain `tofu` from writing plaintext.
+/// The committed files that keep plain `tofu` from writing plaintext: the guard file, the
+/// `encryption` block from `keyhost init --print hcl`, or both.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Protection {
     Guard,
@@ -92,7 +100,7 @@ pub(crate) enum Protection {
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     Apply(Apply),
-    /// Changes the recipients file of a module's workspace.
+    /// Adds a member to the recipients file of a module's workspace.
     AddReader {
         slot: usize,
         workspace: usize,
@@ -109,16 +117,16 @@ pub(crate) enum Step {
         slot: usize,
         edit: Edit,
     },
-    /// Declares one more environment of a partial backend.
+    /// Declares one more environment of a partial backend in a `states` block.
     Declare {
         environment: usize,
     },
-    /// Gives a directory that used the root configuration one of its own.
+    /// Creates a `keyhost.hcl` in a zone that has used the root configuration so far.
     Nest,
     FreshClone,
 }
 
-/// Choices that do not fit the module are ignored.
+/// A generated `apply` command. The planner ignores options that do not apply to the module.
 #[derive(Clone, Debug)]
 pub(crate) struct Apply {
     pub(crate) slot: usize,
@@ -132,19 +140,19 @@ pub(crate) struct Apply {
     /// Applies every Terragrunt unit with one command.
     pub(crate) all: bool,
     pub(crate) download: Download,
-    /// Happens after `exec` has started, and before `tofu` does.
+    /// An edit of the configuration, made after `exec` has started and before `tofu` starts.
     pub(crate) edit: Option<Edit>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Start {
     InModule,
-    /// With `-chdir`, or Terragrunt's `--working-dir`.
+    /// Starts in the repository root, with `-chdir` or Terragrunt's `--working-dir`.
     FromRoot,
     Script,
-    /// `exec` in the root starts `exec` in the module, and both get the variable.
+    /// `exec` in the root starts `exec` in the module, and both are given `var.env`.
     Nested,
-    /// As `Nested`, but only the outer `exec` gets the variable.
+    /// Like `Nested`, but only the outer `exec` is given `var.env`.
     NestedInheriting,
 }
 
@@ -165,13 +173,13 @@ pub(crate) enum Edit {
 }
 
 impl Repository {
-    /// The index of the module in `slot`, or of the first one if that slot is empty.
+    /// The index of the module in `slot`, or of the first module if that slot is empty.
     pub(crate) fn module_in(&self, slot: usize) -> usize {
         let position = self.modules.iter().position(|module| module.slot == slot);
         position.unwrap_or(0)
     }
 
-    /// The zone of the nearest configuration.
+    /// The zone whose configuration applies to the module.
     pub(crate) fn zone_of(&self, module: usize) -> usize {
         let zone = self.modules[module].zone;
         if self.configs[zone].exists {
@@ -185,7 +193,7 @@ impl Repository {
         &self.configs[self.zone_of(module)]
     }
 
-    /// Whether the configuration declares a variable that commands are given.
+    /// Whether the zone's configuration declares `var.env`, and commands override its default.
     pub(crate) fn takes_input(&self, zone: usize) -> bool {
         let config = &self.configs[zone];
         config.exists && config.selector == Selector::Variable && self.input != Input::Default
@@ -233,7 +241,8 @@ impl Module {
         self.kind == Kind::PartialBackend && !self.declared.contains(&true)
     }
 
-    /// A partial backend has a location per environment, and a stack has a unit per environment.
+    /// The number of environments. A partial backend has a state location per environment, and a
+    /// stack has a unit per environment.
     pub(crate) fn environments(&self) -> usize {
         match self.kind {
             Kind::PartialBackend | Kind::Stack => ENVIRONMENTS.len(),

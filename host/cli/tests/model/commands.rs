@@ -10,7 +10,8 @@ use crate::plan::{Launch, Rekey};
 /// The staging file for an edited configuration, relative to `$SANDBOX`.
 pub(crate) const EDITED: &str = "edited.hcl";
 
-/// `keyhost` with the team's variable, for a command that loads the configurations of `zones`.
+/// The start of a `keyhost` command line that loads the configurations of `zones`. It sets
+/// `var.env` if the repository needs that.
 fn keyhost(repository: &Repository, zones: &[usize]) -> String {
     // `--var` is an error if the configuration does not declare the variable.
     let accepts_flag = zones.iter().all(|zone| repository.takes_input(*zone));
@@ -65,7 +66,8 @@ pub(crate) fn rekey(repository: &Repository, rekey: Rekey) -> String {
 /// Writes the output of `init --print FORM` to a file of the module.
 pub(crate) fn print(repository: &Repository, module: usize, form: &str, file: &str) -> String {
     let (directory, variable) = (repository.modules[module].directory(), variable(repository));
-    // keyhost reads the module, so the file must not exist before it has finished.
+    // keyhost parses the module's files, so the output is moved into the module only after keyhost
+    // has finished.
     format!(
         "cd {directory} && {variable}keyhost init --print {form} >$SANDBOX/printed && mv $SANDBOX/printed {file}"
     )
@@ -109,7 +111,7 @@ pub(crate) fn apply(model: &Model, launch: &Launch) -> Vec<String> {
     };
     let mut apply = apply_command(repository, launch);
     if launch.start == Start::Script {
-        // One `exec` serves the whole script, which also chooses the workspace.
+        // The whole script runs under one `exec`, so the workspace is set inside the script.
         commands.insert(
             0,
             format!("cd {}", repository.modules[launch.state.module].directory()),
@@ -176,7 +178,8 @@ fn edit(repository: &Repository, launch: &Launch) -> Option<String> {
         Edit::Touch => touch(repository),
         Edit::Change => format!("cp $SANDBOX/{EDITED} $CHECKOUT/{}", path.display()),
     };
-    // File times are coarse. Without a pause the edit could seem older than the start of `exec`.
+    // File timestamps are coarse. Without the sleep, the edit could seem older than the start of
+    // `exec`.
     Some(format!("sleep 0.05 && {edit}"))
 }
 
@@ -185,7 +188,8 @@ pub(crate) fn touch(repository: &Repository) -> String {
     format!("touch{}", repository.zones().map(path).collect::<String>())
 }
 
-/// Starts `command` in the way that the launch prescribes.
+/// Returns a command line that runs `command` from the directory, and under the `exec` processes,
+/// that `launch` specifies.
 fn wrap(repository: &Repository, launch: &Launch, variables: &str, command: &str) -> String {
     let directory = repository.modules[launch.state.module].directory();
     let zone = repository.zone_of(launch.state.module);

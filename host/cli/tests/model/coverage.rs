@@ -1,4 +1,5 @@
-//! Names the situations that a plan reaches. This needs only the model.
+//! Names the situations that a test plan covers. They are computed from the model, without running
+//! any program.
 
 use crate::case::{Download, Edit, Kind, ROOT, Start};
 use crate::model::Model;

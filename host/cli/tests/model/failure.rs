@@ -6,13 +6,15 @@ const OUTPUT_LINES: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Violation {
-    /// The first invariant, or a `rekey` that missed a state.
+    /// A state has the wrong readers: they depend on how `tofu` was started (invariant 1), or
+    /// `rekey` missed the state.
     WrongReaders,
-    /// The second invariant: exit code 0 despite a stale state or an unknown directory.
+    /// The exit code is 0 despite a stale state or a module whose states cannot be located
+    /// (invariant 2).
     FalsePass,
-    /// The second invariant: a state or directory is missing from the report, or described wrongly.
+    /// A state or directory is missing from the report, or described wrongly (invariant 2).
     WrongReport,
-    /// The third invariant.
+    /// A state is missing, cannot be decrypted or has the wrong contents (invariant 3).
     Unreadable,
     UnexpectedFailure,
     MissingRefusal,
@@ -30,7 +32,7 @@ pub(crate) struct Failure {
 
 pub(crate) type Checked = Result<(), Failure>;
 
-/// A plan that failed.
+/// A sequence of stages on which keyhost differed from the model.
 pub(crate) struct Counterexample<Stage> {
     /// The stages up to and including the one that failed.
     pub(crate) stages: Vec<Stage>,

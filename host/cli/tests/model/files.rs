@@ -25,7 +25,7 @@ const UNIT: &str = r#"include "root" { path = find_in_parent_folders("root.hcl")
 terraform { source = "${get_repo_root()}/modules/service" }
 "#;
 
-/// Contents by path in the checkout.
+/// File contents, by path relative to the checkout.
 pub(crate) type Files = BTreeMap<PathBuf, String>;
 
 pub(crate) fn config_path(zone: usize) -> PathBuf {
@@ -40,7 +40,8 @@ pub(crate) fn backend_file(environment: usize) -> String {
     format!("env/{}.tfbackend", ENVIRONMENTS[environment])
 }
 
-/// Relative to the checkout for a module without a backend, which keeps its states in Git.
+/// The path of a state file. A module without a backend keeps its states in Git, so its path is
+/// relative to the checkout.
 pub(crate) fn state_path(repository: &Repository, backend: &Path, id: StateId) -> PathBuf {
     let module = &repository.modules[id.module];
     let base = match module.kind {
@@ -63,7 +64,8 @@ fn location_name(module: &Module, environment: usize) -> String {
     }
 }
 
-/// Everything but the guards and committed blocks, which keyhost prints.
+/// Renders all files of the repository except the guard files and committed blocks, which keyhost
+/// generates.
 pub(crate) fn render(model: &Model, backend: &Path, identities: &Identities) -> Files {
     let repository = &model.repository;
     let mut files = Files::from([(".gitignore".into(), IGNORED.to_owned())]);
@@ -127,13 +129,16 @@ fn declarations(repository: &Repository, zone: usize) -> String {
         body += "  exclude = [\"examples/**\"]\n";
     }
     for (index, module) in repository.modules.iter().enumerate() {
-        // Any configuration above a module may declare it, so half of them use the root's.
-        let home = [repository.zone_of(index), ROOT][module.slot % 2];
+        // Any configuration above a module may declare its states. To cover both cases, modules in
+        // odd slots are declared in the root configuration, and the others in the nearest one.
+        let declaring_zone = [repository.zone_of(index), ROOT][module.slot % 2];
         let directory = module.directory();
         let label = directory
-            .trim_start_matches(ZONES[home])
+            .trim_start_matches(ZONES[declaring_zone])
             .trim_start_matches('/');
-        for environment in (0..ENVIRONMENTS.len()).filter(|n| home == zone && module.declared[*n]) {
+        for environment in
+            (0..ENVIRONMENTS.len()).filter(|n| declaring_zone == zone && module.declared[*n])
+        {
             let file = backend_file(environment);
             body += &format!("  module \"{label}\" {{ backend_config = [\"{file}\"] }}\n");
         }
@@ -228,7 +233,8 @@ fn add_terragrunt(files: &mut Files, repository: &Repository, backend: &Path, ke
         files.insert(Path::new(CATALOG).join("terragrunt.hcl"), UNIT.to_owned());
     }
     if repository.decoy {
-        // The operator can use this key, so choosing it would succeed without an error.
+        // The operator can use the decoy's key, so if keyhost wrongly chose this configuration, the
+        // command would succeed and only the readers would differ.
         let recipients = format!(
             "recipients = {:?}",
             [OPERATOR, DECOY].map(|n| keys.recipient(n))

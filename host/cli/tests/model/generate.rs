@@ -1,4 +1,5 @@
-//! The proptest strategies. Changing one changes the case of every seed.
+//! The proptest strategies. Changing one changes the case that every seed generates, so the fixed
+//! seeds in `main.rs` must then be chosen again.
 
 use std::array;
 
@@ -11,16 +12,18 @@ use crate::case::{
     Selector, Start, Step,
 };
 
-// Each module and step has a probability of being present. Unlike a vector with a minimum length,
-// such a mask shrinks to nothing.
+// The probability that each module and step is present. Unlike a vector with a minimum length, a
+// mask of booleans can shrink until no element is left.
 const MODULES: [f64; 4] = [1.0, 1.0, 0.7, 0.3];
 const SETUP: [f64; 4] = [0.9; 4];
 const STEPS: [f64; 7] = [1.0, 1.0, 0.5, 0.5, 1.0, 1.0, 0.5];
-/// This many steps mostly change the repository. The others mostly run commands on the result.
+/// The number of initial steps that mostly change the repository. The later steps mostly run
+/// commands on the result.
 const EARLY_STEPS: usize = 3;
 
 pub(crate) fn case() -> impl Strategy<Value = Case> {
-    // The masks come first, because removing something simplifies a case the most.
+    // proptest shrinks a tuple from left to right. The masks come first, because removing a step or
+    // module simplifies a case the most.
     let masks = (
         STEPS.map(weighted),
         MODULES.map(weighted),
@@ -81,7 +84,8 @@ fn repository() -> impl Strategy<Value = Repository> {
     (configs, variable_zone, input, flags).prop_map(
         |(mut configs, variable_zone, input, [decoy, source_has_backend, example])| {
             configs[ROOT].exists = true;
-            // With at most one such configuration, it is clear whose variable a command sets.
+            // At most one configuration declares `var.env`, so it is unambiguous which
+            // configuration's variable a command sets.
             if let Some(zone) = variable_zone {
                 configs[zone].selector = Selector::Variable;
             }
@@ -133,14 +137,14 @@ fn module(slot: usize) -> impl Strategy<Value = Module> {
     let flags = [0.5, 0.25, 0.7].map(weighted);
     (flags, protection, declared, zone, kind).prop_map(
         move |([workspaces, child, depends], protection, declared, zone, kind)| {
-            let is_module = !matches!(kind, Kind::Unit | Kind::Stack);
+            let is_tofu_module = !matches!(kind, Kind::Unit | Kind::Stack);
             Module {
                 slot,
                 zone,
                 kind,
-                has_workspaces: workspaces && is_module,
-                has_child: child && is_module,
-                protection: if is_module {
+                has_workspaces: workspaces && is_tofu_module,
+                has_child: child && is_tofu_module,
+                protection: if is_tofu_module {
                     protection
                 } else {
                     Protection::Guard

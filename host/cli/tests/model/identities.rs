@@ -73,7 +73,7 @@ impl Identities {
         Some(decrypted)
     }
 
-    /// The identities that decrypt an age file, each with the plaintext.
+    /// Returns the name of each identity that can decrypt an age file, with the plaintext.
     pub(crate) fn unwrap(&mut self, wrapped: &[u8]) -> &[(String, Vec<u8>)] {
         self.unwrapped.entry(wrapped.to_owned()).or_insert_with(|| {
             let names = self.recipients.keys();
@@ -99,7 +99,8 @@ impl Decrypted {
     }
 }
 
-/// Searches all layers of JSON and base64, because a forgotten copy of a key also grants access.
+/// Collects the age files in all nested layers of JSON and base64, because a leftover copy of a
+/// wrapped key also grants access.
 fn find_wrapped_keys(value: &Value, found: &mut BTreeSet<String>) {
     match value {
         Value::Object(fields) => fields

@@ -5,7 +5,7 @@
 //!
 //! 1. The readers of a state do not depend on how `tofu` was started.
 //! 2. If `status --check` passes, every listed state has exactly the configured readers, and every
-//!    other module is accounted for. `rekey` reaches the same states.
+//!    other module is accounted for. `rekey` covers the same states.
 //! 3. No command that succeeds leaves a state unreadable for its configuration or committed block.
 //!
 //! A command may fail only where the model expects a refusal. There are two suites: [`age`] varies
@@ -41,7 +41,7 @@ use crate::age::Age;
 use crate::runner::Suite;
 use crate::team::Team;
 
-/// Runs each seed, after checking that it still reaches the situation that it was chosen for.
+/// Runs each seed, after checking that its case still covers the situation that it was chosen for.
 fn run_fixed<S: Suite>(seeds: &[(u64, &str)]) {
     if runner::setting("KEYHOST_SEQUENCES").is_some() {
         return;
@@ -69,12 +69,12 @@ fn run_generated<S: Suite>() {
 }
 
 #[test]
-fn generated_age_sequences_keep_the_invariants() {
+fn generated_age_sequences_satisfy_the_invariants() {
     run_generated::<Age>();
 }
 
 #[test]
-fn generated_team_sequences_keep_the_invariants() {
+fn generated_team_sequences_satisfy_the_invariants() {
     run_generated::<Team>();
 }
 
@@ -88,7 +88,7 @@ fn the_download_directory_does_not_change_the_readers() {
 }
 
 #[test]
-fn an_edit_during_exec_does_not_lose_its_variables() {
+fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
     run_fixed::<Age>(&[
         (4, coverage::TOUCH_WITH_INPUT),
         (7, coverage::CHANGE_REFUSED),
@@ -124,7 +124,7 @@ fn states_move_to_a_new_nested_configuration() {
 }
 
 #[test]
-fn a_removal_survives_stale_checkouts_and_forgeries() {
+fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
     run_fixed::<Team>(&[
         (233, team::coverage::NEWER_AFTER_REMOVAL),
         (233, team::coverage::RETIRE),
@@ -172,7 +172,7 @@ fn a_merge_keeps_the_removals_of_both_sides() {
 }
 
 #[test]
-fn old_plans_and_copied_metadata_are_refused() {
+fn plans_of_earlier_generations_and_copied_metadata_are_refused() {
     run_fixed::<Team>(&[
         (961, team::coverage::OLD_PLAN),
         (961, team::coverage::COPIED_METADATA),
@@ -181,7 +181,7 @@ fn old_plans_and_copied_metadata_are_refused() {
 }
 
 #[test]
-fn a_member_of_another_checkout_is_reported() {
+fn a_reader_added_only_in_another_checkout_is_reported() {
     run_fixed::<Team>(&[
         (626, team::coverage::UNLISTED_READER),
         (626, team::coverage::RETIRE_UNLISTED),

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::case::{ENVIRONMENTS, Input, Kind, Repository, Selector, WORKSPACES};
 
-/// Runs every command, and is therefore in every list.
+/// The person who runs every command, and is therefore in every recipients file.
 pub(crate) const OPERATOR: &str = "operator";
-/// The people who join and leave.
+/// The people whom steps add to and remove from recipients files.
 pub(crate) const MEMBERS: [&str; 3] = ["alice", "bob", "carol"];
 pub(crate) const AUDITOR: &str = "auditor";
-/// The recipient of the configuration in the units' source.
+/// A recipient that only the decoy `keyhost.hcl` in the Terragrunt units' source lists. It must
+/// never become a reader.
 pub(crate) const DECOY: &str = "decoy";
 
 pub(crate) type Readers = BTreeSet<String>;
@@ -28,7 +29,7 @@ pub(crate) struct StateId {
 pub(crate) struct State {
     pub(crate) readers: Readers,
     pub(crate) provider: &'static str,
-    /// The number of the apply that wrote it, which the state holds as an output.
+    /// The sequence number of the apply that wrote the state, which stores it as an output.
     pub(crate) revision: usize,
 }
 
@@ -44,7 +45,7 @@ pub(crate) struct Model {
     pub(crate) repository: Repository,
     pub(crate) lists: BTreeMap<List, Readers>,
     pub(crate) states: BTreeMap<StateId, State>,
-    /// By module.
+    /// The `.terraform` directory of each module, by module index.
     pub(crate) data: Vec<DataDirectory>,
     pub(crate) applies: usize,
     pub(crate) clones: usize,
@@ -64,7 +65,8 @@ impl Model {
         model
     }
 
-    /// Each list has a reader that no other has, so the wrong list never gives the right readers.
+    /// Creates the zone's recipients files. Each has a reader that no other file has, so using the
+    /// wrong file never yields the right readers.
     pub(crate) fn create_lists(&mut self, zone: usize) {
         let names: &[&str] = match self.repository.configs[zone].selector {
             Selector::Fixed => &["team"],
@@ -88,7 +90,8 @@ impl Model {
         (self.repository.zone_of(module), name)
     }
 
-    /// The first invariant: nothing about a command is an argument of this function.
+    /// The readers that the configuration specifies for a state. They do not depend on how `tofu`
+    /// was started (invariant 1), so this takes no details of the command.
     pub(crate) fn configured_readers(&self, id: StateId) -> Readers {
         let mut readers = self.lists[&self.list_of(id.module, id.workspace)].clone();
         if self.repository.config_of(id.module).auditor {
@@ -126,7 +129,8 @@ impl Model {
         state.is_some_and(|state| state.readers != self.configured_readers(id))
     }
 
-    /// Whether only the parent's key provider decrypts the state.
+    /// Whether the state is still encrypted with the key provider of the parent configuration,
+    /// whose label differs from that of the module's current configuration.
     pub(crate) fn has_parent_key(&self, id: StateId) -> bool {
         let provider = self.repository.config_of(id.module).provider;
         let state = self.states.get(&id);
@@ -138,7 +142,8 @@ impl Model {
         self.has_parent_key(id) && self.repository.config_of(id.module).enforced
     }
 
-    /// Whether the module, or a unit that it reads, has a state that needs a migration.
+    /// Whether the module, or a Terragrunt unit that it depends on, has a state that needs a
+    /// migration.
     pub(crate) fn is_blocked(&self, module: usize) -> bool {
         let mut states = self.states.keys();
         let dependency = self.repository.modules[module].dependency;
@@ -146,7 +151,7 @@ impl Model {
             || dependency.is_some_and(|unit| self.is_blocked(unit))
     }
 
-    /// The existing states that `status` and `rekey` must reach.
+    /// The existing states that `status` and `rekey` must find.
     pub(crate) fn covered(&self) -> Vec<StateId> {
         let is_covered = |id: &StateId| {
             let module = &self.repository.modules[id.module];

@@ -17,7 +17,8 @@ pub(crate) struct Stage {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Action {
     Create,
-    /// Writes the files that differ from the model, and describes the change.
+    /// Writes the files that differ from the model. The string describes the change in the failure
+    /// report.
     Write(String),
     Touch,
     FreshClone,
@@ -38,7 +39,7 @@ pub(crate) struct Rekey {
 struct Planner {
     model: Model,
     stages: Vec<Stage>,
-    /// `status` uses the download directory of the latest command.
+    /// The `TG_DOWNLOAD_DIR` of the latest command, which the next `status` uses too.
     download: Download,
 }
 
@@ -53,7 +54,7 @@ pub(crate) fn plan(case: &Case) -> Vec<Stage> {
         planner.apply(apply);
         planner.forget_undeclared_locations();
     }
-    // `status` is the most expensive check, so it runs only if its verdict can have changed.
+    // `status` is the most expensive check, so it runs only if its result may have changed.
     let mut checked: Option<Model> = None;
     for step in &case.steps {
         planner.step(step);
@@ -159,7 +160,8 @@ impl Planner {
         self.push(Action::Write(format!("create {}/keyhost.hcl", ZONES[zone])));
     }
 
-    /// If a state needs a migration, a plain `rekey` must fail on it first.
+    /// Plans a `rekey`. If a state needs a migration, that command must fail, and a second one with
+    /// `--migrate-from parent` follows.
     fn rekey(&mut self, in_exec: bool, download: Download) {
         if self.model.repository.uses_terragrunt() {
             self.download = download;
@@ -185,8 +187,9 @@ impl Planner {
         }
     }
 
-    /// Deinitializes each module that declares locations but was initialized for another one. The
-    /// model does not specify whether that location is covered.
+    /// Deinitializes each module that declares some environments but was initialized for an
+    /// undeclared one. The model does not specify whether `status` and `rekey` cover that
+    /// environment.
     fn forget_undeclared_locations(&mut self) {
         for index in 0..self.model.data.len() {
             let declared = self.model.repository.modules[index].declared;

@@ -15,7 +15,7 @@ use proptest::test_runner::{self, RngAlgorithm, TestRng, TestRunner};
 
 use crate::failure::{Counterexample, Violation};
 
-// Each attempt at shrinking runs a whole sequence.
+// Shrinking is limited, because each attempt runs a whole sequence of real commands.
 const SHRINK_RUNS: u64 = 60;
 const SHRINK_TIME: Duration = Duration::from_secs(180);
 
@@ -51,7 +51,7 @@ pub(crate) fn situations<S: Suite>(seed: u64) -> Situations {
     S::situations(&S::plan(&tree::<S>(seed).current()))
 }
 
-/// The case of a seed, and its simplifications.
+/// Generates the case of a seed, as a tree that proptest can shrink.
 fn tree<S: Suite>(seed: u64) -> impl ValueTree<Value = S::Case> {
     let mut bytes = [0; 32];
     bytes[..8].copy_from_slice(&seed.to_le_bytes());
@@ -64,14 +64,15 @@ fn tree<S: Suite>(seed: u64) -> impl ValueTree<Value = S::Case> {
     tree.expect("no strategy rejects a value")
 }
 
-/// Runs the seeds and prints their coverage. After a failure, starts no more and then panics.
+/// Runs the seeds and prints their coverage. After a failure, it starts no further seeds, and
+/// panics once the running ones have finished.
 pub(crate) fn run<S: Suite>(seeds: &[u64], threads: usize) {
     let (has_failed, started) = (AtomicBool::new(false), Instant::now());
     let results = threads::map(seeds, threads, |&seed| {
         if has_failed.load(Ordering::Relaxed) {
             return None;
         }
-        // The harness panics if a command hangs, and the report still needs the seed.
+        // `Sandbox::run` panics if a command hangs. Catch that, so that the report names the seed.
         let result = panic::catch_unwind(|| run_seed::<S>(seed));
         let result = result.unwrap_or_else(|_| Err(format!("{} seed {seed} panicked", S::NAME)));
         has_failed.fetch_or(result.is_err(), Ordering::Relaxed);
@@ -126,8 +127,8 @@ fn shrink<S: Suite>(
     let mut has_candidate = tree.simplify();
     while has_candidate && runs > 0 && Instant::now() < deadline {
         let stages = S::plan(&tree.current());
-        // Most simplifications change an ignored choice or a step after the failure, and need no
-        // run.
+        // Most simplifications change only an ignored option or a step after the failure. They are
+        // known to fail too, without being run.
         let mut fails = stages.starts_with(&smallest.stages);
         if !fails && !rejected.contains(&stages) {
             runs -= 1;
@@ -143,7 +144,8 @@ fn shrink<S: Suite>(
     smallest
 }
 
-/// The kind of failure. Shrinking preserves it, so that it does not drift to an unrelated failure.
+/// The violation, and the kind of action that caused it. Shrinking preserves both, so that it does
+/// not drift to an unrelated failure.
 fn kind<S: Suite>(
     example: &Counterexample<S::Stage>,
 ) -> (Violation, Option<Discriminant<S::Action>>) {

@@ -1,4 +1,5 @@
-//! A temporary directory with a checkout, a backend and a home, and a shell that sees nothing else.
+//! A temporary directory with a checkout, a backend and a home directory. Commands run in it with a
+//! cleared environment, and inherit only `PATH`.
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -63,7 +64,8 @@ impl Sandbox {
         self.root.join("identities")
     }
 
-    /// Skips unchanged files, so that only the planned edits change a modification time.
+    /// Writes files into the checkout. Skips unchanged files, so that only the planned edits change
+    /// a modification time.
     pub(crate) fn write(&self, files: &Files) {
         for (path, contents) in files {
             let path = self.checkout.join(path);
@@ -86,7 +88,8 @@ impl Sandbox {
         self.checkout = self.root.join(name);
     }
 
-    /// Runs a command that does not involve keyhost, and so has no reason to fail.
+    /// Runs a setup command, and panics if it fails. It must not involve keyhost, so a failure is
+    /// never a counterexample.
     pub(crate) fn prepare(&self, script: &str) {
         let output = self.run(script);
         assert!(output.succeeded, "`{script}` failed\n{}", output.stderr);
@@ -97,7 +100,7 @@ impl Sandbox {
         let path = [self.root.join("bin")]
             .into_iter()
             .chain(env::split_paths(&inherited));
-        // Unlike pipes, files need no reader while the command runs.
+        // The output goes to files, because pipes would have to be drained while the command runs.
         let [stdout, stderr] = ["stdout", "stderr"].map(|name| self.root.join(name));
         let mut child = Command::new("sh")
             .args(["-c", script])

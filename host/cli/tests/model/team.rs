@@ -1,14 +1,14 @@
-//! The suite for repositories with team keys, whose checkouts share one backend.
+//! The suite for repositories with team keys. Each has several checkouts that share one backend.
 //!
-//! People change the key file, apply, merge and fall behind, and attackers plant states. Besides
-//! the invariants of the crate, the suite checks that:
+//! People change the key file, apply, merge and work in stale checkouts, and attackers plant forged
+//! states in the backend. Besides invariants 1 to 3 in `main.rs`, the suite checks that:
 //!
 //! 4. A state of a newer, forked or retired generation is refused, and its bytes are unchanged.
 //! 5. Once a state has been written after a removal, the removed person never reads it again.
 //! 6. A planted state is refused and fails `status --check`. The exception is a former member's
 //!    forgery before `retire`, which only fails `status --check`.
-//! 7. `retire` succeeds exactly if every state of its key file is on the current generation,
-//!    and lists only members that the file has.
+//! 7. `retire` succeeds if and only if every state of its key file is on the current generation
+//!    and lists no member who is missing from that file.
 //! 8. A merged key file has the secrets, removals and retirements of both sides.
 
 mod case;

@@ -124,7 +124,8 @@ impl World {
         let Some(refusal) = launch.refusal else {
             ensure!(succeeded, UnexpectedFailure, "the apply failed");
             self.check_states(model, &model.locations())?;
-            // An apply with the block itself shows nothing new about the block.
+            // A plain apply has just used the committed block, so checking the block would add
+            // nothing.
             return match launch.plain {
                 true => Ok(()),
                 false => self.check_blocks(model, &[launch.state]),
@@ -146,7 +147,8 @@ impl World {
             SideEffect,
             "the refusal came after a resource had changed"
         );
-        // A refusal of `init` ends a script before its edit.
+        // If `init` was refused, the script ended before it edited the configuration. Make the edit
+        // here, so that the checkout matches the model.
         self.sandbox.write(&files);
         Ok(())
     }
@@ -178,7 +180,8 @@ impl World {
             SideEffect,
             "rekey changed a state that it must refuse"
         );
-        // A unit may fail with its dependency. The migration that follows checks both.
+        // If a unit's dependency is refused, `rekey` may fail for the unit too. Skip both states
+        // here: they are checked after the `--migrate-from parent` run that follows.
         let mut locations = model.locations();
         locations.retain(|id| refused.is_empty() || !model.is_blocked(id.module));
         self.check_states(model, &locations)?;

@@ -1,5 +1,5 @@
-//! Compilation bombs: small files that describe large components. None may take much memory or
-//! time.
+//! Compilation bombs: small components that are expensive to compile or instantiate. keyhost must
+//! accept or refuse each within bounded memory and time.
 
 mod kinds;
 
@@ -26,7 +26,8 @@ const MAX_MEMORY: usize = 200 * MEBIBYTE;
 /// The CPU time limit for `keyhost inspect`: 15 seconds on two cores.
 const MAX_CPU_TIME: Duration = Duration::from_secs(30);
 
-/// How far an oversized component exceeds the accepted count: the factor, and the maximum increase.
+/// How far an oversized component exceeds [`Kind::accepted`]: the factor to multiply that count by,
+/// and the maximum number of extra repetitions.
 const EXCESS: (usize, usize) = (3, 50_000);
 
 /// Assembles WAT with `wasm-tools`, which is optimised, unlike the `wat` crate in a test build.
@@ -90,7 +91,7 @@ fn inspect(path: &Path) -> Option<String> {
     (!status.success()).then_some(error)
 }
 
-/// The CPU time of a running process, which Linux counts in hundredths of a second.
+/// The CPU time that a running process has used. `/proc` reports it in hundredths of a second.
 fn cpu_time(child: &Child) -> Duration {
     let stat = fs::read_to_string(format!("/proc/{}/stat", child.id()));
     let stat = stat.expect("the bounds cannot be measured without /proc");
@@ -145,7 +146,7 @@ fn allocations_are_counted_for_every_instance() {
 /// Components just under the limits are the most expensive, because they are compiled.
 #[test]
 #[ignore = "takes minutes, and changes only with wasmtime: `make endurance`"]
-fn accepted_components_take_little_memory_and_time() {
+fn accepted_components_stay_within_the_memory_and_time_limits() {
     each_kind(
         |kind| kind.accepted,
         |name, error| assert_eq!(error, None, "{name}"),

@@ -31,7 +31,8 @@ fn the_process_leaves_no_core_file() {
         .stderr(Stdio::null())
         .spawn()
         .expect("start");
-    // The header shows that the process has started. It then waits for its input.
+    // The protocol header shows that the process has finished starting up. It then waits for its
+    // input, so its limits can be read.
     let mut header = [0; 1];
     let stdout = child.stdout.as_mut().expect("stdout");
     stdout.read_exact(&mut header).expect("header");
@@ -49,7 +50,7 @@ fn the_process_leaves_no_core_file() {
 }
 
 #[test]
-fn four_processes_may_fill_the_cache_at_once() {
+fn concurrent_processes_write_one_compile_cache_entry() {
     let directory = configured();
     let text = component("static", &guest("static"), "") + CONFIGURATION;
     fs::write(directory.path().join("keyhost.hcl"), text).expect("write");

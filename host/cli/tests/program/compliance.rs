@@ -1,5 +1,5 @@
-//! Runs the compliance suite on conforming guests, and for each check on a guest that fails only
-//! that check.
+//! Runs the compliance suite on conforming guests, and on faulty guests that each fail exactly one
+//! check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -55,7 +55,8 @@ const SAMPLE: &str = "tests/data/sample.compliance.toml";
 const SAMPLE_HELPER: &str = "tests/data/sample_helper.compliance.toml";
 const SAMPLE_EPHEMERAL: &str = "tests/data/sample_ephemeral.compliance.toml";
 
-/// A guest, an optional replacement in its case file, and the only check that it fails, if any.
+/// A guest, an optional `(from, to)` replacement in its case file, and the ID of the only check
+/// that it fails. The ID is empty if the guest passes every check.
 type Row = (
     &'static str,
     Option<(&'static str, &'static str)>,
@@ -229,12 +230,12 @@ const EPHEMERAL_ROWS: [Row; 12] = [
 
 #[test]
 fn every_check_has_a_guest_that_fails_it() {
-    // The transcript `compliance.md` fails these.
+    // The failures of these checks are tested in `transcripts/compliance.md`.
     let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
     let failed: BTreeSet<_> = rows.map(|(_, _, id)| *id).chain(elsewhere).collect();
     let kms = include_str!("../transcripts/kms-compliance.md");
-    // No guest can fail this check: it never sees a failing response.
+    // No guest can fail this check, because the host never passes a failing response to a guest.
     let tests_the_host = "kms/failing-responses";
     let checks = keyhost_compliance::runner::checks();
     let uncovered: Vec<_> = checks
@@ -246,7 +247,8 @@ fn every_check_has_a_guest_that_fails_it() {
     assert!(uncovered.is_empty(), "{uncovered:?}");
 }
 
-/// The component and its case file are untrusted.
+/// The component and its case file are untrusted, so their text must not put control characters
+/// into a report.
 #[test]
 fn every_report_format_sanitizes_untrusted_text() {
     let component = path("faulty/terminal_error");
@@ -273,7 +275,7 @@ fn every_report_format_sanitizes_untrusted_text() {
 
 /// Runs each row's guest with the case file of the sample on which it is based.
 #[test]
-fn one_run_fails_each_faulty_guest_for_its_fault() {
+fn each_faulty_guest_fails_only_its_expected_check() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("directory");
     let mut expected = BTreeMap::new();
     let rows = (ROWS.iter().map(|row| (SAMPLE, row)))

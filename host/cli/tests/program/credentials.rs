@@ -37,7 +37,7 @@ const KEY: (&str, &str) = ("storage", "key");
 /// A secret counts as leaked if this many of its consecutive bytes appear.
 const LEAK_LENGTH: usize = 8;
 
-/// An operator's directory, with a configuration and a home.
+/// A temporary working directory with a `keyhost.hcl` and a home directory.
 struct Fixture {
     directory: TempDir,
 }
@@ -111,7 +111,7 @@ impl Fixture {
     }
 }
 
-/// The object that clients store.
+/// The JSON credentials object that clients pass to `store`.
 fn object(token: &str) -> String {
     format!("{{\"token\":\"{token}\"}}")
 }
@@ -179,12 +179,12 @@ fn leaks(bytes: &[u8], secret: &str) -> bool {
     secret.as_bytes().windows(LEAK_LENGTH).any(holds)
         || holds(hex::encode(secret).as_bytes())
         || holds(hex::encode_upper(secret).as_bytes())
-        || (0..3).any(|offset| holds(in_base64(secret, offset).as_bytes()))
+        || (0..3).any(|offset| holds(base64_fragment(secret, offset).as_bytes()))
 }
 
 /// The part of a secret's base64 encoding that does not depend on the surrounding bytes, if the
 /// secret starts at `offset` in a three-byte group.
-fn in_base64(secret: &str, offset: usize) -> String {
+fn base64_fragment(secret: &str, offset: usize) -> String {
     let encoded = STANDARD_NO_PAD.encode("-".repeat(offset) + secret);
     let end = if (offset + secret.len()).is_multiple_of(3) {
         encoded.len()

@@ -26,11 +26,12 @@ use crate::support::{Recorded, Run, cache, component, guest, program, run};
 
 const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 const SESSION: &str = "ephemeral_resource.session.ci";
-/// Exports one output, without which no value would reach the command.
+/// Exports one output. `exec` refuses to open a resource if none of its values would reach the
+/// command.
 const ENV: &str = "--env=ID=ephemeral_resource.session.ci.id";
 const BACKUP: &str = "ephemeral_resource.derived-key.backup";
 
-/// A configuration with its storage.
+/// A temporary directory with a configuration and its lease store.
 struct Fixture(tempfile::TempDir);
 
 impl Fixture {
@@ -107,7 +108,8 @@ ephemeral_resource "derived-key" "backup" {{
         self.storage().keys("ephemeral/session").expect("leases")
     }
 
-    /// A lease's stored record. It is encrypted, so it changes with every renewal.
+    /// A lease's stored record. Each write encrypts it again, so a change shows that the lease was
+    /// renewed.
     fn lease(&self, name: &str) -> Option<Vec<u8>> {
         let record = self.storage().get("ephemeral/session", name);
         record.expect("read")
@@ -129,7 +131,7 @@ ephemeral_resource "derived-key" "backup" {{
 
 fn signal(child: &Child, signal: Signal) {
     let pid = i32::try_from(child.id()).expect("pid");
-    // The process may have exited already.
+    // Ignore errors, because the process may have exited already.
     let _ = kill_process(Pid::from_raw(pid).expect("pid"), signal);
 }
 
@@ -157,7 +159,8 @@ fn the_command_receives_the_values_and_sets_the_exit_code() {
         (claims["sub"].as_str(), claims["jti"].as_str()),
         (Some("ci"), Some(id))
     );
-    // The guest's compliance cases have the expected HKDF output, computed with Python's `hmac`.
+    // The guest's compliance cases contain the expected HKDF output, computed independently with
+    // Python's `hmac`.
     let cases = fs::read_to_string(guest("derived-key").with_extension("compliance.toml"));
     assert!(
         cases
@@ -179,7 +182,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
     assert_eq!(output.code, Some(0), "{}", output.stderr);
     let has = |name: &str| output.stdout.lines().any(|line| line.starts_with(name));
     assert!(has("T=ey") && has("ID="), "{}", output.stdout);
-    // A component cannot choose variable names.
+    // A component cannot choose variable names: only keyhost's own and those from `--env` are set.
     let names: Vec<_> = output
         .stdout
         .lines()
@@ -228,7 +231,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
 }
 
 #[test]
-fn an_in_memory_file_replaces_environment_variables() {
+fn file_descriptor_passes_values_in_a_sealed_file_instead_of_the_environment() {
     let fixture = Fixture::new();
     let script =
         "cat \"$KEYHOST_VALUES\"; echo; echo x >> \"$KEYHOST_VALUES\"; env | grep -c TOKEN";
@@ -263,7 +266,7 @@ fn a_lease_is_renewed_while_the_command_runs() {
 }
 
 #[test]
-fn signals_reach_the_command_and_everything_is_closed() {
+fn signals_reach_the_command_and_leave_no_lease_open() {
     let fixture = Fixture::new();
     for (sent, script, code) in [
         (
@@ -271,7 +274,8 @@ fn signals_reach_the_command_and_everything_is_closed() {
             "trap 'exit 42' TERM; while :; do sleep 0.05; done",
             42,
         ),
-        // A shell starts background jobs with SIGINT ignored, so this uses SIGUSR1.
+        // The second signal is SIGUSR1 instead of SIGINT, which is ignored if a shell started the
+        // tests as a background job.
         (
             Signal::USR1,
             "trap 'exit 43' USR1; while :; do sleep 0.05; done",
@@ -292,8 +296,9 @@ fn signals_reach_the_command_and_everything_is_closed() {
     assert_eq!(fixture.leases(), [""; 0]);
 }
 
-/// A signal must arrive only once, whether it comes from a terminal, `timeout` or `kill`, because
-/// `tofu` aborts immediately on a second one.
+/// A signal must reach the command only once, whether it was sent to the process group (as by a
+/// terminal or `timeout`) or only to keyhost (as by `kill`), because `tofu` aborts immediately on a
+/// second signal.
 #[test]
 fn a_signal_is_delivered_only_once() {
     let script = "trap 'n=$((n+1))' TERM; i=0; while [ $i -lt 40 ]; do sleep 0.05; i=$((i+1)); done; exit $n";
@@ -344,7 +349,8 @@ fn no_kill_leaves_a_lease_open() {
     thread::scope(|scope| {
         for (worker, fixture) in (0..).zip(&fixtures) {
             scope.spawn(move || {
-                // On a slow machine, all the timed signals could arrive before a lease is open.
+                // First send each signal while a lease is known to be open. On a slow machine, all
+                // the timed signals below could arrive before a lease is opened.
                 for sent in [Signal::TERM, Signal::USR1, Signal::KILL] {
                     let hold = fixture.0.path().join("hold");
                     fs::write(&hold, "").expect("write");
@@ -407,7 +413,7 @@ const NOW: u64 = 1_800_000_000;
 fn leases_of_killed_processes_are_purged_some_time_after_expiry() {
     let fixture = Fixture::new();
     let clock = WallClock::standing(NOW);
-    // As if the process had been killed.
+    // Forgetting the leases skips closing them, as if the process had been killed.
     std::mem::forget(open_leases(&fixture, &clock));
     clock.set(NOW + 60);
     std::mem::forget(open_leases(&fixture, &clock));
@@ -536,7 +542,7 @@ fn exec_takes_over_the_leases_of_a_killed_supervisor() {
     let child = command.stderr(Stdio::piped()).spawn().expect("starts");
     let lease = fixture.wait_for(1).remove(0);
     let before = fixture.lease(&lease);
-    // Once the command runs, the supervisor has reported all leases to its parent.
+    // Wait until the command runs. By then the supervisor has reported all leases to `exec`.
     thread::sleep(Duration::from_millis(500));
     let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
     kill_process(supervisor, Signal::KILL).expect("kill");
@@ -551,7 +557,7 @@ fn exec_takes_over_the_leases_of_a_killed_supervisor() {
     assert_eq!(fixture.leases(), [""; 0], "{stderr}");
 }
 
-/// Resident memory in kibibytes, and open files.
+/// Returns a process's resident memory in kibibytes, and its number of open files.
 fn usage(process: i32) -> (u64, usize) {
     let status = fs::read_to_string(format!("/proc/{process}/status")).expect("status");
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));

@@ -1,4 +1,4 @@
-//! One test for each denial of the sandbox, most with a small faulty guest.
+//! One test for each thing that the sandbox denies or limits. Most use a small faulty guest.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -128,7 +128,8 @@ fn a_panic_is_logged_with_its_location() {
     assert!(error.contains("the component trapped"), "{error}");
 }
 
-/// A guest that could measure how long it waits would have a clock.
+/// Sleeps return immediately, because a guest that could measure how long it waits would have a
+/// clock.
 #[test]
 fn an_hour_of_sleep_takes_no_time() {
     assert!(faulty("sleep", "").result.is_ok());
@@ -234,7 +235,7 @@ fn secret_bytes_are_bounded() {
 #[test]
 fn a_key_is_bounded() {
     assert_eq!(limit_of(faulty("huge_key", "")), Limit::KeyLength);
-    // A longer key takes more work.
+    // With `key_length` raised, the longer key takes more work and exceeds the derivation limit.
     let limits = limits("key_length = 2048");
     assert_eq!(limit_of(faulty("huge_key", &limits)), Limit::KeyDerivation);
 }
@@ -311,8 +312,9 @@ fn a_weak_key_stays_weak_in_a_chain() {
     );
 }
 
-/// A component declares which attributes are secrets, so it can declare a public one. The key must
-/// therefore depend on every secret that it was given.
+/// A component declares which attributes are secrets, so it can declare a public value to be one,
+/// and derive its key from only that value. The host therefore requires the key to depend on every
+/// secret that the component was given.
 #[test]
 fn a_key_that_cancels_out_a_secret_does_not_encrypt() {
     let encryption = ENCRYPTION.replace(
@@ -404,7 +406,7 @@ fn key_derivation_is_bounded_by_its_setting() {
 }
 
 #[test]
-fn an_import_that_the_host_does_not_have_is_refused() {
+fn an_unknown_import_is_refused() {
     let path = wat(
         "unknown-function.wasm",
         "(component
@@ -525,7 +527,7 @@ fn every_truncation_is_refused() {
 
 #[test]
 fn random_files_are_refused() {
-    // A linear congruential generator: the same files at every run.
+    // A linear congruential generator with a fixed seed, so that every run tests the same files.
     let mut state = 1_u64;
     let mut byte = || {
         state = state
@@ -543,7 +545,7 @@ fn random_files_are_refused() {
 }
 
 #[test]
-fn a_fifo_is_refused_at_once() {
+fn a_fifo_is_refused_without_blocking() {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fifo.wasm");
     let _ = fs::remove_file(&path);
     let status = std::process::Command::new("mkfifo")
@@ -587,7 +589,7 @@ fn redaction_is_bounded_in_size_and_time() {
 }
 
 #[test]
-fn a_file_beyond_its_limit_is_refused() {
+fn a_component_file_over_the_size_limit_is_refused() {
     let outcome = provide_with(
         &guest("static"),
         &limits("component_size = \"1KiB\""),

@@ -13,7 +13,8 @@ use tempfile::TempDir;
 
 use crate::support::{Run, component, guest, program, run, skipped};
 
-/// The system calls, each with the error that a full or failing disk returns.
+/// The system calls to interrupt, each with the error that a full or failing disk returns. A call
+/// without an error gets only a kill.
 const CALLS: [(&str, Option<&str>); 15] = [
     ("write", Some("ENOSPC")),
     ("writev", Some("ENOSPC")),
@@ -103,8 +104,9 @@ impl Fixture {
     }
 }
 
-/// Runs a command in a fresh directory for each of its system calls, and injects a kill or an error
-/// at that call. `check` receives whether the command reported success.
+/// Runs a command once per file-modifying system call that it makes and per fault, each time in a
+/// fresh directory, and injects a kill or an error at that call. `check` receives whether the
+/// command reported success.
 fn interrupt(
     prepare: impl Fn(&Fixture),
     arguments: &[&str],
@@ -146,14 +148,15 @@ fn interrupt(
     );
 }
 
-/// Runs a command under strace, and also returns the log of the calls that `trace` names.
+/// Runs a command under strace with the arguments `-e TRACE…`. Returns the result and strace's log.
 fn traced(fixture: &Fixture, arguments: &[&str], input: &str, trace: &[&str]) -> (Run, String) {
     let program = program();
     let log = tempfile::NamedTempFile::new().expect("log");
     let mut traced = Command::new("strace");
     traced.args(["-f", "-qq", "-o"]).arg(log.path());
     if !trace.iter().any(|option| option.contains("signal=")) {
-        // This is faster, because it stops only at the traced calls, but it cannot inject signals.
+        // `--seccomp-bpf` is faster, because it stops only at the traced calls, but it cannot
+        // inject signals.
         traced.arg("--seccomp-bpf");
     }
     traced.arg("-e").args(trace);
@@ -161,7 +164,7 @@ fn traced(fixture: &Fixture, arguments: &[&str], input: &str, trace: &[&str]) ->
     let environment = program.get_envs();
     traced.envs(environment.filter_map(|(name, value)| Some((name, value?))));
     let traced = fixture.configure(&mut traced);
-    // strace occasionally starts a program before it is ready to trace it.
+    // strace occasionally starts a program before it is ready to trace it, so retry then.
     let run = loop {
         let run = run(traced, input.as_bytes());
         if !run.stderr.starts_with("strace: exec: ") {
@@ -194,7 +197,7 @@ fn is_encrypted(fixture: &Fixture, name: &str) -> bool {
 }
 
 #[test]
-fn states_are_rotated() {
+fn an_interrupted_rotation_leaves_every_state_readable() {
     interrupt(
         encrypted,
         &["state", "rotate", "a", "b"],
@@ -208,7 +211,7 @@ fn states_are_rotated() {
 }
 
 #[test]
-fn a_state_is_encrypted() {
+fn an_interrupted_encryption_leaves_the_old_or_the_new_file() {
     let prepare = |fixture: &Fixture| write(fixture, &["a"]);
     let encrypt = ["state", "encrypt", "--in-place", "a"];
     interrupt(prepare, &encrypt, "", |fixture, succeeded| {
@@ -217,7 +220,7 @@ fn a_state_is_encrypted() {
 }
 
 #[test]
-fn a_state_is_decrypted() {
+fn an_interrupted_decryption_leaves_the_old_or_the_new_file() {
     let decrypt = ["state", "decrypt", "--in-place", "a"];
     interrupt(encrypted, &decrypt, "", |fixture, succeeded| {
         assert!(!is_encrypted(fixture, "a") || !succeeded);
@@ -225,7 +228,7 @@ fn a_state_is_decrypted() {
 }
 
 #[test]
-fn a_digest_is_pinned() {
+fn an_interrupted_pin_leaves_the_old_or_the_new_configuration() {
     let pinned = component("static", &guest("static"), "");
     let digest = pinned.lines().find(|line| line.contains("sha256"));
     let unpinned = pinned.replace(digest.expect("digest"), "");
@@ -246,7 +249,7 @@ fn a_digest_is_pinned() {
 }
 
 #[test]
-fn a_module_is_set_up() {
+fn an_interrupted_init_can_be_completed() {
     let prepare = |fixture: &Fixture| fs::remove_file(fixture.path("keyhost.hcl")).expect("remove");
     interrupt(prepare, &["init"], "", |fixture, succeeded| {
         let passphrase = || fs::read_to_string(fixture.path("keyhost.passphrase")).ok();
@@ -281,7 +284,7 @@ fn assert_old_or_new_token(fixture: &Fixture, before: &str, succeeded: bool) {
 }
 
 #[test]
-fn the_first_token_is_stored() {
+fn an_interrupted_first_store_leaves_no_token_or_the_new_one() {
     let store = ["credentials", "store", "new.example.com"];
     interrupt(
         |_| {},
@@ -292,7 +295,7 @@ fn the_first_token_is_stored() {
 }
 
 #[test]
-fn a_token_is_replaced() {
+fn an_interrupted_store_leaves_the_old_or_the_new_token() {
     let store = ["credentials", "store", "new.example.com"];
     let old = "{\"token\":\"old\"}";
     let prepare = |fixture: &Fixture| {
@@ -304,7 +307,7 @@ fn a_token_is_replaced() {
 }
 
 #[test]
-fn a_component_is_compiled() {
+fn an_interrupted_precompile_leaves_the_cache_usable() {
     let precompile = ["precompile", "static", "--cache-dir", "cache"];
     let text = component("static", &guest("static"), "") + CONFIGURATION;
     interrupt(
@@ -324,7 +327,7 @@ fn a_component_is_compiled() {
 }
 
 #[test]
-fn a_lease_is_opened_and_closed() {
+fn an_interrupted_exec_leaves_the_lease_store_usable() {
     let address = "ephemeral_resource.session.ci";
     let exec = ["exec", address, "--env", "ID=id", "--", "true"];
     interrupt(

@@ -1,4 +1,4 @@
-//! `status` and `rekey`, used as a library.
+//! Tests `status` and `rekey` through the library API.
 
 use std::fs;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const CONFIG: &str = r#"encryption {
 }"#;
 
 #[test]
-fn a_module_is_rekeyed_and_refusals_can_be_matched() {
+fn the_library_rekeys_a_module_and_returns_typed_errors() {
     let directory = tempfile::tempdir().expect("directory");
     let path = |name: &str| directory.path().join(name);
     for (name, contents) in [

@@ -16,11 +16,11 @@ use tempfile::TempDir;
 
 use crate::support::{Run, components, data, program, run};
 
-/// The passphrase of the vectors' states, and its replacement.
+/// The passphrase of the test vectors' states. [`NEW`] replaces it in a rotation.
 const OLD: &str = "first passphrase 0001";
 const NEW: &str = "second passphrase 0002";
 
-/// Two passphrases; the second one encrypts, the first still decrypts.
+/// An `encryption` block body in which [`NEW`] encrypts and [`OLD`] is the fallback.
 const ROTATION: &str = r#"
   key_provider "pbkdf2" "old" {
     passphrase = "first passphrase 0001"
@@ -44,7 +44,8 @@ const ROTATION: &str = r#"
   }
 "#;
 
-/// A static key, which is the fastest kind, for states and plans.
+/// An `encryption` block body that encrypts states and plans with a static key, which is the
+/// fastest kind.
 const STATIC: &str = r#"
   key_provider "static" "s" {
     key = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
@@ -63,7 +64,7 @@ const STATIC: &str = r#"
 /// A value in the vectors' states that must never appear in an error message.
 const SECRET: &str = "s3cr3t";
 
-/// An operator's directory.
+/// A temporary working directory with a `keyhost.hcl`.
 struct Fixture {
     directory: TempDir,
 }

@@ -24,7 +24,8 @@ pub(crate) fn components() -> String {
         .concat()
 }
 
-/// Parses a configuration with the three guests and this `encryption` block body, in HCL or JSON.
+/// Parses a configuration with the guests of [`components`] and the given `encryption` block body,
+/// in HCL or JSON.
 pub(crate) fn config(encryption: &str) -> Result<Config, ConfigError> {
     let (text, syntax) = if encryption.trim_start().starts_with(['{', '[']) {
         let entries = ["static", "pbkdf2", "xor"].map(|name| {
@@ -44,8 +45,8 @@ pub(crate) fn config(encryption: &str) -> Result<Config, ConfigError> {
     parse(&text, syntax)
 }
 
-/// Parses a configuration with the three guests, and this `encryption` block body in
-/// `TF_ENCRYPTION`.
+/// Parses a configuration with the guests of [`components`], and with the given `encryption` block
+/// body in `TF_ENCRYPTION`.
 pub(crate) fn config_in_environment(encryption: &str) -> Result<Config, ConfigError> {
     let source = Source::new("keyhost.test".to_owned(), components());
     let inputs = Inputs {
@@ -99,8 +100,8 @@ pub(crate) fn program() -> Command {
     command
 }
 
-/// The program's peak resident set size, in bytes. Returns `None` after it has exited, and before
-/// its `exec`, when the child still has its parent's memory.
+/// The program's peak resident set size, in bytes. Returns `None` after the child has exited, and
+/// before its `execve` call, when it still has its parent's memory.
 pub(crate) fn peak_memory(child: &Child) -> Option<usize> {
     memory(child, ["VmHWM:"]).map(|[peak]| peak)
 }

@@ -1,5 +1,6 @@
-//! Random programs combine a public key with the key of a granted component. Every key that the
-//! host accepts must depend on that component's secret, and the program must not see it.
+//! Random programs combine a publicly known key with the key of a component that has the `secrets`
+//! and `choose_keys` grants. Every key that the host accepts must depend on that component's
+//! secret, and the program must not see the secret.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -19,13 +20,15 @@ use crate::instructions::GRANTED;
 
 const PROGRAMS: u64 = 300;
 
-/// The granted component returns a concealed key, or a key derived from one.
+/// The programs of the granted component. It returns a key from `conceal-key`, or a key derived
+/// from such a key.
 const KMS_PROGRAMS: [&str; 2] = [
     r#"[{"Reveal":0},{"ConcealKey":1}]"#,
     r#"[{"Reveal":0},{"ConcealKey":1},{"Hkdf":[1,0,0,32,false]}]"#,
 ];
 
-/// Costs are minimal, because these keys are really computed.
+/// Generates a program that combines keys. The KDF costs are minimal, because the host really
+/// computes these keys.
 fn program(seed: u64) -> String {
     let random = &mut StdRng::seed_from_u64(seed);
     let mut instructions = vec![json!({ "RandomBytes": 16 })];
@@ -72,11 +75,11 @@ impl LogSink for Log {
     }
 }
 
-/// The accepted keys of one kind.
+/// The results for either new keys or keys derived from forged metadata.
 #[derive(Debug, Default)]
 struct Findings {
     accepted: u64,
-    /// The programs whose key is the same for another secret.
+    /// The programs whose key stays the same if the secret changes, so that anyone can compute it.
     public: Vec<String>,
 }
 
@@ -87,7 +90,8 @@ impl Findings {
     }
 }
 
-/// Searches for public keys among new keys, and among keys derived from forged metadata.
+/// Searches for keys that do not depend on the secret: among new keys, and among keys derived from
+/// forged metadata.
 fn search(combiner_grants: &str) -> [Findings; 2] {
     let configs = ["0102", "0403"].map(|secret| config(secret, combiner_grants));
     let logs = [(); 2].map(|()| Arc::new(Log::default()));
@@ -126,16 +130,17 @@ fn search(combiner_grants: &str) -> [Findings; 2] {
 }
 
 #[test]
-fn no_program_removes_the_secret_of_a_granted_component() {
+fn no_program_cancels_out_the_secret_of_a_granted_component() {
     for findings in search("") {
         assert!(findings.public.is_empty(), "{findings:?}");
         assert!(findings.accepted > PROGRAMS / 20, "{findings:?}");
     }
 }
 
-/// The positive control: `choose_keys` turns the host's rules off.
+/// The positive control: the `choose_keys` grant turns off the host's checks of derived keys, so
+/// the search must find keys that do not depend on the secret.
 #[test]
-fn public_keys_are_found_without_the_rules() {
+fn publicly_known_keys_are_found_with_the_choose_keys_grant() {
     for findings in search("grants { choose_keys = true }") {
         assert!(!findings.public.is_empty());
     }

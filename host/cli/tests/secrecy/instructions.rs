@@ -17,7 +17,8 @@ pub(crate) const FOR_KEY_PROVIDERS: &[&str] =
     &["Argon2id", "Hkdf", "Pbkdf2", "RandomBytes", "Write", "Xor"];
 pub(crate) const FOR_RESOURCES: &[&str] = &["Hkdf", "Hmac", "Random", "RandomBytes", "Write"];
 
-/// Calls one of `functions` with parameters around every bound, or drops a handle, or fails.
+/// Returns a random instruction: a call of one of `functions` with parameters around the host's
+/// limits, or occasionally one that drops a handle or fails.
 pub(crate) fn instruction(functions: &[&str], random: &mut StdRng) -> Value {
     let [a, b, c] = [(); 3].map(|()| random.random_range(0..16));
     let length = choose(&[0, 1, 15, 16, 32, 64, 1024, 1025], random);
@@ -52,7 +53,7 @@ fn choose<T: Copy>(items: &[T], random: &mut StdRng) -> T {
     items[random.random_range(0..items.len())]
 }
 
-/// The functions that a world imports, without hyphens.
+/// The names of the functions that a WIT world imports, without hyphens.
 fn imports(resolve: &Resolve, world: WorldId) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for item in resolve.worlds[world].imports.values() {
@@ -65,7 +66,8 @@ fn imports(resolve: &Resolve, world: WorldId) -> BTreeSet<String> {
     names
 }
 
-/// A component imports only the functions that it calls.
+/// A component imports only the functions that it calls, so a guest's imports show which functions
+/// it covers.
 #[test]
 fn the_programs_call_every_function_of_the_contract() {
     let mut contract = Resolve::default();

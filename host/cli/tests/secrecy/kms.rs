@@ -17,7 +17,8 @@ use super::{LOG, Runner};
 struct Service {
     seed: u64,
     token: String,
-    /// Echoes secrets reversed, which the host cannot recognise.
+    /// The positive control: echoes secrets reversed, so that the host cannot recognise them and
+    /// they reach the component.
     has_planted_leak: bool,
 }
 
@@ -58,7 +59,7 @@ impl Transport for Service {
 }
 
 #[test]
-fn no_service_shows_the_component_a_secret() {
+fn no_service_reveals_a_secret_to_a_v1_component() {
     search("kms_no_fault");
 }
 

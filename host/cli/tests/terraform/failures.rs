@@ -21,12 +21,13 @@ fn init_fails_and_the_log_has_the_reason() {
     fixture.init(&module_at(HOST)).expect_failure();
     assert!(fixture.registry.anonymous_since(0));
 
-    // terraform does not show the error message of a failed `get`.
+    // terraform does not show the error message of a failed `get`, so the helper's log must have
+    // it.
     let log = log(&fixture);
     assert!(log.contains(&reason(&fixture)), "{log}");
 }
 
-/// Printing an empty object would assert that no token exists.
+/// The client would take an empty object to mean that no token exists.
 #[test]
 fn a_failing_get_prints_no_object() {
     let fixture = Fixture::with_failing_helper(TOKEN);

@@ -43,7 +43,7 @@ impl Fixture {
         fs::write(&trusted, registry.certificate()).expect("certificate");
         client.set("SSL_CERT_FILE", trusted);
         client.set("HTTPS_PROXY", proxy.url());
-        // `login` opens a browser if it finds one.
+        // Hide the system's programs, because `login` opens a browser if it finds one.
         client.set("PATH", client.home().join("bin"));
 
         let (name, helper) = (Helper::NAME, helper(client.home()));

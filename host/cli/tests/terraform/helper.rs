@@ -8,7 +8,7 @@ use keyhost_test_support::{component, guest};
 /// The variable that names the helper's log.
 const LOG_FILE: &str = "KEYHOST_LOG_FILE";
 
-/// Components are compiled once for all tests.
+/// The compile cache, shared so that each component is compiled once for all tests.
 const CACHE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/terraform-cache");
 
 /// A credentials helper, as an operator sets it up.

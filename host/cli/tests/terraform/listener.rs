@@ -18,7 +18,8 @@ pub(crate) struct Listener {
 }
 
 impl Listener {
-    /// Ignores connection errors, because the client notices them.
+    /// Calls `serve` for each connection. Its errors are ignored, because the client notices and
+    /// reports a broken connection.
     pub(crate) fn start<F>(serve: F) -> Self
     where
         F: Fn(TcpStream) -> io::Result<()> + Send + Sync + 'static,

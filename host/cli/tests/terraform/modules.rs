@@ -68,7 +68,7 @@ fn terraform_requests_a_host_in_normalized_form() {
 }
 
 #[test]
-fn a_token_in_the_environment_wins() {
+fn a_token_in_the_environment_overrides_the_helper() {
     let mut fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": OTHER_TOKEN}));
     fixture.client.set("TF_TOKEN_reg_example_test", TOKEN);
@@ -77,7 +77,7 @@ fn a_token_in_the_environment_wins() {
 }
 
 #[test]
-fn a_token_in_the_environment_wins_for_its_port_only() {
+fn a_token_in_the_environment_overrides_the_helper_only_for_its_port() {
     let mut fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": OTHER_TOKEN}));
     // A shell cannot set a variable with this name, but `env` and container runtimes can.

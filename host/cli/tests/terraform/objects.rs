@@ -60,7 +60,7 @@ fn unknown_properties_round_trip() {
         "token": TOKEN,
         "future": {
             "list": [true, false, null, 1.5, -1, "é", {"": []}],
-            // A 64-bit float would lose its last digit.
+            // Parsing this number as a 64-bit float would change its last digit.
             "serial": 9_007_199_254_740_993_u64,
         },
     });
@@ -70,7 +70,7 @@ fn unknown_properties_round_trip() {
 }
 
 #[test]
-fn a_stored_object_replaces_all_of_the_earlier_one() {
+fn storing_an_object_replaces_the_earlier_one_instead_of_merging() {
     let fixture = Fixture::start(TOKEN);
     let earlier = json!({"token": "an-old-token", "future": "kept with its token"});
     fixture.store(HOST, &earlier);

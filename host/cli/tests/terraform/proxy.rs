@@ -18,7 +18,7 @@ impl Proxy {
         Self { listener }
     }
 
-    /// For `HTTPS_PROXY`.
+    /// The value for `HTTPS_PROXY`.
     pub(crate) fn url(&self) -> String {
         format!("http://{}", self.listener.address())
     }

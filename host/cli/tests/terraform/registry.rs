@@ -12,7 +12,7 @@ use rustls::{ServerConfig, ServerConnection, StreamOwned};
 
 use crate::listener::Listener;
 
-/// Room for the longest token that a test sends.
+/// The maximum size of a request head in bytes, with room for the longest token that a test sends.
 const HEAD_LIMIT: u64 = 64 * 1024;
 
 const ARCHIVE: &str = "/archive/example.tar.gz";
@@ -25,7 +25,7 @@ pub(crate) fn module_at(host: &str) -> String {
 /// A received request.
 #[derive(Clone, Debug)]
 pub(crate) struct Request {
-    /// With the port, unless it is 443.
+    /// The `Host` header, which includes the port unless it is 443.
     pub(crate) host: String,
     pub(crate) path: String,
     pub(crate) bearer: Option<String>,
@@ -181,7 +181,8 @@ impl Response {
         }
     }
 
-    /// Allows only one request per connection, which keeps the server simple.
+    /// Writes the response with `Connection: close`. One request per connection keeps the server
+    /// simple.
     fn write(&self, stream: &mut impl Write) -> io::Result<()> {
         let Self {
             status,

@@ -4,7 +4,7 @@ use super::{Action, Planner};
 use crate::case::{Apply, Download, Edit, Kind, Start};
 use crate::model::StateId;
 
-/// An apply whose choices all fit its module.
+/// An [`Apply`] whose options have been adjusted to be valid for its module.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Launch {
     pub(crate) state: StateId,
@@ -22,9 +22,10 @@ pub(crate) struct Launch {
 /// The only reasons for which an apply may fail.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Refusal {
-    /// Changed contents must not receive the inputs of the running `exec`.
+    /// The configuration changed during `exec`. The new contents must not receive the variables
+    /// that `exec` was started with.
     ChangedConfiguration,
-    /// An `enforced` configuration does not accept its parent's key.
+    /// An `enforced` configuration does not accept the key of its parent configuration.
     ParentKey,
 }
 
@@ -36,7 +37,8 @@ impl Planner {
             true => self.terragrunt_launch(index, apply),
             false => self.tofu_launch(index, apply),
         };
-        // Mock outputs are not allowed in an apply, so a new dependency goes first.
+        // Mock outputs are not allowed in an apply, so a dependency without a state is applied
+        // first.
         if let Some(unit) = module.dependency.filter(|_| !launch.all)
             && !self.model.states.keys().any(|id| id.module == unit)
         {
@@ -57,7 +59,8 @@ impl Planner {
         self.model.applies += 1;
         if launch.refusal.is_some() {
             self.push(Action::Apply(launch));
-            // How far `init` got before the refusal is not specified.
+            // It is unspecified how far `init` got before the refusal, so remove `.terraform` to
+            // get back to a known condition.
             if !module.is_terragrunt() {
                 self.deinitialize(index);
             }
@@ -88,15 +91,16 @@ impl Planner {
             environment: apply.environment % module.environments(),
             workspace: apply.workspace % module.workspaces(),
         };
-        // `init` may read another workspace, so only an apply to the refused state itself has a
-        // certain outcome.
+        // If a workspace of this environment needs a migration, apply in that workspace instead.
+        // `init` may read its state anyway, so the outcome in any other workspace is unpredictable.
         let refused = self.model.states.keys().copied().find(|id| {
             (id.module, id.environment) == (index, requested.environment)
                 && self.model.needs_migration(*id)
         });
         let state = refused.unwrap_or(requested);
         let plain = apply.plain && module.has_block();
-        // `init` fails if the selected workspace does not exist in the next environment.
+        // A partial backend uses `TF_WORKSPACE` instead of `workspace select`, because `init` fails
+        // if the selected workspace does not exist in the next environment.
         let selects = apply.selects && module.kind != Kind::PartialBackend;
         Launch {
             state,
@@ -114,15 +118,17 @@ impl Planner {
     }
 
     fn terragrunt_launch(&mut self, index: usize, apply: &Apply) -> Launch {
-        // In a shared download directory, a dependency may be unnamed, so `enforced` does not apply
-        // to its outputs. See the threat model.
+        // In a shared download directory, keyhost may be unable to tell which unit a dependency is,
+        // and then does not apply `enforced` to its outputs (see `docs/threat-model.md`). A
+        // dependency that must be refused therefore uses the default download directory.
         let dependency = self.model.repository.modules[index].dependency;
         self.download = match dependency.is_some_and(|unit| self.model.is_blocked(unit)) {
             true => Download::Unset,
             false => apply.download,
         };
         let model = &self.model;
-        // A refusal of only some units would leave the outcome for the others to their order.
+        // Avoid `--all` if a unit may be refused, because the outcome for the other units would
+        // depend on the order in which Terragrunt runs them.
         let all = apply.all
             && apply.edit != Some(Edit::Change)
             && !(0..model.data.len()).any(|module| model.is_blocked(module));

@@ -1,16 +1,16 @@
 //! A generated case: a repository with team keys, and the steps that run in its checkouts.
 //!
-//! The first variant of each enum is the simplest, because shrinking moves towards it. Choices that
-//! do not fit the repository wrap around or are ignored.
+//! The first variant of each enum is the simplest, because shrinking moves towards it. Indices that
+//! are out of range for the repository wrap around, and options that do not apply are ignored.
 
 use crate::model::OPERATOR;
 
 pub(crate) type Name = &'static str;
 
-/// The operator is a member of every key file, and is never removed.
+/// The people who can be members. The operator is a member of every key file, and is never removed.
 pub(crate) const PEOPLE: [Name; 4] = [OPERATOR, "alice", "bob", "carol"];
 pub(crate) const RECOVERY_KEYS: [Name; 2] = ["safe", "vault"];
-/// Has all public keys and can write to the backend, but is never a member.
+/// An attacker who has all public keys and can write to the backend, but is never a member.
 pub(crate) const OUTSIDER: Name = "mallory";
 
 #[derive(Clone, Debug)]
@@ -37,9 +37,10 @@ pub(crate) enum Layout {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Module {
-    /// Steps refer to this number, so that they keep their module while shrinking removes others.
+    /// The module's stable number. Steps use it instead of an index, so that they still refer to
+    /// the same module when shrinking removes other modules.
     pub(crate) slot: usize,
-    /// The index of its key file in [`Repository::teams`].
+    /// The index of the module's key file in [`Repository::teams`].
     pub(crate) team: usize,
     pub(crate) kind: Kind,
     pub(crate) has_workspaces: bool,
@@ -59,7 +60,8 @@ pub(crate) struct Actor {
     pub(crate) checkout: usize,
 }
 
-/// Commands on a key file use the one of the module in `slot`.
+/// One operation by one person. `keyhost team` commands act on the key file of the module in
+/// `slot`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Step {
     pub(crate) actor: Actor,
@@ -79,7 +81,8 @@ pub(crate) enum Operation {
     Verify,
     /// Saves a plan, changes the key file, and applies the plan.
     SavedPlan(Apply, Change),
-    /// Plants a state, runs `status`, the probe and the apply, and then restores the state.
+    /// Plants a forged state, runs `status`, the [`Probe`] and the apply against it, and then
+    /// restores the genuine state.
     Plant(Forgery, Probe, Apply),
 }
 
@@ -93,18 +96,20 @@ pub(crate) struct Apply {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Start {
     InModule,
-    /// With `-chdir`, or Terragrunt's `--working-dir`.
+    /// Starts in the repository root, with `-chdir` or Terragrunt's `--working-dir`.
     FromRoot,
     Script,
     /// `exec` in the root starts `exec` in the module.
     Nested,
-    /// `exec` starts with an earlier key file, and its script updates that before `tofu` starts.
+    /// `exec` starts with an earlier version of the key file, and its script checks out the current
+    /// version before `tofu` starts.
     Outdated,
     /// Uses the committed block instead of `exec`.
     Plain,
 }
 
-/// The planner replaces a name that does not fit the key file with one that does.
+/// A change to a key file. If the name cannot be added or removed, the planner substitutes a name
+/// that can.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Change {
     Rotate,
@@ -125,7 +130,7 @@ pub(crate) enum Forgery {
     SwappedRecovery,
     /// The outsider's payload and recovery entry, with the genuine team metadata.
     CopiedMetadata,
-    /// Encrypted by a removed member, with the last key file that listed them.
+    /// Encrypted by a removed member, with the last key file version that listed that member.
     FormerMember,
 }
 
@@ -151,7 +156,7 @@ impl Repository {
         self.teams()[team] != "."
     }
 
-    /// The index of the module in `slot`, or of the first one if that slot is empty.
+    /// The index of the module in `slot`, or of the first module if that slot is empty.
     pub(crate) fn module_in(&self, slot: usize) -> usize {
         let position = self.modules.iter().position(|module| module.slot == slot);
         position.unwrap_or(0)

@@ -46,14 +46,16 @@ pub(crate) fn change_arguments(change: Change) -> String {
     }
 }
 
-/// Writes the module's guard or committed block, and initializes it.
+/// Returns the command that writes the module's guard file or committed block and initializes the
+/// module. A Terragrunt unit needs none.
 pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<String> {
     let (form, file) = match repository.modules[module].kind {
         Kind::Guard => ("guard", "keyhost_override.tofu"),
         Kind::Block => ("hcl", "encryption.tf"),
         Kind::Unit => return None,
     };
-    // keyhost reads the module, so the file must not exist before it has finished.
+    // keyhost parses the module's files, so the output is moved into the module only after keyhost
+    // has finished.
     Some(format!(
         "cd {} && keyhost init --print {form} >$SANDBOX/printed && mv $SANDBOX/printed {file} && \
          keyhost exec -- tofu init",
@@ -85,7 +87,8 @@ pub(crate) fn tofu(model: &Model, launch: &Launch) -> String {
     }
 }
 
-/// Starts the launch's commands in the way that it prescribes.
+/// Returns a command line that runs `tofu` or Terragrunt from the directory, and under the `exec`
+/// processes, that `launch` specifies.
 fn launch_command(model: &Model, launch: &Launch) -> String {
     let directory = model.repository.directory(launch.state.module);
     let joined = |prefix: &str| {
@@ -105,7 +108,8 @@ fn launch_command(model: &Model, launch: &Launch) -> String {
         Start::Plain => format!("cd {directory} && {plain}"),
         Start::Outdated => {
             let outdated = archived(launch.outdated.expect("the planner chose a version"));
-            // File times are coarse. Without a pause the update could seem older than `exec`.
+            // File timestamps are coarse. Without the sleep, the update could seem older than the
+            // start of `exec`.
             let update = format!("sleep 0.05 && git checkout -q ../{KEY_FILE} && {plain}");
             format!(
                 "cd {directory} && cp {outdated} ../{KEY_FILE} && {}",

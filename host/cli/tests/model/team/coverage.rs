@@ -1,4 +1,5 @@
-//! Names the situations that a plan reaches. This needs only the model.
+//! Names the situations that a test plan covers. They are computed from the model, without running
+//! any program.
 
 use super::case::{Change, Forgery, Kind, Layout, Start};
 use super::key_file::KeyFile;

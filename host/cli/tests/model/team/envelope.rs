@@ -1,4 +1,5 @@
-//! Reads and edits the metadata entries of an encrypted state, in both of their layouts.
+//! Reads and edits the metadata entries of an encrypted state. An entry can be at the top level of
+//! `meta`, or nested in the entry of an `external` key provider.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -23,7 +24,7 @@ impl Envelope {
         decode(&self.0["encrypted_data"])
     }
 
-    /// Every copy of an entry: at the top level, and inside the external entries.
+    /// Returns every copy of an entry: at the top level, and inside `external` providers' entries.
     pub(crate) fn entries(&self, name: &str) -> Vec<String> {
         let meta = self.0["meta"].as_object().into_iter().flatten();
         let copy = |(key, entry): (&String, &Value)| match key == name {
@@ -47,7 +48,7 @@ impl Envelope {
     }
 }
 
-/// Returns no bytes for anything but a base64 string.
+/// Decodes a base64 string. Returns an empty vector for any other value.
 pub(crate) fn decode(value: &Value) -> Vec<u8> {
     STANDARD
         .decode(value.as_str().unwrap_or_default())
@@ -58,7 +59,7 @@ fn parse(entry: &Value) -> Value {
     serde_json::from_slice(&decode(entry)).unwrap_or_default()
 }
 
-/// The JSON pointer to an entry inside an external one.
+/// The JSON pointer to the entry `name` inside an `external` provider's entry.
 fn nested(name: &str) -> String {
     format!("/external_data/metadata/{name}")
 }

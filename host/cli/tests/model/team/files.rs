@@ -26,7 +26,7 @@ pub(crate) fn state_path(repository: &Repository, backend: &Path, id: StateId) -
     }
 }
 
-/// Everything but the files that keyhost writes.
+/// Renders all files of the repository except those that keyhost generates.
 pub(crate) fn render(repository: &Repository, backend: &Path, identities: &Identities) -> Files {
     let mut files = Files::from([(".gitignore".into(), IGNORED.to_owned())]);
     if repository.layout == Layout::AgeParent {

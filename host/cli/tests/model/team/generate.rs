@@ -1,7 +1,8 @@
-//! The proptest strategies. Changing one changes the case of every seed.
+//! The proptest strategies. Changing one changes the case that every seed generates, so the fixed
+//! seeds in `main.rs` must then be chosen again.
 //!
-//! Independent steps would rarely reach a merge or a retirement, so a case consists of episodes:
-//! related steps, each of which may be missing.
+//! Independent random steps would rarely lead to a merge or a retirement, so a case consists of
+//! episodes: sequences of related steps, each of which may be omitted.
 
 use proptest::bool::weighted;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, prop_oneof};
@@ -18,7 +19,8 @@ const EPISODES: [f64; 4] = [1.0, 1.0, 0.8, 0.4];
 const CHECKOUTS: usize = 3;
 
 pub(super) fn case() -> impl Strategy<Value = Case> {
-    // The masks come first, because removing something simplifies a case the most.
+    // proptest shrinks a tuple from left to right. The masks come first, because removing an
+    // episode or module simplifies a case the most.
     let masks = (EPISODES.map(weighted), MODULES.map(weighted));
     let episodes = EPISODES.map(|_| episode().boxed());
     let modules = [0, 1, 2].map(|slot| module(slot).boxed());
@@ -90,38 +92,48 @@ fn unrelated(here: usize) -> impl Strategy<Value = Vec<Step>> {
     steps([here, here, here + 1].map(|checkout| (0.8, step(checkout, slot(), operation()))))
 }
 
-/// Someone is removed `here`, while the checkout `there` falls behind.
-fn departure(here: usize, there: usize, home: usize) -> impl Strategy<Value = Vec<Step>> {
+/// An episode in which a member is removed in the checkout `here`, while the checkout `there` keeps
+/// using the old key file.
+fn departure(here: usize, there: usize, main_slot: usize) -> impl Strategy<Value = Vec<Step>> {
     let remove = select(&PEOPLE[1..3]).prop_map(|name| Operation::Change(Change::Remove(name)));
     let former = || plant(Just(Forgery::FormerMember));
     steps([
-        (1.0, step(here, Just(home), remove)),
-        (0.15, step(here, Just(home), Just(Operation::Retire))),
-        (0.8, step(here, Just(home), Just(Operation::Rekey))),
-        (0.25, step(here, Just(home), former())),
+        (1.0, step(here, Just(main_slot), remove)),
+        (0.15, step(here, Just(main_slot), Just(Operation::Retire))),
+        (0.8, step(here, Just(main_slot), Just(Operation::Rekey))),
+        (0.25, step(here, Just(main_slot), former())),
         (0.7, step(there, slot(), apply())),
-        (0.25, step(there, Just(home), Just(Operation::Rekey))),
-        (0.7, step(here, Just(home), Just(Operation::Retire))),
-        (0.4, step(here, Just(home), former())),
-        (0.5, step(there, Just(home), Just(Operation::Pull(here)))),
+        (0.25, step(there, Just(main_slot), Just(Operation::Rekey))),
+        (0.7, step(here, Just(main_slot), Just(Operation::Retire))),
+        (0.4, step(here, Just(main_slot), former())),
+        (
+            0.5,
+            step(there, Just(main_slot), Just(Operation::Pull(here))),
+        ),
         (0.4, step(there, slot(), apply())),
     ])
 }
 
-/// Two checkouts change the same key file and write states, and then merge.
-fn fork(here: usize, there: usize, home: usize) -> impl Strategy<Value = Vec<Step>> {
+/// An episode in which two checkouts change the same key file, write states, and then merge.
+fn fork(here: usize, there: usize, main_slot: usize) -> impl Strategy<Value = Vec<Step>> {
     let change = || change().prop_map(Operation::Change);
     steps([
-        (1.0, step(here, Just(home), change())),
-        (0.7, step(here, Just(home), apply())),
-        (1.0, step(there, Just(home), change())),
-        (0.3, step(there, Just(home), change())),
-        (0.7, step(there, Just(home + 1), apply())),
-        (0.3, step(there, Just(home), apply())),
-        (0.9, step(here, Just(home), Just(Operation::Pull(there)))),
-        (0.4, step(here, Just(home), Just(Operation::Rekey))),
-        (0.3, step(here, Just(home), Just(Operation::Retire))),
-        (0.4, step(there, Just(home), Just(Operation::Pull(here)))),
+        (1.0, step(here, Just(main_slot), change())),
+        (0.7, step(here, Just(main_slot), apply())),
+        (1.0, step(there, Just(main_slot), change())),
+        (0.3, step(there, Just(main_slot), change())),
+        (0.7, step(there, Just(main_slot + 1), apply())),
+        (0.3, step(there, Just(main_slot), apply())),
+        (
+            0.9,
+            step(here, Just(main_slot), Just(Operation::Pull(there))),
+        ),
+        (0.4, step(here, Just(main_slot), Just(Operation::Rekey))),
+        (0.3, step(here, Just(main_slot), Just(Operation::Retire))),
+        (
+            0.4,
+            step(there, Just(main_slot), Just(Operation::Pull(here))),
+        ),
     ])
 }
 

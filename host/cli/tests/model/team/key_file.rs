@@ -6,7 +6,7 @@ use super::case::{Change, Name};
 
 pub(crate) type Names = BTreeSet<Name>;
 
-/// An index into the model's list of every key file that has existed.
+/// An index into `Model::versions`, which lists every key file version that has existed.
 pub(crate) type Version = usize;
 
 /// A generation is identified by the version that started it.
@@ -18,7 +18,7 @@ pub(crate) struct KeyFile {
     pub(crate) members: Names,
     pub(crate) recovery: Names,
     pub(crate) current: Generation,
-    /// Includes the current and the retired ones.
+    /// All generations in the file, including the current one and the retired ones.
     pub(crate) generations: BTreeSet<Generation>,
     pub(crate) retired: BTreeSet<Generation>,
     /// Each removed name, with the generation that its removal started.
@@ -74,7 +74,8 @@ impl KeyFile {
     }
 
     pub(crate) fn merged(&self, version: Version, other: &Self) -> Self {
-        // A removal applies to the entries of the side that has not seen it.
+        // Each side's removals apply to the other side's entries. A removal that both sides have is
+        // ignored, because a name that is still listed was added again afterwards.
         let kept = |ours: &Names, theirs: &Names| {
             &(ours - &other.removed_since(self)) | &(theirs - &self.removed_since(other))
         };
@@ -90,7 +91,7 @@ impl KeyFile {
         file.successor(version).start_generation(version)
     }
 
-    /// The names that this side removed without the other's knowledge.
+    /// The names that were removed by a removal that this file has and `other` lacks.
     pub(crate) fn removed_since(&self, other: &Self) -> Names {
         let removals = self.removals.difference(&other.removals);
         removals.map(|(_, name)| *name).collect()
@@ -98,7 +99,8 @@ impl KeyFile {
 
     /// Whether `team verify` accepts this file as a successor of `base`.
     pub(crate) fn extends(&self, base: &Self) -> bool {
-        // Dropping a name that only the base added is not a removal, even in a new generation.
+        // Every name in `base` must still be listed or have been removed explicitly. A name that
+        // only `base` added does not count as removed, even if this file has a new generation.
         let accounted = &self.names() | &self.removed_since(base);
         self.generations.is_superset(&base.generations)
             && self.retired.is_superset(&base.retired)

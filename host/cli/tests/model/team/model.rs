@@ -14,14 +14,17 @@ pub(crate) struct StateId {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct State {
-    /// The key file that encrypted it, unless it was forged without a team secret.
+    /// The key file version that encrypted the state, or `None` if the state was forged without
+    /// this team's secret.
     pub(crate) version: Option<Version>,
     pub(crate) forgery: Option<Forgery>,
-    /// The number that the state holds as an output.
+    /// The value of the state's `revision` output, which identifies the apply that wrote it.
     pub(crate) revision: usize,
-    /// The time of the last write. The file's bytes must not change unless this does.
+    /// The [`Model::time`] of the last write. The file's bytes must not change unless this value
+    /// does.
     pub(crate) written: usize,
-    /// The people who were removed before some write of the state, and were not added again.
+    /// The people who must not be able to read the state: they were removed before some write of
+    /// it, and were not added again.
     pub(crate) excluded: Names,
 }
 
@@ -35,11 +38,12 @@ pub(crate) enum Refusal {
     Forked,
     Retired,
     Forged,
-    /// The plan, or for `status` and `retire` a state, has an accepted but earlier generation.
+    /// The generation is accepted but not current. A saved plan of that generation is refused, and
+    /// a state of that generation makes `status` and `retire` fail.
     Earlier,
     /// For `status`, `rekey` and `retire`: the state lists a member added only in another checkout.
     UnlistedReader,
-    /// The key file does not extend the base of `team verify`.
+    /// `team verify` does not accept the key file as a successor of its `--base`.
     Diverged,
 }
 
@@ -47,7 +51,7 @@ pub(crate) enum Refusal {
 pub(crate) struct Model {
     pub(crate) repository: Repository,
     pub(crate) versions: Vec<KeyFile>,
-    /// By checkout, then by team.
+    /// The current version of each key file, indexed by checkout and then by team.
     pub(crate) checkouts: Vec<Vec<Version>>,
     pub(crate) states: BTreeMap<StateId, State>,
     /// The removals that no `add` has followed in any checkout.
@@ -58,7 +62,7 @@ pub(crate) struct Model {
 impl Model {
     pub(crate) fn new(repository: &Repository) -> Self {
         let teams = 0..repository.teams().len();
-        // A nested team lacks one of its parent's members.
+        // The nested team (index 1) has one member fewer than the root's team.
         let file = |team| KeyFile::new(team, team, &PEOPLE[..3 - team]);
         Self {
             repository: repository.clone(),
@@ -109,7 +113,8 @@ impl Model {
         )
     }
 
-    /// The first invariant: how a command was started is not an argument of this function.
+    /// Records a write of the state with the checkout's key file. The readers do not depend on how
+    /// `tofu` was started (invariant 1), so this takes no details of the command.
     pub(crate) fn write(&mut self, checkout: usize, id: StateId, revision: usize) {
         let version = self.checkouts[checkout][self.team_of(id)];
         let departures = self
@@ -127,7 +132,8 @@ impl Model {
         self.states.insert(id, state);
     }
 
-    /// Ends the guarantees of a removal, because someone added the name again.
+    /// Stops expecting a removed person or recovery key to be locked out, because it was added
+    /// again.
     pub(crate) fn readmit(&mut self, team: usize, name: Name) {
         self.departures.retain(|(generation, other)| {
             (self.versions[*generation].team, *other) != (team, name)
@@ -139,7 +145,8 @@ impl Model {
         }
     }
 
-    /// The recipients of the recovery entry, and the members of any file that has the secret.
+    /// The readers of a state encrypted with `version`: the recipients of its recovery entry, and
+    /// the members of every key file version that contains its generation's secret.
     pub(crate) fn readers(&self, version: Version) -> Names {
         let writer = &self.versions[version];
         let files = self.versions.iter();

@@ -1,4 +1,5 @@
-//! Finds out who can read a team's state without keyhost, by following `docs/formats.md`.
+//! Finds out who can read a state encrypted with a team key. It does not use keyhost, but
+//! implements `docs/formats.md` independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +18,8 @@ const ID_LENGTH: usize = 16;
 
 pub(crate) struct Oracle {
     pub(crate) identities: Identities,
-    /// The people who obtained each secret from any version of a key file, since they can keep old
-    /// versions.
+    /// For each team secret, the people who could obtain it from any version of a key file. Old
+    /// versions count, because people can keep copies.
     holders: BTreeMap<Vec<u8>, Readers>,
 }
 
@@ -29,7 +30,7 @@ pub(crate) struct Contents {
     pub(crate) recovery: Readers,
     /// The status of each generation, by ID.
     pub(crate) generations: BTreeMap<String, String>,
-    /// The identities that obtain the secrets of all those generations, and verify the MAC.
+    /// The identities that can decrypt the secrets of all `generations` and verify the file's MAC.
     pub(crate) unlocked_by: Readers,
 }
 
@@ -89,8 +90,9 @@ impl Oracle {
         contents
     }
 
-    /// Tries the recovery entry and every known secret, whatever generation the state claims.
-    /// Also returns the ID of the generation whose secret decrypts it.
+    /// Finds the readers of a state by trying its recovery entry and every known team secret,
+    /// regardless of the generation that its metadata names. Also returns the ID of the generation
+    /// whose secret decrypts the state.
     pub(crate) fn read_state(&mut self, state: &[u8]) -> (Decrypted, Option<String>) {
         let mut decrypted = self.identities.decrypt(state).unwrap_or_default();
         let (envelope, mut generation) = (Envelope::parse(state), None);

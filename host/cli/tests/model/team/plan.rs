@@ -111,13 +111,15 @@ impl Planner {
         }
     }
 
-    /// Re-encrypts every state that the actor can read and that has no unlisted reader. Any other
-    /// state makes the command fail.
+    /// Plans a `rekey`. It re-encrypts every state that the actor can read, unless the state lists
+    /// a member who is missing from the actor's key file. Any other state makes the command fail.
     fn rekey(&mut self, mut actor: Actor) {
         let model = &mut self.model;
-        // It is not specified whether a module without a state needs its key.
-        let is_unclear = |team| !model.is_member(actor, team) && model.states_of(team).count() == 0;
-        if (0..model.repository.teams().len()).any(is_unclear) {
+        // It is unspecified whether `rekey` needs the key of a team that has no states. If the
+        // actor is not a member of such a team, the operator runs the command instead.
+        let is_unspecified =
+            |team| !model.is_member(actor, team) && model.states_of(team).count() == 0;
+        if (0..model.repository.teams().len()).any(is_unspecified) {
             actor.person = OPERATOR;
         }
         let mut refusal = None;
@@ -132,7 +134,8 @@ impl Planner {
         self.push(actor, Action::Rekey, refusal);
     }
 
-    /// `status` is the most expensive check, so only merges, forgeries and the end have one.
+    /// `status` is the most expensive check, so it runs only after a merge conflict, after a
+    /// forgery and at the end of a case.
     fn status(&mut self, checkout: usize) {
         if self
             .stages

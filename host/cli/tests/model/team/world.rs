@@ -27,7 +27,7 @@ struct World {
     /// The text of every key file, by version.
     versions: Vec<String>,
     generation_ids: BTreeMap<Generation, String>,
-    /// The bytes of each state, by its time of writing.
+    /// The bytes of every version of every state, by state and model time of the write.
     written: BTreeMap<(StateId, usize), Vec<u8>>,
 }
 
@@ -101,7 +101,7 @@ impl World {
         }
         self.check_key_files(model)?;
         self.check_states(model)?;
-        // An apply with the block itself shows nothing new about the block.
+        // A plain apply has just used the committed block, so checking the block would add nothing.
         let is_plain = matches!(action, Action::Tofu(launch) if launch.start == Start::Plain);
         if !is_plain {
             self.check_blocks(model)?;
@@ -132,7 +132,7 @@ impl World {
         }
     }
 
-    /// Runs a command that must fail exactly if the stage has a refusal.
+    /// Runs a command, and checks that it fails if and only if the stage expects a refusal.
     fn expect(&mut self, stage: &Stage, command: &str) -> Checked {
         let succeeded = self.shell(stage.actor, command).succeeded;
         check_outcome(stage, succeeded)
@@ -164,8 +164,8 @@ impl World {
             ensure!(output.succeeded, UnexpectedFailure, "the setup failed");
         }
         self.commit();
-        // Copy instead of cloning, to keep the modules initialized. Running `init` later would read
-        // the state of the default workspace.
+        // Copy instead of cloning, so that the modules stay initialized. A clone would need `init`
+        // later, which would also read the state of the default workspace.
         for checkout in 1..repository.checkouts {
             self.sandbox
                 .prepare(&format!("cp -R . ../{}", files::checkout_name(checkout)));

@@ -1,4 +1,4 @@
-//! The second invariant: the reports of `status` and `rekey` are correct and complete.
+//! Checks that the reports of `status` and `rekey` are correct and complete (invariant 2).
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -54,8 +54,8 @@ pub(super) fn check_unknown(model: &Model, output: &Output) -> Checked {
     Ok(())
 }
 
-/// Expects a warning for each undeclared partial backend, which may have more states than the
-/// initialized one.
+/// Expects a warning for each initialized partial backend that no `states` block declares, because
+/// it may have states in other locations too.
 pub(super) fn check_warnings(model: &Model, output: &Output) -> Checked {
     for (module, data) in model.repository.modules.iter().zip(&model.data) {
         if module.is_undeclared() && data.environment.is_some() {
@@ -71,7 +71,8 @@ pub(super) fn check_warnings(model: &Model, output: &Output) -> Checked {
     Ok(())
 }
 
-/// Each covered state has one correct entry, and no other entry claims that a state exists.
+/// Checks that each covered state has one correct entry, and that no other entry claims that a
+/// state exists.
 fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked {
     let mut entries: Vec<_> = entries.iter().collect();
     for id in model.covered() {
@@ -81,7 +82,8 @@ fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked
         let is_own = |entry: &mut &Value| location(sandbox, entry) == path;
         let own: Vec<_> = entries.extract_if(.., is_own).collect();
         if model.is_blocked(id.module) {
-            // An error need not have a location, but a refused state must never match.
+            // A refused state may have no entry here, because an error need not have a location.
+            // But if the state is stale, no entry may report it as matching.
             let matches = own.iter().any(|entry| entry["matches"] == true);
             ensure!(
                 !(matches && model.is_stale(id)),
@@ -117,7 +119,7 @@ fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked
     Ok(())
 }
 
-/// Every directory with a module is either listed or named as skipped.
+/// Checks that every directory with a module is either listed or reported as skipped.
 fn check_directories(
     model: &Model,
     sandbox: &Sandbox,
@@ -135,7 +137,8 @@ fn check_directories(
     let unknown = model.unknown();
     for (index, module) in repository.modules.iter().enumerate() {
         let directory = module.directory();
-        // Until its first apply, it cannot be distinguished from a child module.
+        // Until its first apply, a module without a backend cannot be distinguished from a child
+        // module.
         let may_skip =
             module.kind == Kind::NoBackend && model.states.keys().all(|id| id.module != index);
         ensure!(
@@ -161,7 +164,8 @@ fn check_directories(
             "{directory} is not named as skipped"
         );
     }
-    // The unit that a stack copies is a source, but also a valid unit that was never applied.
+    // The unit that stacks copy is a template, but also a valid unit that was never applied, so
+    // `status` may either list or skip it.
     let catalog = files::CATALOG;
     ensure!(
         !repository.has(Kind::Stack) || is_listed(catalog) || is_skipped(output, catalog),

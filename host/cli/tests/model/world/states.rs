@@ -15,7 +15,7 @@ impl World {
         let read = |id| {
             let path = files::state_path(&model.repository, &self.sandbox.backend(), id);
             let contents = fs::read(self.sandbox.checkout.join(path)).ok()?;
-            // The local backend creates an empty file in order to lock it.
+            // An empty file is not a state: the local backend creates one in order to lock it.
             (!contents.is_empty()).then_some((id, contents))
         };
         model.locations().into_iter().filter_map(read).collect()

@@ -78,7 +78,7 @@ pub(super) const KINDS: &[Kind] = &[
     kind("names", 5_000, "(core module {(func $a-very-long-name-that-the-compiler-keeps-for-backtraces-%)})"),
     kind("custom sections", 100_000, r#"{(@custom "a" "")}"#),
 
-    // Functions.
+    // Function bodies.
     kind("calculations", 10_000, "(core module (func (param i32 i32 i32) (result i32)
         {(local.set 0 (i32.mul (i32.rotl (local.get 1) (local.get 2)) (local.get 0)))
          (local.set 1 (i32.add (i32.rotl (local.get 2) (local.get 0)) (local.get 1)))} local.get 0))"),

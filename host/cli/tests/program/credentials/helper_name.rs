@@ -1,5 +1,5 @@
-//! Runs keyhost under the program name that clients look for. It receives the configured arguments,
-//! then the verb and the host.
+//! Runs keyhost as `terraform-credentials-keyhost`, the program name that clients look for. Clients
+//! pass the `args` from their CLI configuration, then the verb and the host.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -31,13 +31,13 @@ fn call(fixture: &Fixture, arguments: &[&str]) -> Run {
     run(&mut helper(fixture, arguments), b"")
 }
 
-/// The configured argument, which precedes the verb and the host.
+/// The `--config` argument that a client's `args` would put before the verb and the host.
 fn config(fixture: &Fixture) -> String {
     format!("--config={}", fixture.config().display())
 }
 
 #[test]
-fn wrong_configured_arguments_fail_clearly() {
+fn invalid_configured_arguments_are_usage_errors() {
     let fixture = Fixture::with_storage();
     let config = config(&fixture);
     for wrong in ["", " ", "get", "list", "--unknown", "credentials", "--"] {

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 use super::{Fixture, assert_success, object};
 
 const ROUNDS: u64 = 1;
-/// Each host has a concurrent writer, so that kills also leave locks behind.
+/// The number of hosts. Each has its own concurrent writer, so that killed processes also leave
+/// locks behind for the other writers.
 const HOSTS: u64 = 4;
 const STORES: u64 = 25;
 
@@ -75,8 +76,9 @@ fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> (Vec<String>, 
 }
 
 #[test]
-fn a_kill_at_any_time_loses_nothing_acknowledged() {
-    // Starts at twice the duration of one `store`, because the writers run concurrently.
+fn acknowledged_writes_survive_a_kill_at_any_time() {
+    // The maximum delay starts at twice the duration of one `store`, because concurrent writers
+    // slow each other down.
     let start = Instant::now();
     Fixture::with_storage().store_token("example.com");
     let delay = 2.0 * start.elapsed().as_secs_f64();

@@ -8,7 +8,8 @@ use redb::Database;
 use super::{Fixture, TOKEN, assert_failure, assert_success, leaks, object, token_output};
 use crate::support::run;
 
-/// Shorter than the store's own lock timeout.
+/// The longest that a call may take. It is shorter than the store's own lock timeout, which shows
+/// that `--time-limit` ended the call.
 const MAX_ELAPSED: Duration = Duration::from_secs(5);
 
 #[test]

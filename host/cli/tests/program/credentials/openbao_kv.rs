@@ -17,7 +17,7 @@ use crate::support::{Run, component, guest, run};
 /// The token with which the helper authenticates to the server.
 const BAO_TOKEN: &str = "root-of-this-test-alone-8Jw";
 
-/// A server with [`TOKEN`] for `example.com`.
+/// Starts an OpenBao development server that stores [`TOKEN`] for `example.com`.
 fn server(options: &[&str]) -> Server {
     let server = Server::start("bao", |port, _| {
         let address = format!("-dev-listen-address=127.0.0.1:{port}");
@@ -39,7 +39,7 @@ fn server(options: &[&str]) -> Server {
             .env("BAO_ADDR", format!("https://127.0.0.1:{}", server.port))
             .env("BAO_CACERT", server.directory().join("vault-ca.pem")),
     };
-    // The server accepts connections before its secrets engine is ready.
+    // Retry, because the server accepts connections before its secrets engine is ready.
     for _ in 0..50 {
         if put.output().expect("bao runs").status.success() {
             return server;
@@ -106,7 +106,8 @@ impl Listener {
     }
 }
 
-/// Forwards connections to `port` from an address that the certificate does not name.
+/// Forwards connections to `port` from an address that the server's certificate does not name, and
+/// returns that address.
 fn relay(port: u16) -> String {
     let listener = TcpListener::bind("127.0.0.2:0").expect("listener");
     let address = listener.local_addr().expect("address").to_string();
@@ -123,7 +124,7 @@ fn relay(port: u16) -> String {
 }
 
 #[test]
-fn a_token_comes_from_the_server() {
+fn tokens_are_read_from_the_server_and_cannot_be_changed() {
     let server = server(&[]);
     let authority = format!("127.0.0.1:{}", server.port);
     let fixture = fixture(&format!("http://{authority}"), &authority);

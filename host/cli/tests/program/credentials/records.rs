@@ -110,9 +110,10 @@ fn a_damaged_database_is_an_error_and_stays_unchanged() {
     }
 }
 
-/// An attacker who can write to the store gains no control through its key's metadata.
+/// An attacker who can write to the store must not be able to make keyhost use or generate another
+/// store key by tampering with the key's record.
 #[test]
-fn a_damaged_key_is_an_error_and_stays_unchanged() {
+fn a_damaged_store_key_is_an_error_and_stays_unchanged() {
     let fixture = Fixture::new(&storage_config("main"));
     fixture.store_token("example.com");
     let storage = fixture.storage();

@@ -62,7 +62,7 @@ fn the_server_receives_no_plaintext_token() {
     }
 }
 
-/// All machines use the store key and salt of whichever wrote first.
+/// All machines must use the store key and salt of the machine that wrote first.
 #[test]
 fn concurrent_first_writes_agree_on_the_key() {
     let server = server(&[]);
@@ -125,7 +125,7 @@ fn an_unavailable_server_is_reported_without_its_password() {
 }
 
 #[test]
-fn the_password_authenticates_and_a_wrong_one_is_not_leaked() {
+fn only_the_right_password_authenticates_and_a_wrong_one_is_not_leaked() {
     let server = server(&["--requirepass", PASSWORD]);
     let address = format!("127.0.0.1:{}", server.port);
     let right = machine(&format!("redis://:{PASSWORD}@{address}"), "s");

@@ -70,8 +70,8 @@ fn a_helper_cannot_read_another_helpers_tokens() {
     assert_failure(&output, 1, &["cannot decrypt the store's entry"]);
 }
 
-/// An attacker who can write both the store and the states cannot have the store's key decrypted as
-/// a state.
+/// An attacker who can write both the store and the states could replace a state with the store's
+/// encrypted key. Decrypting that state must not reveal the key.
 #[test]
 fn the_store_key_cannot_be_decrypted_as_a_state() {
     let fixture = Fixture::with_storage();

@@ -26,23 +26,23 @@ fn assert_reports(name: &str, expected: &str) {
 }
 
 #[test]
-fn there_are_no_arguments_and_no_working_directory() {
+fn a_guest_has_no_arguments_and_no_working_directory() {
     assert_reports("wasi_arguments", "found [] in None");
 }
 
 #[test]
-fn there_is_no_environment() {
+fn a_guest_has_no_environment_variables() {
     assert!(std::env::var_os("PATH").is_some());
     assert_reports("wasi_environment", "found []");
 }
 
 #[test]
-fn there_are_no_files() {
+fn a_guest_has_no_files() {
     assert_reports("wasi_files", "found 0 directories, opened 0 files");
 }
 
 #[test]
-fn there_is_no_input() {
+fn a_guest_has_an_empty_standard_input() {
     assert_reports("wasi_stdin", "read 0 bytes, terminal: false");
 }
 
@@ -100,7 +100,8 @@ fn key_providers_cannot_read_the_time() {
 
 #[test]
 fn the_monotonic_clock_advances_only_with_readings_and_waits() {
-    // It starts at 1 s. Each reading or wait adds 1 µs, and the clock saturates.
+    // The clock starts at 1 s. Each reading or wait adds 1 µs, a wait also adds its duration, and
+    // the value saturates at `u64::MAX`.
     let readings = [
         1_000_000_000,
         1_000_001_000,

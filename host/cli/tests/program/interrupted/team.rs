@@ -1,4 +1,5 @@
-//! `keyhost team` leaves the old key file or the new one, and can be run again.
+//! An interrupted `keyhost team` command leaves the old key file or the new one, and the next
+//! command works.
 
 use std::fs;
 use std::path::Path;
@@ -13,7 +14,8 @@ fn public_key() -> String {
     text.trim().to_owned()
 }
 
-/// The states `a` and `b` under a team key with two members, and a copy of its file.
+/// Converts the fixture to a team key with two members, copies the key file to `base`, and writes
+/// the encrypted states `a` and `b`.
 fn converted(fixture: &Fixture) {
     fixture.succeed(&["team", "convert"], "");
     fixture.succeed(&["team", "add", "--name", "bob", &public_key()], "");
@@ -21,7 +23,8 @@ fn converted(fixture: &Fixture) {
     encrypted(fixture);
 }
 
-/// Interrupts a command that changes the file. `change` is part of what `verify` then reports.
+/// Interrupts a command that changes the key file. `team verify` must then report `change`, unless
+/// the command failed and left the file unchanged.
 fn interrupt_change(prepare: impl Fn(&Fixture), arguments: &[&str], change: &str) {
     interrupt(prepare, arguments, "", |fixture, succeeded| {
         let report = fixture.succeed(&["team", "verify", "--base", "base"], "");
@@ -36,7 +39,7 @@ fn interrupt_change(prepare: impl Fn(&Fixture), arguments: &[&str], change: &str
 }
 
 #[test]
-fn a_member_is_added() {
+fn an_interrupted_add_leaves_the_old_or_the_new_key_file() {
     let prepare = |fixture: &Fixture| {
         converted(fixture);
         fixture.succeed(&["team", "remove", "bob", "--revoked"], "");
@@ -46,13 +49,13 @@ fn a_member_is_added() {
 }
 
 #[test]
-fn a_member_is_removed() {
+fn an_interrupted_remove_leaves_the_old_or_the_new_key_file() {
     let remove = ["team", "remove", "bob", "--revoked"];
     interrupt_change(converted, &remove, "removed member bob");
 }
 
 #[test]
-fn two_versions_are_merged() {
+fn an_interrupted_merge_leaves_the_old_or_the_new_key_file() {
     interrupt_change(
         converted,
         &["team", "merge", "base"],
@@ -61,7 +64,7 @@ fn two_versions_are_merged() {
 }
 
 #[test]
-fn a_setup_is_converted() {
+fn an_interrupted_convert_keeps_states_readable_and_can_be_repeated() {
     interrupt(encrypted, &["team", "convert"], "", |fixture, succeeded| {
         let decrypted = || fixture.run(&["state", "decrypt", "a"], "").stdout;
         assert_eq!(decrypted(), STATE);
@@ -77,7 +80,7 @@ fn a_setup_is_converted() {
 }
 
 #[test]
-fn a_team_is_created() {
+fn an_interrupted_team_init_can_be_repeated() {
     let prepare = |fixture: &Fixture| {
         let text = fixture.read("keyhost.hcl");
         let (provider, _) = text.split_once("  method").expect("a method");

@@ -51,7 +51,7 @@ impl Aws {
         )
     }
 
-    /// Attributes that assume the role that may both encrypt and decrypt.
+    /// Provider attributes that assume an IAM role with permission to both encrypt and decrypt.
     fn role_attributes(&self) -> String {
         let part = |number: usize| self.resources["reader"][number].as_str().expect("a key");
         let (id, secret, role) = (part(0), part(1), self.text("role"));
@@ -97,7 +97,8 @@ fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     assert!(!denied.stderr.contains("another-secret"));
 }
 
-/// The context comes from the metadata, whatever the block says now.
+/// Decryption takes the encryption context from the stored metadata, not from the current block,
+/// which has none here.
 #[test]
 fn metadata_is_compatible_with_opentofu() {
     let aws = Aws::start();
@@ -110,9 +111,10 @@ fn metadata_is_compatible_with_opentofu() {
     assert_eq!(key, aws.text("plaintext"));
 }
 
-/// A profile assumes a role with the credentials of its `source_profile`.
+/// Covers a profile that assumes a role with the credentials of its `source_profile`, and the
+/// `assume_role` attribute.
 #[test]
-fn roles_are_assumed() {
+fn a_role_is_assumed_through_a_profile_or_an_attribute() {
     let aws = Aws::start();
     let (reader, role) = (&aws.resources["reader"], aws.text("role"));
     let (id, secret) = (

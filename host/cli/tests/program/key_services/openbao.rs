@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{Fixture, assert_failure};
 
-const ROOT: &str = "root-of-this-test-alone-8Jw";
+const ROOT_TOKEN: &str = "root-of-this-test-alone-8Jw";
 
 struct OpenBao {
     server: Server,
@@ -24,7 +24,7 @@ impl OpenBao {
     fn start() -> Self {
         let server = Server::start("bao", |port, _| {
             let address = format!("-dev-listen-address=127.0.0.1:{port}");
-            let root = format!("-dev-root-token-id={ROOT}");
+            let root = format!("-dev-root-token-id={ROOT_TOKEN}");
             let common = ["server", "-dev", "-dev-no-store-token", "-log-level=error"];
             let options = [address, root];
             common
@@ -35,7 +35,7 @@ impl OpenBao {
         });
         let address = format!("http://127.0.0.1:{}", server.port);
         let bao = Self { server, address };
-        // The server accepts connections before it is ready.
+        // Retry, because the server accepts connections before it is ready.
         for _ in 0..50 {
             if bao
                 .command(&["secrets", "enable", "transit"])
@@ -63,7 +63,7 @@ impl OpenBao {
         command
             .args(arguments)
             .env("BAO_ADDR", &self.address)
-            .env("BAO_TOKEN", ROOT);
+            .env("BAO_TOKEN", ROOT_TOKEN);
         command
     }
 
@@ -122,7 +122,7 @@ fn encrypting_and_decrypting_each_need_only_their_own_permission() {
 fn metadata_is_compatible_with_opentofu() {
     let bao = OpenBao::start();
     let fixture = bao.fixture("    key_length = 16\n    associated_data = \"YWFk\"");
-    let environment = [("BAO_TOKEN", ROOT)];
+    let environment = [("BAO_TOKEN", ROOT_TOKEN)];
 
     let data_key = bao.run(&[
         "write",
@@ -182,7 +182,7 @@ fn an_application_logs_in_with_approle() {
     assert!(!denied.stderr.contains(wrong));
 }
 
-/// A CI system that signs tokens, and its public key.
+/// Simulates a CI system that signs JWTs. `public` is its public key in PEM.
 struct Signer {
     key: ring::signature::EcdsaKeyPair,
     public: String,
@@ -214,7 +214,7 @@ impl Signer {
 }
 
 #[test]
-fn a_ci_job_logs_in_with_its_token() {
+fn a_ci_job_logs_in_with_a_jwt() {
     let bao = OpenBao::start();
     let signer = Signer::new();
     bao.run(&["auth", "enable", "-path=gitlab", "jwt"]);

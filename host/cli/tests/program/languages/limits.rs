@@ -42,7 +42,7 @@ fn an_interpreter_out_of_fuel_reports_the_limit() {
 }
 
 #[test]
-fn half_the_memory_and_a_tenth_of_the_fuel_are_enough() {
+fn every_language_runs_with_half_the_default_memory_and_a_tenth_of_the_fuel() {
     for (language, path) in built() {
         let limits = "limits {\nmemory = \"32MiB\"\nfuel = 100000000\n}";
         provide(path, limits, ATTRIBUTES, &Purpose::Encrypt).expect(language);

@@ -7,7 +7,7 @@ use super::support::{built, provide};
 const ATTRIBUTES: &str = "passphrase = \"correct horse battery staple\"\niterations = 200000";
 
 #[test]
-fn each_derives_the_same_key_from_the_metadata_of_every_other() {
+fn every_language_derives_the_same_key_from_the_metadata_of_every_other() {
     let components = built();
     for (writer, path) in components {
         let written = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(writer);
@@ -30,7 +30,7 @@ fn each_derives_the_same_key_from_the_metadata_of_every_other() {
 }
 
 #[test]
-fn each_writes_metadata_as_opentofu_does() {
+fn every_language_writes_metadata_as_opentofu_does() {
     for (language, path) in built() {
         let written = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(language);
         let text = written.metadata.values().next().expect("metadata");

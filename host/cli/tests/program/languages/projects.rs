@@ -42,9 +42,9 @@ fn build_and_test(make: &mut Command) {
     assert!(report.contains("1 of 1 components passed"), "{report}");
 }
 
-/// Creates, builds and tests a project of each kind, one after the other in the same place.
-/// `tools` names a directory that the first project sets up and the others reuse, and the
-/// stamp file in it.
+/// Creates, builds and tests a project of each kind, one after the other in the same directory.
+/// `tools` names a directory that the first project sets up and the others reuse, and the stamp
+/// file in it that tells `make` that the setup is done.
 fn each_kind(
     kinds: &[&str],
     language: &str,
@@ -87,7 +87,8 @@ fn share_environment(make: &mut Command, guest: &str) {
         .arg(format!("--old-file={environment}/.installed"));
 }
 
-/// With the same versions and options as the guests, only the project is compiled.
+/// Shares the guests' lock file, build options and target directory, so that Cargo compiles only
+/// the project and not its dependencies.
 #[test]
 fn new_rust_projects_build_and_pass() {
     each_kind(&KINDS, "rust", None, |project, make| {
@@ -107,7 +108,8 @@ fn new_c_projects_build_and_pass() {
 }
 
 fn use_go(make: &mut Command) {
-    // Go builds are reproducible, so the shared cache saves compiling them again.
+    // Go builds are reproducible, so keyhost's shared compile cache can reuse the components from
+    // earlier test runs.
     make.env("KEYHOST_CACHE_DIR", CACHE)
         .env("GO", tool("go"))
         .envs([("GOTOOLCHAIN", "local"), ("GOPROXY", "off")]);
@@ -118,8 +120,9 @@ fn new_go_projects_build_and_pass() {
     each_kind(&KINDS, "go", None, |_, make| use_go(make));
 }
 
-/// The `make` of a KMS project from release f32acbc. It asks this keyhost for bindings with
-/// `--kind kms`, and needs those of `kms-provider`, not `kms-provider-v2`.
+/// Copies a KMS project created by release f32acbc, and returns its `make` command. The project
+/// requests bindings from the current keyhost with `--kind kms`, and must get those of the world
+/// `kms-provider`, not `kms-provider-v2`.
 fn earlier_project(language: &str) -> Command {
     let project = directory(&format!("projects-{language}-f32acbc"));
     let data = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/compat/f32acbc");
@@ -129,14 +132,14 @@ fn earlier_project(language: &str) -> Command {
 }
 
 #[test]
-fn an_earlier_kms_project_in_go_still_passes() {
+fn a_go_kms_project_from_an_earlier_release_builds_and_passes() {
     let mut make = earlier_project("go");
     use_go(&mut make);
     build_and_test(&mut make);
 }
 
 #[test]
-fn an_earlier_kms_project_in_c_still_passes() {
+fn a_c_kms_project_from_an_earlier_release_builds_and_passes() {
     let mut make = earlier_project("c");
     share_environment(&mut make, "pbkdf2-c");
     build_and_test(&mut make);
@@ -148,22 +151,23 @@ fn new_javascript_projects_build_and_pass() {
     each_kind(&KINDS, "javascript", modules, |_, _| {});
 }
 
-fn in_python_with(kinds: &[&str]) {
+fn build_and_test_python_projects(kinds: &[&str]) {
     each_kind(kinds, "python", None, |_, make| {
         share_environment(make, "pbkdf2-python")
     });
 }
 
-/// One kind only, because every project's interpreter must be compiled separately.
+/// Tests only one kind, because each Python component embeds an interpreter, which is slow to
+/// compile.
 #[test]
 fn new_python_projects_build_and_pass() {
-    in_python_with(&KINDS[..1]);
+    build_and_test_python_projects(&KINDS[..1]);
 }
 
 #[test]
 #[ignore = "takes minutes: `make endurance`"]
-fn other_kinds_in_python() {
-    in_python_with(&KINDS[1..]);
+fn other_kinds_in_python_build_and_pass() {
+    build_and_test_python_projects(&KINDS[1..]);
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(crate) const KEYHOST: &str = env!("CARGO_BIN_EXE_keyhost");
 /// The guests' sources.
 pub(crate) const GUESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../guest-providers");
 
-/// The pbkdf2 provider's components.
+/// Each language, and the name of its `pbkdf2` guest.
 const COMPONENTS: [(&str, &str); 5] = [
     ("Rust", "pbkdf2"),
     ("Go", "pbkdf2-go"),

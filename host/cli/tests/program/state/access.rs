@@ -104,7 +104,7 @@ fn a_file_locked_by_another_process_stays_unchanged() {
 
 /// An existing output file gets the same protection as a file that is changed in place.
 #[test]
-fn an_output_that_exists_is_locked_and_keeps_its_owner() {
+fn an_existing_output_file_is_locked_and_keeps_its_owner() {
     let fixture = Fixture::new(STATIC);
     fixture.write("plain", r#"{"version":4}"#);
     fixture.write("output", "old");

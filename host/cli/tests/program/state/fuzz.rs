@@ -1,5 +1,5 @@
-//! Randomly mutated envelopes. One that decrypts must yield the exact plaintext, and none may cause
-//! a panic, a hang or the leak of a secret.
+//! Randomly mutated envelopes. An envelope that still decrypts must yield the exact plaintext, and
+//! none may cause a panic, a hang or the leak of a secret.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ use crate::support::{config, data, key_providers};
 const SEED: u64 = 7;
 const ROUNDS: usize = 30_000;
 
-/// No input of a few kilobytes may take longer.
+/// The time limit for one mutated envelope, which has only a few kilobytes.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Tokens that may break a parser, inserted at random positions.

@@ -11,10 +11,10 @@ use crate::support::peak_data;
 
 const MEBIBYTE: usize = 1 << 20;
 
-/// The state's size.
+/// The size of the plaintext state, in bytes.
 const SIZE: usize = 60 * MEBIBYTE;
 
-/// The data that keyhost needs besides the file: the runtime and a component.
+/// The memory that keyhost needs besides the file, for the runtime and a component.
 const BASE: usize = 16 * MEBIBYTE;
 
 /// Base64 is a third longer than the data that it encodes.
@@ -71,7 +71,7 @@ fn assert_peak(label: &str, peak: usize, file: usize) {
 #[test]
 fn a_large_state_needs_little_more_memory_than_its_size() {
     let fixture = Fixture::new(STATIC);
-    // The component is compiled before anything is measured.
+    // Fill the compile cache first, so that compilation is not part of any measurement.
     expect_success(fixture.run_with(&["encrypt", "-"], b"{\"version\":4}"));
     let mut state = b"{\"version\":4,\"serial\":9,\"outputs\":\"".to_vec();
     state.resize(SIZE - 2, b'x');

@@ -33,7 +33,8 @@ impl ParsedEnvelope {
         serde_json::from_slice(&text).expect("JSON")
     }
 
-    /// Omits the entries for `tofu` under `exec`, which duplicate the others.
+    /// The names of the metadata entries, without those that keyhost adds for `tofu` under `exec`,
+    /// which duplicate the others.
     pub(super) fn metadata_keys(&self) -> Vec<&str> {
         let meta = self.fields["meta"].as_object().expect("meta");
         let is_for_exec = |key: &&str| key.starts_with("key_provider.external.keyhost_");

@@ -10,14 +10,15 @@ use crate::support::{self, data};
 
 const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/state-files.md");
 
-/// Precedes each command's output in the script's output. No command prints it.
+/// Separates the commands' outputs: the script prints it before each command, and no command prints
+/// it.
 const MARK: char = '\u{1e}';
 
 const PASSPHRASE: &str = "correct horse battery staple";
 const NEW_PASSPHRASE: &str = "a passphrase from 2031";
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
-/// The recipe has a hundred states, which would only make the test slower.
+/// The number of states to rotate. The documented hundred would only make the test slower.
 const STATES: usize = 5;
 
 /// A command and its documented output.
@@ -150,7 +151,7 @@ fn vector(name: &str) -> (String, String) {
     (text("envelope"), text("plaintext"))
 }
 
-/// A directory with that state.
+/// A fixture whose `terraform.tfstate` is [`opentofu_state`], and that state's plaintext.
 fn fixture() -> (Fixture, String) {
     let fixture = Fixture::new("");
     let (envelope, plaintext) = opentofu_state();
@@ -159,7 +160,7 @@ fn fixture() -> (Fixture, String) {
 }
 
 #[test]
-fn read_a_state_in_an_emergency() {
+fn the_emergency_recipe_decrypts_a_state_without_changing_it() {
     let (fixture, plaintext) = fixture();
     Recipe::of("Read a state in an emergency").run(&fixture, &format!("{PASSPHRASE}\n"));
     assert_eq!(fixture.text("readable.json"), plaintext);
@@ -167,7 +168,7 @@ fn read_a_state_in_an_emergency() {
 }
 
 #[test]
-fn rotate_a_passphrase_over_a_hundred_states() {
+fn the_rotation_recipe_re_encrypts_every_state_with_the_new_passphrase() {
     let (fixture, plaintext) = fixture();
     fs::create_dir(fixture.path("states")).expect("directory");
     let names: Vec<_> = (1..=STATES)
@@ -193,7 +194,7 @@ fn rotate_a_passphrase_over_a_hundred_states() {
 }
 
 #[test]
-fn migrate_from_pbkdf2_to_another_provider() {
+fn the_migration_recipe_moves_a_state_from_pbkdf2_to_another_provider() {
     let (fixture, plaintext) = fixture();
     let input = format!("{PASSPHRASE}\n{KEY}\n");
     Recipe::of("Migrate from `pbkdf2` to another provider").run(&fixture, &input);
@@ -204,7 +205,7 @@ fn migrate_from_pbkdf2_to_another_provider() {
 }
 
 #[test]
-fn go_back_to_plain() {
+fn the_decryption_recipe_leaves_a_plaintext_state() {
     let (fixture, plaintext) = fixture();
     Recipe::of("Go back to plain").run(&fixture, &format!("{PASSPHRASE}\n"));
     assert_eq!(fixture.text("terraform.tfstate"), plaintext);

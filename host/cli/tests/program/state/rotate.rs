@@ -30,7 +30,7 @@ fn a_rotated_state_decrypts_only_with_the_new_passphrase() {
 }
 
 #[test]
-fn encrypts_with_every_provider_of_a_chain() {
+fn a_chained_key_stores_the_metadata_of_every_provider_and_round_trips() {
     let fixture = Fixture::new(
         r#"
   key_provider "static" "upstream" {
@@ -74,8 +74,8 @@ fn encrypts_with_every_provider_of_a_chain() {
     assert_eq!(fixture.text("plain"), state);
 }
 
-/// A store may use the same method. The encrypted state could then be planted as the store's key,
-/// which the state's author would know.
+/// A store may use the same method as states. An attacker could then plant this encrypted state as
+/// the store's key, and would know that key.
 #[test]
 fn a_state_that_resembles_a_store_key_is_not_encrypted() {
     let fixture = Fixture::new(STATIC);

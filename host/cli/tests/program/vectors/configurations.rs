@@ -20,7 +20,7 @@ fn targets(config: &Config) -> Result<Vec<Target>, ConfigError> {
     for name in [TargetName::State, TargetName::Plan] {
         match config.target(&name) {
             Ok(target) => targets.push(target),
-            // A missing target needs no setup.
+            // A configuration need not have both targets.
             Err(error) if error.message().contains(&format!("no {name} block")) => {}
             Err(error) => return Err(error),
         }

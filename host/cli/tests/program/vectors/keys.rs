@@ -1,4 +1,5 @@
-//! Keys and new metadata, on the first call and on a call with stored metadata.
+//! Compares keys and new metadata with OpenTofu's, on a first call and on a call with stored
+//! metadata.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -22,7 +23,8 @@ fn with_provider<T>(
     action(&key_providers(&config), &address).map_err(|error| error.to_string())
 }
 
-/// Whether a key, or the salt that it is derived with, is too short for new data.
+/// Whether a key (in hexadecimal), or the salt that it is derived with, is too short to encrypt new
+/// data.
 fn is_weak(key: &str, metadata: &StoredMetadata) -> bool {
     let short_salt = metadata.values().any(|text| {
         let metadata: Value = serde_json::from_str(text).expect("metadata");
@@ -155,7 +157,8 @@ fn static_and_xor_keys_match_opentofu_unless_all_zero() {
         let provider = vector["provider"].as_str().unwrap_or("xor.x");
         let address = format!("key_provider.{provider}");
         let result = check_both_calls(vector, text(vector, "config")?, &address);
-        // OpenTofu accepts a key of zeros.
+        // The XOR of equal keys is all zeros. OpenTofu accepts that key, but keyhost must refuse
+        // it.
         if vector["name"] != "xor-equal-keys" {
             return result;
         }

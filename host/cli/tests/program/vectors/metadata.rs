@@ -54,7 +54,7 @@ fn invalid_stored_metadata_has_the_expected_outcome() {
         let config = config(&encryption).map_err(|error| error.to_string())?;
         let mut stored = StoredMetadata::new();
         let metadata = vector["meta_in"].as_str();
-        // The vectors omit empty strings.
+        // The vectors omit `meta_in` if it is an empty string, so recognize that case by its name.
         let name = vector["name"].as_str().unwrap_or_default();
         if let Some(metadata) = metadata.or(name.ends_with("empty-string").then_some("")) {
             stored.insert(address.to_string(), metadata.to_owned());
@@ -120,12 +120,12 @@ fn refused_configurations_are_reported_as_configuration_errors() {
                     },
                 ..
             }) => check_no_secret(&message),
-            // The host checks the values that components cannot see.
+            // Components cannot see secret values, so the host checks those and reports the error.
             Err(error @ (Error::Config(_) | Error::Key { .. } | Error::Weak { .. })) => {
                 check_no_secret(&error.to_string())
             }
             Err(other) => Err(format!("wrong error kind: {other}")),
-            // The decryption key is checked only on decryption.
+            // This vector has a short decryption key, which keyhost checks only when it decrypts.
             Ok(_) if vector["name"] == "pbkdf2/chain-dec-short" => Ok(()),
             Ok(_) => Err("accepted".to_owned()),
         }

@@ -69,8 +69,8 @@ fn every_state_decrypts_to_the_exact_plaintext() {
             Some("external") => with_external_key(vector),
             _ => vector["config"].as_str().ok_or("no config")?.to_owned(),
         };
-        // OpenTofu refuses one spelling of a reference, so that vector has no envelope. It uses the
-        // envelope of the other spelling.
+        // OpenTofu refuses `${…}` around a reference in JSON, so that vector has no envelope.
+        // keyhost accepts it, and must decrypt the envelope of the equivalent `json-syntax` vector.
         let envelope = vector["envelope"]
             .as_str()
             .or(json_envelope.as_str())
@@ -127,7 +127,7 @@ fn every_plaintext_encrypts_as_opentofu_encrypts_it() {
         let plaintext = vector["plaintext"].as_str().ok_or("no plaintext")?;
         let theirs = vector["envelope"].as_str().ok_or("no envelope")?;
         let ours = encrypt(encryption, plaintext)?;
-        // The same fields in the same order, without whitespace.
+        // The output must have no whitespace, and the same fields in the same order as OpenTofu's.
         let compact = serde_json::from_str::<Value>(&ours).map_err(|error| error.to_string())?;
         let compact = compact.to_string();
         if compact != ours {
@@ -199,7 +199,7 @@ fn rotated_and_damaged_envelopes_have_the_expected_outcome() {
                 {
                     return Err(format!("decrypted to {text}"));
                 }
-                // OpenTofu's word for a fallback is migration.
+                // OpenTofu reports the status `migration` if a fallback decrypted the state.
                 if vector["outcome"] == "accepted"
                     && (vector["status"] == "migration") != by_fallback
                 {

@@ -5,7 +5,7 @@ use crate::team::case::{Actor, Apply, Change, Kind, Layout, Start};
 use crate::team::key_file::Version;
 use crate::team::model::{Refusal, StateId};
 
-/// A command whose choices all fit its module.
+/// A `tofu` command whose options have been adjusted to be valid for its module.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Launch {
     pub(crate) state: StateId,
@@ -70,7 +70,8 @@ impl Planner {
             *version != model.checkouts[actor.checkout][team]
                 && model.versions[*version].members.contains(actor.person)
         });
-        // `exec` unlocks the key of the directory that it starts in.
+        // `exec` unlocks the key of the directory that it starts in. If the root has its own team,
+        // only a member of that team can start `exec` in the root.
         let has_root_key =
             model.repository.layout != Layout::NestedTeam || model.is_member(actor, 0);
         let fits = match apply.start {

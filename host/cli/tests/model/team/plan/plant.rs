@@ -47,7 +47,7 @@ impl Planner {
             Probe::Retire => self.retire(victim, self.model.team_of(id)),
         }
         self.apply(victim, module, apply);
-        // An accepted forgery has been overwritten.
+        // Restore the genuine state, unless keyhost accepted the forgery and has overwritten it.
         if self.model.states[&id].forgery.is_some() {
             self.model.states.remove(&id);
             self.model.states.extend(genuine.map(|state| (id, state)));
@@ -69,8 +69,8 @@ impl Planner {
             Forgery::ParentKey if model.repository.layout == Layout::AgeParent => (OUTSIDER, None),
             Forgery::ParentKey => (OPERATOR, Some(model.checkouts[victim.checkout][0])),
             Forgery::SwappedRecovery | Forgery::CopiedMetadata => {
-                // The victim must accept the genuine state, or refusing the planted one would prove
-                // nothing.
+                // These forgeries reuse part of the genuine state. The victim must accept that
+                // state, or a refusal of the forgery would prove nothing.
                 let is_readable =
                     model.states.contains_key(&id) && model.refusal(victim, id).is_none();
                 is_readable.then_some((OUTSIDER, None))?

@@ -47,7 +47,8 @@ impl Planner {
     pub(super) fn verify(&mut self, actor: Actor, team: usize) {
         let file = self.model.file(actor.checkout, team).clone();
         for (base, other) in self.model.versions.clone().iter().enumerate() {
-            // Another team's file is a base that the whole file has replaced.
+            // The bases include the other team's versions, which simulates a key file that was
+            // replaced entirely.
             let diverged = (!file.extends(other)).then_some(Refusal::Diverged);
             let refusal = self.membership(actor, team).or(diverged);
             self.push(actor, Action::Verify { team, base }, refusal);
@@ -77,9 +78,11 @@ impl Planner {
             .flatten()
             .any(|side| !side.members.contains(person))
         {
-            // Whether a member added by only one side can merge depends on their secrets.
+            // The person is missing from one side. If they were removed, the merge must be refused.
+            // If only one side added them, the outcome depends on which secrets they have, and the
+            // model does not predict it. In both cases the operator then merges.
             let is_removed = |[ours, theirs]: &[KeyFile; 2]| {
-                has_left(ours, theirs, person) || has_left(theirs, ours, person)
+                was_removed_by(ours, theirs, person) || was_removed_by(theirs, ours, person)
             };
             if conflicts.iter().any(is_removed) {
                 self.push(actor, action.clone(), Some(Refusal::NotMember));
@@ -128,12 +131,14 @@ fn with_valid_name(file: &KeyFile, change: Change) -> Option<Change> {
     }
 }
 
-/// Whether `side` has a secret that the person cannot get from either file.
-fn has_left(side: &KeyFile, other: &KeyFile, person: Name) -> bool {
+/// Whether `side` has removed the person and `other` lacks that removal. `side` then has a secret
+/// that the person cannot get from either file.
+fn was_removed_by(side: &KeyFile, other: &KeyFile, person: Name) -> bool {
     !side.members.contains(person) && side.removed_since(other).contains(person)
 }
 
-/// Two checkouts that each ran `retire` can have the same bytes, which Git merges by itself.
+/// Whether both sides may have identical bytes, because each ran `retire` on the same file. Git
+/// would then merge them without the conflict that the model expects.
 fn may_be_identical([ours, theirs]: &[KeyFile; 2]) -> bool {
     (ours.current, &ours.members) == (theirs.current, &theirs.members)
         && ours.retired == theirs.retired

@@ -1,4 +1,5 @@
-//! Plants forged states. The forger applies a module of their own, and copies its state.
+//! Plants forged states. The forger applies a module of their own, and copies the resulting state
+//! over the victim's.
 
 use std::fs;
 
@@ -85,7 +86,8 @@ impl World {
     }
 }
 
-/// Gives `recipient` the entry of `donor`. Returns `None` unless both have one.
+/// Returns the state `recipient` with its metadata entry `name` replaced by the one from the state
+/// `donor`. Returns `None` unless both states have that entry.
 fn transplant(name: &str, donor: &[u8], recipient: &[u8]) -> Option<Vec<u8>> {
     let entry = Envelope::parse(donor).entries(name).pop()?;
     let mut envelope = Envelope::parse(recipient);

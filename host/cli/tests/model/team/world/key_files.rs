@@ -11,7 +11,8 @@ use crate::team::model::Model;
 use crate::team::oracle::Contents;
 
 impl World {
-    /// Examines and archives each new version. Every other file must be unchanged.
+    /// Checks each new key file version against the model, and archives it. Every other key file
+    /// must be unchanged.
     pub(super) fn check_key_files(&mut self, model: &Model) -> Checked {
         for (checkout, versions) in model.checkouts.iter().enumerate() {
             for (directory, &version) in model.repository.teams().iter().zip(versions) {
@@ -38,7 +39,8 @@ impl World {
 
     fn check_new_version(&mut self, file: &KeyFile, name: &str, text: &str) -> Checked {
         let actual = self.oracle.read_key_file(text);
-        // A generation that should be new must not have an ID that was seen before.
+        // If the model started a new generation, the file must have an ID that was not seen before.
+        // If it has none, the placeholder "a new ID" makes the comparison below fail.
         let mut ids = actual.generations.keys();
         let new = ids.find(|id| self.generation_ids.values().all(|known| known != *id));
         let new = new.map_or("a new ID", String::as_str);

@@ -20,7 +20,8 @@ impl World {
         files::state_path(&model.repository, &self.sandbox.backend(), id)
     }
 
-    /// A missing state reads as empty, like the file that the local backend creates for locking.
+    /// Reads a state file. A missing file reads as empty, like the empty file that the local
+    /// backend creates for locking.
     pub(super) fn state_file(&self, model: &Model, id: StateId) -> Vec<u8> {
         fs::read(self.state_path(model, id)).unwrap_or_default()
     }
@@ -118,7 +119,7 @@ impl World {
         for id in model.states.keys() {
             let (name, path) = (model.name(*id), Some(self.state_path(model, *id)));
             let directory = model.repository.directory(id.module);
-            // An entry with an error has no location.
+            // An entry with an error has no location, so match it by directory and workspace.
             let is_own = |entry: &&Value| match location(&self.sandbox, entry) {
                 None => {
                     entry["directory"] == directory
