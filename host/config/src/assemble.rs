@@ -33,7 +33,7 @@ pub(super) fn text(
     Ok(body)
 }
 
-/// Reads a module, and merges keyhost's own file over it.
+/// Reads an OpenTofu module, and merges its `keyhost.hcl` or `keyhost.json` over it.
 pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body, ConfigError> {
     let mut base = Body::default();
     for path in &files.primary {
@@ -57,8 +57,8 @@ pub(super) fn module(sources: &mut Sources, files: &ModuleFiles) -> Result<Body,
     Ok(base)
 }
 
-/// Merges `TF_ENCRYPTION` over the files. Returns whether it replaced a setting in keyhost's own
-/// file.
+/// Merges `TF_ENCRYPTION` over `base`. Returns whether the variable replaced a setting in the
+/// keyhost configuration file. Replacing a setting in a module file does not count.
 pub(super) fn environment(
     sources: &mut Sources,
     base: &mut Body,

@@ -34,17 +34,19 @@ pub struct BackendBlock {
 /// The result of [`BackendBlock::evaluate`].
 #[non_exhaustive]
 pub struct Evaluated {
-    /// The block's attributes, with the overrides.
+    /// The block's attributes, after the `-backend-config` values have been applied.
     pub settings: Settings,
     /// The module's variables that the block depends on.
     pub variables: BTreeSet<String>,
 }
 
 impl BackendBlock {
-    /// Finds the block among a module's files. An override file replaces it as a whole.
+    /// Finds the block among a module's files. A block in an override file replaces the earlier
+    /// block as a whole.
     ///
     /// # Errors
-    /// [`ConfigError`] if a file that may have the block cannot be read or parsed.
+    /// [`ConfigError`] if a module file cannot be read, or may contain the block but cannot be
+    /// parsed.
     pub fn read(directory: &Path) -> Result<Option<Self>, ConfigError> {
         let files = ModuleFiles::list(directory)?;
         for path in files.primary.iter().chain(&files.overrides).rev() {
@@ -61,7 +63,8 @@ impl BackendBlock {
     /// # Errors
     /// As for [`BackendBlock::read`].
     pub fn parse(source: Source, syntax: Syntax) -> Result<Option<Self>, ConfigError> {
-        // Most files need no parsing, and a syntax error in them is not keyhost's concern.
+        // Skip files that cannot contain the block. This saves time, and leaves their syntax errors
+        // for `tofu` to report.
         let mentions = |word: &str| {
             let is_name = |character: char| character.is_alphanumeric() || character == '_';
             let mut words = source.text().split(|character| !is_name(character));
@@ -95,19 +98,21 @@ impl BackendBlock {
     ) -> Result<Evaluated, ConfigError> {
         self.sources.context = context.fork();
         self.sources.context.working_directory = Some(directory.to_owned());
-        let symbols = self.referenced(directory, inputs)?;
+        let symbols = self.referenced_symbols(directory, inputs)?;
         let variables = symbols.variables.keys().cloned().collect();
         let scope = Scope::new(directory, symbols);
-        let mut settings = object(Evaluator::new(&self.sources, &scope), &self.block.body)?;
+        let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;
         for argument in overrides {
             match argument.split_once('=') {
-                Some((name, text)) => _ = settings.insert(name.to_owned(), value(name, text)),
+                Some((name, text)) => {
+                    _ = settings.insert(name.to_owned(), override_value(name, text))
+                }
                 None => {
                     let path = directory.join(argument);
                     let source = self.sources.read(&path)?;
                     let body = Syntax::of(&path).parse(source, &BACKEND)?;
                     let scope = Scope::of_values();
-                    settings.extend(object(Evaluator::new(&self.sources, &scope), &body)?);
+                    settings.extend(evaluate_body(Evaluator::new(&self.sources, &scope), &body)?);
                 }
             }
         }
@@ -119,12 +124,17 @@ impl BackendBlock {
 
     /// The module's variables that the block depends on. Empty if the module's files are invalid.
     pub fn variables(mut self, directory: &Path) -> BTreeSet<String> {
-        let symbols = self.referenced(directory, &Inputs::default());
+        let symbols = self.referenced_symbols(directory, &Inputs::default());
         symbols.unwrap_or_default().variables.into_keys().collect()
     }
 
-    /// Loads only the variables that the block uses, so that no other one can cause an error.
-    fn referenced(&mut self, directory: &Path, inputs: &Inputs) -> Result<Symbols, ConfigError> {
+    /// Loads the local values, and only those variables that the block uses, so that an unrelated
+    /// variable cannot cause an error.
+    fn referenced_symbols(
+        &mut self,
+        directory: &Path,
+        inputs: &Inputs,
+    ) -> Result<Symbols, ConfigError> {
         let mut symbols = Symbols::default();
         let expressions = self.block.body.expressions();
         let has_reference = |expression: &&Expression| {
@@ -157,7 +167,7 @@ impl BackendBlock {
     }
 }
 
-fn object(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError> {
+fn evaluate_body(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError> {
     let mut settings = Settings::new();
     for attribute in &body.attributes {
         let value = serde_json::to_value(evaluator.evaluate(&attribute.value)?).map_err(|_| {
@@ -167,14 +177,19 @@ fn object(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError
         settings.insert(attribute.name.clone(), value);
     }
     for block in &body.blocks {
-        settings.insert(block.name.clone(), object(evaluator, &block.body)?.into());
+        settings.insert(
+            block.name.clone(),
+            evaluate_body(evaluator, &block.body)?.into(),
+        );
     }
     Ok(settings)
 }
 
-/// `tofu` parses the value of `NAME=VALUE` only if the attribute is a list or an object.
-fn value(name: &str, text: &str) -> Value {
-    // Google's credentials are a string that contains JSON.
+/// Converts the value of `-backend-config=NAME=VALUE`. `tofu` parses it as an expression only if
+/// the attribute is a list or an object. The backend's schema is unknown here, so the first
+/// character decides.
+fn override_value(name: &str, text: &str) -> Value {
+    // The `credentials` of the `gcs` backend look like an object, but are a string of JSON.
     let is_collection = text.starts_with(['[', '{']) && name != "credentials";
     let parsed = is_collection.then(|| {
         let expression = document::Expression {

@@ -68,7 +68,8 @@ pub(super) fn component_blocks(
     Ok(found)
 }
 
-/// The alias names stored metadata, so it must be a constant.
+/// Reads `encrypted_metadata_alias`. Metadata is stored under the alias, so it must be a literal
+/// that cannot change between runs.
 fn alias_string(sources: &Sources, alias: &Attribute) -> Result<String, ConfigError> {
     let expression = &alias.value.expression;
     let string = expression.as_str().map(str::to_owned);
@@ -80,7 +81,8 @@ fn alias_string(sources: &Sources, alias: &Attribute) -> Result<String, ConfigEr
         })
 }
 
-/// Rejects all blocks other than plugin blocks and the `encryption` block around them.
+/// Rejects all blocks except those that configure a plugin, such as `key_provider`, and the
+/// `encryption` block around them.
 pub(super) fn only_plugins(sources: &Sources, body: &Body) -> Result<(), ConfigError> {
     let is_encryption = |block: &&Block| block.name == "encryption";
     let inside = body.blocks.iter().filter(is_encryption);

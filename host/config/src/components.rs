@@ -26,12 +26,12 @@ pub use source::{ComponentSource, Signer, store_directory, stored_path};
 /// A component, as the operator configured it.
 #[derive(Clone, Debug)]
 pub struct ComponentConfig {
-    /// Its type: the first label of the blocks that use it.
+    /// The component's type name, which is the first label of the blocks that use it.
     pub name: String,
-    /// The file, either absolute or relative to the configuration file's directory. For a bundled
-    /// component, this is its name.
+    /// The component's file. A relative `path` has already been joined to the configuration's
+    /// directory. For a bundled component, this is the component's name.
     pub path: PathBuf,
-    /// The bundled component, if this is one.
+    /// The matching bundled component, or `None` for a component from a file or registry.
     pub official: Option<&'static Official>,
     /// The pinned digest. A component file does not run without one.
     pub sha256: Option<Digest>,
@@ -139,7 +139,8 @@ impl Reader<'_> {
         }
     }
 
-    /// An empty string means that the component has not been pinned yet.
+    /// Parses `sha256`. Returns `None` for an empty string, which means that the component has not
+    /// been pinned yet.
     fn digest(&self, attribute: &Attribute) -> Result<Option<Digest>, ConfigError> {
         let text = self.string(attribute)?;
         if text.is_empty() {
@@ -225,7 +226,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Nothing in a component block is secret.
+    /// An error that quotes the attribute unmasked, because nothing in a `component` block is
+    /// secret.
     fn error(&self, attribute: &Attribute, message: String) -> ConfigError {
         self.0.error_showing(attribute, false, message)
     }

@@ -43,8 +43,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// Loads a file or a directory. For a directory, this reads keyhost's own file and the parts of
-    /// the OpenTofu module that concern encryption.
+    /// Loads a file or a directory. For a directory, this reads its `keyhost.hcl` or
+    /// `keyhost.json`, and the parts of the OpenTofu module that concern encryption.
     ///
     /// # Errors
     /// [`ConfigError`] with the location of the problem.
@@ -147,13 +147,14 @@ impl Config {
         &self.sources.warnings
     }
 
-    /// Whether `TF_ENCRYPTION` replaced a setting in keyhost's own file.
+    /// Whether `TF_ENCRYPTION` replaced a setting in the keyhost configuration file.
     pub fn is_overridden(&self) -> bool {
         self.is_overridden
     }
 
-    /// The same configuration without `TF_ENCRYPTION`, if that replaced a setting and there is a
-    /// store. The variable is meant for a module's states, not for the store.
+    /// The same configuration loaded without `TF_ENCRYPTION`, which is meant for a module's states
+    /// and should not change the key of keyhost's store. `None` unless the variable replaced a
+    /// setting, the `storage` block has a method, and the configuration loads without the variable.
     #[doc(hidden)]
     pub fn without_override(&self) -> Option<&Self> {
         self.without_override.as_deref()
@@ -164,7 +165,8 @@ impl Config {
         self.depends_on_workspace
     }
 
-    /// Whether a file with a secret or with recipients has changed since it was read.
+    /// Whether a data file has changed since it was read: a variable's `file`, a file that an
+    /// expression read, or a file passed to [`Config::watch`], such as a list of recipients.
     pub fn is_stale(&self) -> bool {
         self.sources.data_files.has_changed()
     }
@@ -276,7 +278,8 @@ impl Config {
     }
 
     /// Resolves the variables, including those with a `command` or `file`, so that another process
-    /// can use them as [`Inputs::read`]. Sources that only a team key's members need are not read.
+    /// can use them as [`Inputs::read`]. A `command` or `file` is skipped if only the members of a
+    /// team key use its variable.
     ///
     /// # Errors
     /// [`ConfigError`] if a variable's `command` or `file` fails.

@@ -17,14 +17,14 @@ use super::variables;
 
 /// Options for [`Config::load_in`](crate::Config::load_in).
 ///
-/// Clones share what they have read. Loading a configuration again, such as for another
-/// workspace, sees the same text and does not repeat a variable's `command`.
+/// Clones share a cache of file contents and command outputs. Loading a configuration again, such
+/// as for another workspace, sees the same text and does not repeat a variable's `command`.
 #[derive(Clone, Default)]
 pub struct Context {
     pub(super) workspace: Option<String>,
     pub(super) working_directory: Option<PathBuf>,
     cutoff: Option<SystemTime>,
-    /// Variables whose default does not apply, and why.
+    /// The variables whose default must not be used, each with the reason to show in the error.
     pub(super) withheld: BTreeMap<String, String>,
     pub(super) state_files: Vec<PathBuf>,
     /// The regular files that were read.
@@ -46,8 +46,8 @@ impl Context {
         self
     }
 
-    /// Evaluates `file()` and `path.*` as if the process ran in the directory of the
-    /// configuration file, so that its keys do not depend on where it was found from.
+    /// Evaluates `file()` and `path.*` as if the process ran in the directory of the file `config`,
+    /// so that the keys do not depend on the directory in which keyhost was started.
     #[must_use]
     pub fn beside(mut self, config: &Path) -> Self {
         let parent = config.parent().filter(|_| !config.is_dir());
@@ -55,15 +55,16 @@ impl Context {
         self
     }
 
-    /// Refuses configuration files that were written after `time`, unless already read.
+    /// Refuses configuration files that changed after `time`, unless they are already cached.
     #[must_use]
     pub fn written_before(mut self, time: SystemTime) -> Self {
         self.cutoff = Some(time);
         self
     }
 
-    /// Makes using a variable an error unless the inputs set it or it has a `command` or `file`.
-    /// `reason` says why its default may be wrong, and ends with a `help:` line.
+    /// Disables the default of the variable `name`. Using the variable is then an error, unless an
+    /// input sets it or it has a `command` or `file`. `reason` says why the default may be wrong,
+    /// and ends with a `help:` line.
     #[doc(hidden)]
     #[must_use]
     pub fn withhold(mut self, name: &str, reason: &str) -> Self {
@@ -71,7 +72,8 @@ impl Context {
         self
     }
 
-    /// Sets the variables files that belong to a state. They override all inputs.
+    /// Sets the `var_files` that the `states` block declares for the current state. They override
+    /// all inputs, but cannot set a variable that has a `command` or `file`.
     #[doc(hidden)]
     #[must_use]
     pub fn state_files(mut self, paths: Vec<PathBuf>) -> Self {
@@ -79,8 +81,9 @@ impl Context {
         self
     }
 
-    /// A context for another configuration. It shares what was read, because a pipe can be read
-    /// only once, but [`Context::has_changed`] covers only its own files.
+    /// A context with default options, for loading another configuration. It shares this context's
+    /// cache, because a pipe can be read only once. Its [`Context::has_changed`] covers only the
+    /// files that are read through the new context.
     #[doc(hidden)]
     #[must_use]
     pub fn fork(&self) -> Self {
@@ -154,7 +157,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Unlike the modification time, the change time cannot be set back.
+/// The change time (`ctime`) of a regular file. It is used instead of the modification time, which
+/// a program can set back to hide a write.
 fn changed_at(path: &Path) -> Option<SystemTime> {
     let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
     let seconds = metadata.ctime().try_into().ok()?;

@@ -95,7 +95,7 @@ pub(super) fn number(value: &Value) -> Option<Number> {
     }
 }
 
-/// Integral floats become integers, so `1e6` is 1000000.
+/// Converts a number to JSON. Floats without a fraction become integers, so `1e6` is 1000000.
 fn json_number(number: &Number) -> Option<Json> {
     if let Some(integer) = number.as_i64() {
         return Some(integer.into());

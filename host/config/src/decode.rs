@@ -11,7 +11,7 @@ use super::evaluate::Evaluator;
 use super::reference::{self, Address};
 use super::source::ConfigError;
 
-/// Where a `key` attribute takes its keys from.
+/// The source of the keys for an attribute that takes a key provider, such as a method's `keys`.
 #[derive(Clone, Debug)]
 pub enum KeySource {
     /// Another key provider.
@@ -23,11 +23,11 @@ pub enum KeySource {
 /// A decoded block whose references are not resolved yet.
 #[derive(Clone, Debug, Default)]
 pub struct Decoded {
-    /// The plain attributes, with defaults.
+    /// The non-secret attributes, including the defaults of those that are not set.
     pub attributes: Map<String, Json>,
     /// The secret attributes.
     pub secrets: Vec<(String, Secret)>,
-    /// The `key` attributes.
+    /// The attributes of type [`AttributeType::KeyProvider`].
     pub keys: Vec<(String, KeySource)>,
 }
 
@@ -37,7 +37,7 @@ pub(super) struct Decoder<'a> {
     pub(super) block: &'a Block,
     /// The block's name in errors.
     pub(super) name: String,
-    /// The blocks that references may point to. `None` skips this check.
+    /// The declared blocks, against which references are checked. `None` skips the check.
     pub(super) declared: Option<&'a ComponentBlocks>,
 }
 

@@ -25,7 +25,8 @@ pub(super) struct Attribute {
 pub(super) struct Expression {
     pub(super) expression: expr::Expression,
     pub(super) span: Span,
-    /// JSON has no syntax for references, so a string from JSON may be one.
+    /// Whether the expression was written in JSON. JSON has no syntax for references, so a plain
+    /// string may then be a reference.
     pub(super) from_json: bool,
 }
 
@@ -34,7 +35,7 @@ pub(super) struct Expression {
 pub(super) struct Block {
     pub(super) name: String,
     pub(super) labels: Vec<String>,
-    /// The block's name in HCL, or its object in JSON.
+    /// Covers the block's name in HCL, or its whole object in JSON.
     pub(super) span: Span,
     pub(super) body: Body,
 }

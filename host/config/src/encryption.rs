@@ -31,14 +31,14 @@ pub(super) fn encryption(sources: &Sources, body: &Body) -> Result<Encryption, C
     for block in inside.iter().chain(remote).chain(storage) {
         let (name, is_enforced) = match block.name.as_str() {
             "method" => (format!("method.{}", block.labels.join(".")), false),
-            // The store is always encrypted.
+            // The store is always encrypted, so its target counts as enforced.
             "storage" => (block.name.clone(), true),
             "state" | "plan" | "default" | "remote_state_data_source" => {
                 let label = block.labels.iter().map(|label| format!(" \"{label}\""));
                 let name = block.name.clone() + &label.collect::<String>();
                 (name, is_enforced(sources, block)?)
             }
-            // Key providers, and the fallbacks of targets.
+            // Other blocks, such as key providers and fallbacks, are neither methods nor targets.
             _ => continue,
         };
         let duplicate_message = format!("{name} is configured twice");

@@ -7,9 +7,10 @@ use crate::source::{BYTE_ORDER_MARK, ConfigError};
 use crate::spans::{append, delete, indentation, replace};
 use crate::target::TargetName;
 
-/// The text of a file that [`Config`](crate::Config) has accepted.
+/// An editor for the text of an HCL file. Pass only text that [`Config`](crate::Config) has
+/// accepted.
 pub struct EncryptionEditor {
-    mark: String,
+    byte_order_mark: String,
     text: String,
 }
 
@@ -18,12 +19,12 @@ impl EncryptionEditor {
     pub fn new(text: &str) -> Self {
         let unmarked = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
         Self {
-            mark: text[..text.len() - unmarked.len()].to_owned(),
+            byte_order_mark: text[..text.len() - unmarked.len()].to_owned(),
             text: unmarked.to_owned(),
         }
     }
 
-    /// The source text of an attribute with its name, in the key provider or method at `address`.
+    /// The source text `name = value` of an attribute of the key provider or method at `address`.
     pub fn attribute(&self, address: &str, name: &str) -> Option<String> {
         let body = self.text.parse().ok()?;
         let block = declaration(&body, address)?;
@@ -47,7 +48,7 @@ impl EncryptionEditor {
         self.edit(|text, body| append(text, encryption(body)?, block))
     }
 
-    /// Makes `method` a target's first method. The earlier ones become its fallbacks.
+    /// Makes `method` a target's primary method. The existing methods become its fallbacks.
     ///
     /// # Errors
     /// [`ConfigError`] if the target is not in this file.
@@ -102,17 +103,18 @@ impl EncryptionEditor {
     /// Deletes the key provider or method at `address`.
     ///
     /// # Errors
-    /// [`ConfigError`] if it is not in this file.
+    /// [`ConfigError`] if the block is not in this file.
     pub fn remove(&mut self, address: &str) -> Result<(), ConfigError> {
         self.edit(|text, body| delete(text, declaration(body, address)?.span()?))
     }
 
     /// Returns the edited text.
     pub fn finish(self) -> String {
-        self.mark + &self.text
+        self.byte_order_mark + &self.text
     }
 
-    /// The spans are stale after each edit, so the text is parsed again for the next.
+    /// Parses the text and applies one edit. Each edit makes the spans stale, so the parsed body
+    /// cannot be reused.
     fn edit(
         &mut self,
         edit: impl FnOnce(&str, &Body) -> Option<String>,

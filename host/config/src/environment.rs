@@ -15,8 +15,8 @@ use super::syntax::Syntax;
 /// The environment variable that holds OpenTofu's encryption settings.
 pub const TF_ENCRYPTION: &str = "TF_ENCRYPTION";
 
-/// Wraps the variable's value, unless it is blank. It contains secrets, so errors may show names
-/// from it but never values.
+/// Wraps the value of `TF_ENCRYPTION` as a source, unless it is blank. The value contains secrets,
+/// so errors may show names from it but never values.
 pub(super) fn source(text: Option<&Secret>) -> Option<Source> {
     let text = String::from_utf8(text?.expose().to_vec()).ok()?;
     let source = Source::secret(TF_ENCRYPTION.to_owned(), text);
@@ -26,8 +26,8 @@ pub(super) fn source(text: Option<&Secret>) -> Option<Source> {
     (!text.is_empty() && !text.starts_with("keyhost_error ")).then_some(source)
 }
 
-/// Parses the variable in either syntax, with or without the enclosing `encryption` and `terraform`
-/// blocks.
+/// Parses `TF_ENCRYPTION` as HCL or JSON, with or without the enclosing `encryption` and
+/// `terraform` blocks.
 pub(super) fn parse(source: &Source) -> Result<Body, ConfigError> {
     let syntax = if source.text().trim_start().starts_with('{') {
         Syntax::Json
@@ -61,8 +61,8 @@ pub(super) fn parse(source: &Source) -> Result<Body, ConfigError> {
     }
 }
 
-/// Merges `over` into the inherited value, by the rules with which OpenTofu merges the variable
-/// over a module. An inherited value that delegates to keyhost is replaced.
+/// Merges `over` into an inherited `TF_ENCRYPTION`, by the rules with which OpenTofu merges that
+/// variable over a module. If the inherited value delegates to keyhost, `over` replaces it.
 pub(super) fn merge(inherited: &Source, over: &str) -> Result<String, ConfigError> {
     let mut body = parse(inherited)?;
     if delegates_to_keyhost(&body) {
@@ -81,7 +81,7 @@ pub(super) fn merge(inherited: &Source, over: &str) -> Result<String, ConfigErro
 fn to_hcl_block(block: &Block) -> hcl::Block {
     let attributes = block.body.attributes.iter().map(|attribute| {
         let value = &attribute.value;
-        // In JSON, a reference is a string.
+        // JSON writes a reference as a string, which must become a bare reference in HCL.
         let reference = reference::path(value).filter(|_| value.from_json);
         let reference = reference.and_then(|path| path.join(".").parse().ok());
         let value = reference.unwrap_or_else(|| value.expression.clone());
@@ -94,8 +94,8 @@ fn to_hcl_block(block: &Block) -> hcl::Block {
         .build()
 }
 
-/// Whether the variable makes `tofu` request its keys from keyhost. Such a value is meant only for
-/// `tofu`. keyhost inherits it from `tofu`, but uses its own configuration.
+/// Whether a parsed `TF_ENCRYPTION` makes `tofu` request its keys from keyhost. Such a value is
+/// meant only for `tofu`. keyhost inherits it from `tofu`, but uses its own configuration.
 pub(super) fn delegates_to_keyhost(body: &Body) -> bool {
     let encryption = body.blocks("encryption");
     let mut providers = encryption.flat_map(|block| block.body.blocks("key_provider"));
@@ -106,7 +106,8 @@ pub(super) fn delegates_to_keyhost(body: &Body) -> bool {
 pub(super) fn calls_keyhost(provider: &Block) -> bool {
     let is_callback = command_words(provider).any(|word| word == "--keyhost-call");
     let mut words = command_words(provider);
-    // keyhost may be run through a wrapper, or have a version in its file name.
+    // keyhost may be run through a wrapper, or have a version in its file name, so any word whose
+    // file name starts with `keyhost` counts.
     let is_keyhost = |word: &str| {
         let name = Path::new(word).file_name().and_then(|name| name.to_str());
         name.is_some_and(|name| name.starts_with("keyhost"))

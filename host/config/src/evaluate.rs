@@ -43,8 +43,8 @@ impl Scope {
         Self::new(directory, symbols)
     }
 
-    /// A scope for the values of variables. As in OpenTofu, they cannot call functions, which could
-    /// expose a file's contents.
+    /// A scope for variable values from files, the environment or `-var`. As in OpenTofu, these
+    /// values cannot call functions, which could expose a file's contents.
     pub(super) fn of_values() -> Self {
         let symbols = Symbols {
             is_early: true,
@@ -134,7 +134,7 @@ impl<'a> Evaluator<'a> {
         source.error_showing(span, value, mask_strings, message)
     }
 
-    /// Evaluates an expression, after the local values that it refers to.
+    /// Evaluates an expression. First evaluates and caches the local values that it depends on.
     pub(super) fn evaluate(self, value: &Expression) -> Result<Value, ConfigError> {
         let locals = &self.scope.locals;
         let mut locals = locals.lock().unwrap_or_else(PoisonError::into_inner);
@@ -243,7 +243,8 @@ impl<'a> Evaluator<'a> {
         self.scope.symbols.varies(&value.expression)
     }
 
-    /// The values of the variables with a `command` or `file` that were already read or overridden.
+    /// The values of the variables that have a `command` or `file`. Includes only those whose
+    /// source was already read or whose value an input overrode, and reads no source itself.
     pub(super) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {
         let read = self.variables(|_| false)?;
         let variables = self.scope.symbols.variables.iter();
@@ -259,7 +260,8 @@ impl<'a> Evaluator<'a> {
         Ok(secrets.collect())
     }
 
-    /// Reads a secret from its source again, and checks that the value is the same.
+    /// Reads a secret from its source again, and checks that the value is the same. If an input
+    /// overrode the source, a source that cannot be read is not an error.
     pub(super) fn read_again(self, secret: &KeySecret) -> Result<(), ConfigError> {
         let name = &secret.variable;
         let variable = self.scope.symbols.variables.get(name);
@@ -322,7 +324,7 @@ fn terraform(workspace: &str) -> Value {
     Value::Object(Map::from_iter([("workspace".to_owned(), workspace.into())]))
 }
 
-/// OpenTofu's paths: the module's directory and the working directory.
+/// The `path` object: `module` and `root` are `directory`, and `cwd` is `working`.
 fn paths(directory: &Path, working: &Path) -> Value {
     let directory = if directory.as_os_str().is_empty() {
         ".".to_owned()

@@ -71,7 +71,8 @@ const FUNCTIONS: [(&str, Function); 51] = [
     ("upper", text::upper),
     ("values", collections::values_of),
     ("yamldecode", encoding::yamldecode),
-    // Their arguments may fail, so `try_can` resolves these calls before evaluation.
+    // The arguments of `can` and `try` may fail, so `try_can` resolves these calls before
+    // evaluation. `identity` is only a placeholder.
     (CAN, identity),
     (TRY, identity),
 ];

@@ -8,8 +8,9 @@ use hcl_edit::template::{Directive, Element, HeredocTemplate, Strip, Template};
 use hcl_edit::visit_mut::{VisitMut, visit_heredoc_template_mut};
 use hcl_edit::{Span, Spanned};
 
-/// `hcl_edit` ends a heredoc at any line that merely starts with its marker. This replaces those
-/// markers with underscores of the same length, and [`Heredocs`] restores the original text.
+/// `hcl_edit` ends a heredoc at any line that merely starts with its marker. This function replaces
+/// the marker on such lines with underscores of the same length, and [`Heredocs`] restores the
+/// original text.
 pub(super) fn mask_false_terminators(text: &str) -> String {
     let mut marker = None;
     let mut masked = String::with_capacity(text.len());
@@ -135,7 +136,7 @@ fn strip(tokens: &mut [Token]) {
     }
 }
 
-/// Removes the smallest indentation from every line. Blank lines are ignored.
+/// Removes the common indentation from every line. Blank lines are neither measured nor changed.
 fn dedent(tokens: &mut [Token]) {
     let mut minimum = usize::MAX;
     let mut indented = Vec::new();
@@ -215,7 +216,7 @@ mod tests {
 
     /// In HCL's specification, only a line with nothing but the marker ends a heredoc.
     #[test]
-    fn a_line_that_only_starts_with_the_marker_does_not_end_the_heredoc() {
+    fn a_line_with_text_after_the_marker_does_not_end_the_heredoc() {
         for text in ["a\nEOT # b\n", "  a\n  EOT; b\n", "a\nEOTb\nEOT, EOT\n"] {
             let written = format!("<<EOT\n{text}EOT\n");
             assert_eq!(read(&written), text);

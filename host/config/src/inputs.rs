@@ -11,7 +11,8 @@ use super::environment;
 pub use super::environment::TF_ENCRYPTION;
 use super::source::ConfigError;
 
-/// The prefixes of environment variables: OpenTofu's, then keyhost's, which takes precedence.
+/// The prefixes of the environment variables that set a variable: OpenTofu's, then keyhost's, which
+/// takes precedence.
 const PREFIXES: [&str; 2] = ["TF_VAR_", OWN_PREFIX];
 
 /// The prefix of the environment variables that set a variable only for keyhost.
@@ -93,7 +94,8 @@ impl Inputs {
         })
     }
 
-    /// Merges these settings over the inherited `TF_ENCRYPTION`.
+    /// Merges the given settings over the inherited `TF_ENCRYPTION`, and returns the new value for
+    /// that variable.
     ///
     /// # Errors
     /// [`ConfigError`] if the inherited value is invalid.

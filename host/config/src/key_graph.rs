@@ -11,7 +11,8 @@ use crate::source::ConfigError;
 
 #[doc(hidden)]
 impl Config {
-    /// A block's address, and those of all key providers that it takes keys from.
+    /// A block's address, and those of all key providers that it takes keys from, directly or
+    /// indirectly.
     pub fn providers_behind(&self, address: &Address) -> BTreeSet<Address> {
         let (mut found, mut pending) = (BTreeSet::new(), vec![address.clone()]);
         while let Some(address) = pending.pop() {
@@ -23,7 +24,8 @@ impl Config {
         found
     }
 
-    /// The key providers that a target, a credentials helper or an ephemeral resource uses.
+    /// The key providers that a target, a credentials helper or an ephemeral resource uses,
+    /// directly or indirectly. The set also includes those helpers and resources.
     ///
     /// # Errors
     /// [`ConfigError`] if a target is invalid.
@@ -74,8 +76,8 @@ impl Config {
         users.map(|(name, _)| name).collect()
     }
 
-    /// If there is a team key, the variables that only otherwise unused key providers refer to.
-    /// Those providers can only be members of the team key.
+    /// The variables that only the members of a team key use, or none if there is no team key. A
+    /// key provider counts as a member if nothing else in the configuration uses it.
     pub(super) fn member_only_variables(&self) -> BTreeSet<&str> {
         let has_team = self.blocks.keys().any(|address| address.kind() == "team");
         let Some(Ok(used)) = has_team.then(|| self.providers_in_use()) else {

@@ -1,4 +1,5 @@
-//! The secrets from which keys are derived. If one changes, data encrypted with it is lost.
+//! The secrets from which keys are derived. If such a secret changes, the data encrypted with its
+//! key can no longer be decrypted.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -13,7 +14,8 @@ use crate::secret_source::{KeySecret, SecretSource};
 use crate::source::ConfigError;
 
 impl Config {
-    /// The secrets read so far that a component key provider or a method uses.
+    /// The variable secrets that a component key provider or a method uses, sorted by variable.
+    /// Includes only secrets that were already read or that an input overrode.
     ///
     /// # Errors
     /// [`ConfigError`] if the variables cannot be evaluated.
@@ -74,20 +76,21 @@ impl Config {
         self.scope.secret_files()
     }
 
-    /// Identifies a variable's `command` or `file`. Two configurations with the same result have
-    /// the same secret.
+    /// Identifies a variable's `command` or `file`. If the result is equal for two configurations,
+    /// they are assumed to read the same secret.
     #[doc(hidden)]
     pub fn variable_source(&self, variable: &str) -> Option<Vec<OsString>> {
         self.scope.source(variable).map(SecretSource::identity)
     }
 
-    /// Whether a variable has a `command`, which may prompt.
+    /// Whether any variable has a `command`, which may prompt.
     #[doc(hidden)]
     pub fn has_secret_command(&self) -> bool {
         self.scope.has_command()
     }
 
-    /// Whether a secret equals that of its source, or `None` if the source cannot be read.
+    /// Reads the variable's `command` or `file`, and returns whether it yields this secret. `None`
+    /// if the variable has no such source or it cannot be read.
     #[doc(hidden)]
     pub fn matches_source(&self, secret: &KeySecret) -> Option<bool> {
         let text = Secret::from(self.scope.source(&secret.variable)?.read().ok()?);

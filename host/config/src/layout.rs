@@ -6,7 +6,7 @@ use keyhost_policy::descriptor::is_name;
 use super::document::{Block, Body};
 use super::source::{ConfigError, Source};
 
-/// The layout of a body.
+/// The attributes and blocks that a body may contain.
 pub(super) struct Layout {
     pub(super) attributes: Attributes,
     pub(super) blocks: &'static [BlockLayout],
@@ -19,7 +19,8 @@ pub(super) enum Attributes {
     /// Only these attributes are read. Other attributes and unknown blocks belong to OpenTofu, and
     /// are neither read nor validated.
     Only(&'static [&'static str]),
-    /// Any attribute is allowed, such as those that a component declares.
+    /// Any attribute is allowed. The attributes are validated later, for example against a
+    /// component's descriptor.
     Any,
 }
 
@@ -297,7 +298,8 @@ impl Layout {
         }
         let mut parts = layout.labels.iter().zip(labels);
         match parts.find(|(_, label)| !is_name(label)) {
-            // These labels become part of an address.
+            // The labels of a block with a type become part of its address, so they must be valid
+            // names.
             Some((part, label)) if layout.labels[0] == "type" => Err(format!(
                 "invalid {part} \"{label}\" for a {name} block\n\
                  help: use only letters, digits, _ and -"

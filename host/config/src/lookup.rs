@@ -13,31 +13,34 @@ use super::source::ConfigError;
 /// The name of the configuration file.
 pub const FILE_NAME: &str = "keyhost.hcl";
 
-/// Directories of copied or downloaded modules. The directory that contains them chooses the key.
+/// Cache directories of copied or downloaded modules. The search of parent directories starts above
+/// the cache, so that the project that contains the cache chooses the key.
 const CACHES: [&str; 2] = [".terragrunt-cache", ".terraform"];
 
 /// The configuration that applies to `directory`.
 ///
 /// # Errors
-/// [`ConfigError`] if the nearest one is in a parent directory and belongs to another user.
+/// [`ConfigError`] if the nearest configuration is in a parent directory and belongs to another
+/// user.
 pub fn find(directory: &Path) -> Result<Option<PathBuf>, ConfigError> {
     let own = directory.join(FILE_NAME);
     if own.symlink_metadata().is_ok() {
         return Ok(Some(own));
     }
-    // A JSON file has to be named with `--config`, but must not be skipped in favor of a parent's
-    // key.
+    // `keyhost.json` is not found automatically, and has to be named with `--config`. Stop the
+    // search here, because a parent's configuration would select the wrong key.
     if own.with_extension("json").exists() {
         return Ok(None);
     }
     candidates(directory, None).into_iter().next().transpose()
 }
 
-/// Every configuration in `directory` and its parents, nearest first. One that belongs to
-/// another user is an error.
+/// Every configuration in `directory` and its parents, nearest first. A file that belongs to
+/// another user appears as an error.
 ///
-/// Outside a repository, parents are searched only if `directory` is inside `boundary`: the
-/// directory of a configuration that the caller already trusts, whoever owns it.
+/// Outside a Git repository, parents are searched only if `directory` is inside `boundary`, and
+/// only up to `boundary`. `boundary` is the directory of a configuration that the caller already
+/// trusts, so the owner of that configuration is not checked.
 pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathBuf, ConfigError>> {
     let resolve = |path: &Path| fs::canonicalize(path.join(".")).ok();
     let Some(directory) = resolve(directory) else {
@@ -51,8 +54,8 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
         .ancestors()
         .find(|parent| parent.join(".git").exists());
     let top = repository.or(boundary.as_deref()).unwrap_or(&start);
-    // The module's owner can already run programs, and containers often mount a checkout under
-    // another user ID.
+    // Trust root, the current user and the owner of the module's directory. That owner can already
+    // run programs through the module, and containers often mount a checkout under another user ID.
     let trusted = [Some(0), Some(geteuid().as_raw()), owner(start.metadata())];
     start
         .ancestors()
@@ -66,7 +69,7 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
         .collect()
 }
 
-/// The part of a path before any directory of downloaded modules.
+/// The part of a path before the first `.terragrunt-cache` or `.terraform` directory.
 #[doc(hidden)]
 pub fn outside_caches(path: &Path) -> PathBuf {
     let parts = path.iter();
@@ -79,7 +82,9 @@ fn owner(metadata: io::Result<fs::Metadata>) -> Option<u32> {
     metadata.ok().map(|file| file.uid())
 }
 
-/// A configuration runs programs and chooses keys, so another user must not be able to supply it.
+/// Rejects a file whose owner is not trusted. For a symbolic link, both the link and its target are
+/// checked. A configuration runs programs and chooses keys, so another user must not be able to
+/// supply it.
 fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, ConfigError> {
     let owners = [owner(path.symlink_metadata()), owner(path.metadata())];
     if owners
@@ -94,7 +99,8 @@ fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, Config
     )))
 }
 
-/// Expresses an absolute path relative to the working directory, unless they share only `/`.
+/// Makes an absolute path relative to the working directory. The path stays absolute if their only
+/// common ancestor is `/`.
 pub fn relative(path: &Path) -> PathBuf {
     let here = env::current_dir().unwrap_or_default();
     let mut up = PathBuf::new();
@@ -114,7 +120,7 @@ mod tests {
     use super::{check_owner, owner};
 
     #[test]
-    fn a_file_of_another_user_is_refused() {
+    fn a_file_owned_by_another_user_is_refused() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
         let user = owner(path.metadata()).expect("owner");
         assert_eq!(check_owner(path.clone(), &[Some(user)]), Ok(path.clone()));

@@ -30,7 +30,7 @@ pub(super) fn normalise(body: &mut Body) {
     body.blocks = normal;
 }
 
-/// Appends a primary file.
+/// Appends the body of a primary file, which is any module file that is not an override file.
 pub(super) fn join(base: &mut Body, other: Body) {
     base.attributes.extend(other.attributes);
     base.blocks.extend(other.blocks);
@@ -49,15 +49,18 @@ pub(super) fn override_with(base: &mut Body, over: Body) {
 
 fn override_attribute(base: &mut Vec<Attribute>, over: Attribute) {
     match base.iter_mut().find(|base| base.name == over.name) {
-        // As in OpenTofu, an override can turn `enforced` on but not off. An expression may be true.
-        Some(base) if base.name == "enforced" && !is(base, false) && !is(&over, true) => {}
+        // As in OpenTofu, an override can turn `enforced` on but not off. An expression is not
+        // evaluated here and may be true, so the base is kept unless it is a literal false or the
+        // override is a literal true.
+        Some(base)
+            if base.name == "enforced" && !is_literal(base, false) && !is_literal(&over, true) => {}
         Some(base) => *base = over,
         None => base.push(over),
     }
 }
 
-/// Whether the value is a literal that converts to this boolean.
-fn is(attribute: &Attribute, expected: bool) -> bool {
+/// Whether the attribute's value is a literal that converts to `expected`.
+fn is_literal(attribute: &Attribute, expected: bool) -> bool {
     match &attribute.value.expression {
         Expression::Bool(value) => **value == expected,
         Expression::String(text) => {

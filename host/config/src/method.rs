@@ -20,7 +20,8 @@ pub enum Method {
     Unencrypted,
     /// `external`.
     External(ExternalMethod),
-    /// A type that keyhost does not support. As a fallback, it is skipped.
+    /// A type that keyhost does not support. It is an error as a target's primary method, and is
+    /// skipped as a fallback.
     Unknown(String),
 }
 

@@ -1,4 +1,4 @@
-//! Finds an OpenTofu module's files, and keyhost's own file in the same directory.
+//! Finds an OpenTofu module's files, and the keyhost configuration file in the same directory.
 
 use keyhost_secrets::shown_text;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,11 @@ use super::source::ConfigError;
 /// It is not part of the module's encryption settings.
 pub const GUARD_FILE: &str = "keyhost_override.tofu";
 
-/// keyhost's own file, in either syntax.
+/// The names of the keyhost configuration file, in HCL and in JSON.
 const OWN_FILES: [&str; 2] = ["keyhost.hcl", "keyhost.json"];
 
-/// The extensions of module files, each with the extension that takes precedence over it.
+/// The extensions of module files, each with the extension that takes precedence over it. For
+/// example, `a.tf` is ignored if `a.tofu` exists.
 const EXTENSIONS: [(&str, Option<&str>); 4] = [
     (".tf", Some(".tofu")),
     (".tf.json", Some(".tofu.json")),
@@ -30,11 +31,11 @@ const VARIABLES_SUFFIXES: [&str; 2] = [".auto.tfvars", ".auto.tfvars.json"];
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ModuleFiles {
     pub(super) primary: Vec<PathBuf>,
-    /// Merged over the primary files, in order.
+    /// Override files, which are merged over the primary files in this order.
     pub(super) overrides: Vec<PathBuf>,
     /// Variables files. Later ones take precedence.
     pub(super) variables: Vec<PathBuf>,
-    /// keyhost's own file.
+    /// The directory's `keyhost.hcl` or `keyhost.json`.
     pub(super) own: Option<PathBuf>,
 }
 
@@ -65,7 +66,8 @@ impl ModuleFiles {
         Ok(files)
     }
 
-    /// Like [`ModuleFiles::find`], for a directory that need not be a configuration.
+    /// Like [`ModuleFiles::find`], but accepts a directory without any configuration files, or with
+    /// both `keyhost.hcl` and `keyhost.json`.
     pub(super) fn list(directory: &Path) -> Result<Self, ConfigError> {
         let files = Self::classify(&names(directory)?, directory);
         files.refuse_pipes()?;
@@ -125,8 +127,8 @@ fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Rejects a pipe that is named like keyhost's own file, because a repository could supply it. A
-/// pipe with any other name comes from the operator, as in `--config <(…)`.
+/// Rejects a pipe named `keyhost.hcl` or `keyhost.json`, because a repository could supply it to
+/// make keyhost hang. A pipe with any other name comes from the operator, as in `--config <(…)`.
 pub(super) fn refuse_own_pipe(path: &Path) -> Result<(), ConfigError> {
     match OWN_FILES.iter().any(|own| path.ends_with(own)) {
         true => refuse_pipe(path),
@@ -134,7 +136,8 @@ pub(super) fn refuse_own_pipe(path: &Path) -> Result<(), ConfigError> {
     }
 }
 
-/// The path of keyhost's own file in the directory `path`, or `path` if it is not a directory.
+/// The path of `keyhost.hcl` or `keyhost.json` in the directory `path`, or `path` itself if it is
+/// not a directory.
 ///
 /// # Errors
 /// [`ConfigError`] if the directory has no such file.
@@ -163,8 +166,8 @@ fn split_module_file(name: &str) -> Option<(&str, Option<&'static str>)> {
         .find_map(|(ending, replacement)| Some((name.strip_suffix(ending)?, *replacement)))
 }
 
-/// Whether a name is that of a hidden file or an editor's backup. As in OpenTofu, this does not
-/// exclude variables files.
+/// Whether a name is that of a hidden file or an editor's backup. As in OpenTofu, such module files
+/// are ignored, but hidden variables files are still loaded.
 fn is_hidden_or_backup(name: &str) -> bool {
     name.starts_with('.') || name.ends_with('~') || (name.starts_with('#') && name.ends_with('#'))
 }

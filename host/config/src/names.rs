@@ -14,7 +14,8 @@ use super::functions::try_can::{CAN, TRY};
 use super::uses::{Uses, first_name};
 use super::variable::Variable;
 
-/// Omits the name, because it may be a secret whose quotes were forgotten.
+/// The message for an unknown name. It omits the name, which may be a secret whose quotes were
+/// forgotten.
 pub(super) const UNKNOWN: &str = "unknown name\n\
      help: put strings in quotes, or use var.NAME, local.NAME, path.NAME or a function";
 
@@ -24,14 +25,15 @@ const EARLY: &str = "neither variables nor local values can be used here";
 
 const RESTRICTED: &str = "neither functions nor loops are allowed here";
 
-/// Limits the operators in a traversal, because the evaluator recurses for each `[*]`.
+/// The maximum number of steps (`.name`, `[index]`, `[*]`) in one reference. The evaluator recurses
+/// for each `[*]`, so a longer chain could overflow the stack.
 const MAXIMUM_PARTS: usize = 64;
 
 /// The variables and local values that expressions can refer to.
 #[derive(Default)]
 pub(super) struct Symbols {
     pub(super) variables: BTreeMap<String, Variable>,
-    /// Evaluated lazily, on first reference.
+    /// The expressions of the local values, which are evaluated on first reference.
     pub(super) locals: BTreeMap<String, document::Expression>,
     /// Whether functions and loops are refused.
     pub(super) is_restricted: bool,
@@ -64,16 +66,17 @@ impl Symbols {
 
     /// Describes a secret that an expression refers to, directly or through local values.
     pub(super) fn secret_in(&self, expression: &Expression) -> Option<String> {
-        self.uses(expression, Uses::secret_in).find_map(|uses| {
-            if uses.calls_sensitive {
-                return Some("a value that is marked as sensitive".to_owned());
-            }
-            if let Some(name) = self.sensitive().find(|name| uses.variables.contains(*name)) {
-                return Some(format!("the sensitive variable {name}"));
-            }
-            let name = self.sensitive().next().filter(|_| uses.any_variable)?;
-            Some(format!("all variables, including the sensitive {name}"))
-        })
+        self.uses(expression, Uses::outside_nonsensitive)
+            .find_map(|uses| {
+                if uses.calls_sensitive {
+                    return Some("a value that is marked as sensitive".to_owned());
+                }
+                if let Some(name) = self.sensitive().find(|name| uses.variables.contains(*name)) {
+                    return Some(format!("the sensitive variable {name}"));
+                }
+                let name = self.sensitive().next().filter(|_| uses.any_variable)?;
+                Some(format!("all variables, including the sensitive {name}"))
+            })
     }
 
     /// Whether an expression refers to a variable, directly or through local values.
@@ -185,7 +188,7 @@ impl NameChecker<'_> {
 
 impl Visit for NameChecker<'_> {
     fn visit_expr(&mut self, node: &Expression) {
-        // A bare `local`, without a name after it.
+        // Reject a bare `local`, because the local values to evaluate must be known by name.
         if self.free_variable(node) == Some("local") {
             self.refuse(LOCAL_BY_NAME);
         }

@@ -26,12 +26,12 @@ pub struct Outline {
     pub methods: BTreeSet<String>,
     /// The method of the `state` target, followed by its fallbacks.
     pub state: Vec<String>,
-    /// The same for the `plan` target.
+    /// The method of the `plan` target, followed by its fallbacks.
     pub plan: Vec<String>,
     /// Whether `remote_state_data_sources` has a `default` block.
     pub has_remote_default: bool,
-    /// Whether the key providers of that `default` block differ from those of the `state` target,
-    /// or cannot be determined.
+    /// Whether the `default` block of `remote_state_data_sources` may use other key providers than
+    /// the `state` target. This is also true if one of its key providers does not run keyhost.
     #[doc(hidden)]
     pub has_other_remote_default: bool,
     /// The key provider of the method that encrypts the state.
@@ -44,9 +44,9 @@ pub struct Outline {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct OwnProvider {
-    /// The name under which `tofu` stores its metadata.
+    /// The name under which `tofu` stores this provider's metadata.
     pub metadata_key: String,
-    /// If it runs `keyhost external`, the address that it passes.
+    /// If this provider runs `keyhost external`, the key provider address in that command.
     pub keyhost_address: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Overrides that have a surprising effect on keys.
+//! Detects overrides with a surprising effect on keys, so that keyhost can warn about them.
 
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
@@ -8,7 +8,7 @@ use super::source::Span;
 use super::sources::Sources;
 
 /// Removes `encrypted_metadata_alias` from overrides of a module's key providers. OpenTofu ignores
-/// it there, and both programs have to agree on where metadata is stored.
+/// it there, and keyhost and OpenTofu have to agree on where metadata is stored.
 pub(super) fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) {
     for block in &mut over.blocks {
         let Some(original) = counterpart(base, block) else {
@@ -30,7 +30,8 @@ pub(super) fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) 
     }
 }
 
-/// The settings in keyhost's own file to which `over` gives another value, such as `state.method`.
+/// The settings in the keyhost configuration file to which `over` gives another value, such as
+/// `state.method`.
 pub(super) fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<String> {
     let value = |attribute: &Attribute| hcl::Expression::from(attribute.value.expression.clone());
     let is_replacement = |new: &&Attribute| {
@@ -47,7 +48,8 @@ pub(super) fn replaced(sources: &Sources, base: &Body, over: &Body) -> Vec<Strin
             let parts = name.into_iter().chain(&block.labels);
             let prefix = parts.fold(String::new(), |prefix, part| prefix + part + ".");
             let mut inner = replaced(sources, &original.body, &block.body);
-            // A missing `aad` is an empty one, and data cannot be decrypted with another.
+            // A missing `aad` means empty associated data. Adding one therefore counts as a
+            // replacement, because existing data would no longer decrypt.
             let has_aad = |block: &Block| block.body.attribute("aad").is_some();
             if has_aad(block) && !has_aad(original) && !is_in_module(sources, &original.span) {
                 inner.push("aad".to_owned());

@@ -8,8 +8,8 @@ use std::time::Duration;
 /// The parser's message for an incomplete expression, which it reports at the expression's start.
 const UNEXPECTED: &str = "unexpected token";
 
-/// The nesting depth from which the timeout applies. On invalid input, each level can double the
-/// parsing time.
+/// The timeout applies only to input that is nested at least this deeply. On invalid input, each
+/// level can double the parsing time.
 const TIMEOUT_DEPTH: usize = 10;
 
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -20,7 +20,7 @@ const ATTRIBUTE: &str = "sha256";
 
 /// A replacement for a range of the text.
 struct Edit {
-    place: Range<usize>,
+    range: Range<usize>,
     text: String,
 }
 
@@ -39,10 +39,10 @@ pub fn pinned(
         Syntax::Hcl => hcl_edits(text, digests)?,
         Syntax::Json => json_edits(text, digests)?,
     };
-    edits.sort_by_key(|edit| edit.place.start);
+    edits.sort_by_key(|edit| edit.range.start);
     let mut pinned = text.to_owned();
     for edit in edits.iter().rev() {
-        pinned.replace_range(edit.place.clone(), &edit.text);
+        pinned.replace_range(edit.range.clone(), &edit.text);
     }
     Ok(mark.to_owned() + &pinned)
 }
@@ -70,7 +70,7 @@ fn hcl_edits(text: &str, digests: &[(String, Digest)]) -> Result<Vec<Edit>, Conf
 fn hcl_edit(text: &str, block: &Block, digest: &Digest) -> Option<Edit> {
     if let Some(attribute) = block.body.get_attribute(ATTRIBUTE) {
         return Some(Edit {
-            place: attribute.value.span()?,
+            range: attribute.value.span()?,
             text: format!("\"{digest}\""),
         });
     }
@@ -88,7 +88,7 @@ fn hcl_edit(text: &str, block: &Block, digest: &Digest) -> Option<Edit> {
         let start = line + indent.trim_end().len();
         let text = format!("{newline}  {written}{newline}  {ATTRIBUTE} = \"{digest}\"{newline}");
         return Some(Edit {
-            place: start..end,
+            range: start..end,
             text,
         });
     }
@@ -97,7 +97,7 @@ fn hcl_edit(text: &str, block: &Block, digest: &Digest) -> Option<Edit> {
         .find('\n')
         .map_or(text.len(), |newline| value.end + newline + 1);
     Some(Edit {
-        place: end..end,
+        range: end..end,
         text: format!("{indent}{ATTRIBUTE} = \"{digest}\"{newline}"),
     })
 }
@@ -140,19 +140,19 @@ fn json_edit(text: &str, block: &Object<'_>, digest: &Digest) -> Option<Edit> {
     if let Some(property) = properties(block, ATTRIBUTE).first() {
         let range = property.value.range();
         return Some(Edit {
-            place: range.start..range.end,
+            range: range.start..range.end,
             text: format!("\"{digest}\""),
         });
     }
     let path = properties(block, "path").first()?.range();
-    // Reuse the whitespace that precedes `path`.
+    // Reuse the whitespace that precedes `path`, so that the new property has the same indentation.
     let before = text[..path.start]
         .trim_end_matches([' ', '\t', '\r', '\n'])
         .len();
     let space = &text[before..path.start];
     let space = if space.is_empty() { " " } else { space };
     Some(Edit {
-        place: path.end..path.end,
+        range: path.end..path.end,
         text: format!(",{space}\"{ATTRIBUTE}\": \"{digest}\""),
     })
 }

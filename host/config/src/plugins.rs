@@ -27,7 +27,7 @@ impl Config {
         addresses.filter(move |address| address.plugin() == plugin)
     }
 
-    /// The component of a block.
+    /// The component that implements the block at `address`.
     ///
     /// # Errors
     /// [`ConfigError`] if the block does not exist, no component has its type, or the component is
@@ -67,7 +67,8 @@ impl Config {
         let decoded = self
             .decoder(address.to_string(), block)
             .decode(descriptor)?;
-        // A provider reads this file once, but new keys must not go to removed recipients.
+        // A provider reads its recipients file only once. Watch the file, so that an edit marks the
+        // configuration as stale and new keys are not encrypted to removed recipients.
         let recipients = decoded
             .attributes
             .get("recipients_file")
@@ -78,8 +79,8 @@ impl Config {
         Ok(decoded)
     }
 
-    /// Evaluates a block as it is written, to pass it on to OpenTofu. The resulting attributes
-    /// include its secrets.
+    /// Evaluates every attribute of a block without a descriptor, to pass the block on to OpenTofu.
+    /// Secrets are not separated, so [`Decoded::attributes`] contains them.
     ///
     /// # Errors
     /// [`ConfigError`] if the block is missing or an expression is invalid.
@@ -132,8 +133,8 @@ impl Config {
         decoder.decode(descriptor)
     }
 
-    /// The attributes that a block sets, and whether each has the same value wherever the
-    /// configuration is used.
+    /// The name of each attribute that a block sets, and whether its value is a literal from a
+    /// file. Only such a value is the same wherever the configuration is used.
     #[doc(hidden)]
     pub fn written_attributes(&self, address: &Address) -> Vec<(String, bool)> {
         let blocks = self.block(address).into_iter();

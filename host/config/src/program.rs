@@ -26,7 +26,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often to check whether a program has exited after closing its pipes.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// Why a program did not run to completion. It is no longer running.
+/// The reason why a program did not run to completion. The program is no longer running.
 #[derive(Debug)]
 pub enum Failure<E> {
     /// The program could not be started.
@@ -67,14 +67,15 @@ pub fn not_started(program: &OsStr, error: io::Error) -> io::Error {
     }
 }
 
-/// Forwards a program's messages to the terminal, and nowhere else. They may ask the user to touch
-/// a hardware key, but may also contain a secret.
+/// Forwards a program's messages to the terminal. The user must see them, because they may ask for
+/// a touch of a hardware key. They may also contain a secret, so they never go to a pipe or file.
 pub fn show_on_terminal(message: &[u8]) {
     let mut stderr = io::stderr();
     if stderr.is_terminal() {
         let _ = stderr.write_all(message);
     } else if let Ok(mut terminal) = File::options().write(true).open("/dev/tty") {
-        // `tofu` captures the standard error of key providers and credentials helpers.
+        // `tofu` captures the standard error of key providers and credentials helpers, so write to
+        // the terminal directly.
         let _ = terminal.write_all(message);
     }
 }
@@ -89,14 +90,14 @@ impl Drop for KillOnDrop {
         if getpgid(Some(process)) == Ok(process) {
             let _ = kill_process_group(process, Signal::KILL);
         }
-        // The child may have exited already.
+        // Ignore errors, because the child may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
 /// Runs a program, and writes `input` to its standard input if that is piped. `output` and `errors`
-/// receive chunks of its standard output and standard error.
+/// receive chunks of its standard output and standard error. The program is killed after `limit`.
 pub fn run<E>(
     command: &mut Command,
     limit: Duration,
@@ -115,13 +116,13 @@ pub fn run<E>(
     let mut stdin = child.stdin.take();
     let mut stdout = child.stdout.take();
     let mut stderr = child.stderr.take();
-    for (pipe, _) in open(&stdin, &stdout, &stderr) {
+    for (pipe, _) in open_pipes(&stdin, &stdout, &stderr) {
         fcntl_setfl(pipe, fcntl_getfl(pipe)? | OFlags::NONBLOCK)?;
     }
     let mut buffer = Zeroizing::new(vec![0; BUFFER_SIZE]);
     let mut has_exited = false;
     while stdout.is_some() || stderr.is_some() {
-        wait(&open(&stdin, &stdout, &stderr), deadline)?;
+        wait(&open_pipes(&stdin, &stdout, &stderr), deadline)?;
         if let Some(pipe) = &mut stdin
             && !send(pipe, &mut input).map_err(Failure::Pipe)?
         {
@@ -153,7 +154,7 @@ pub fn run<E>(
 }
 
 /// The open pipes, each with the event to poll for.
-fn open<'a>(
+fn open_pipes<'a>(
     stdin: &'a Option<impl AsFd>,
     stdout: &'a Option<impl AsFd>,
     stderr: &'a Option<impl AsFd>,
@@ -186,8 +187,8 @@ fn wait<E>(pipes: &[(BorrowedFd<'_>, PollFlags)], deadline: Instant) -> Result<(
     }
 }
 
-/// Writes as much as the pipe accepts, and returns whether there is more to send. A program need
-/// not read all of its input.
+/// Writes as much as the pipe accepts, and returns whether there is more to send. A broken pipe is
+/// not an error, because a program need not read all of its input.
 fn send(pipe: &mut impl Write, input: &mut impl BufRead) -> io::Result<bool> {
     loop {
         let next = input.fill_buf()?;

@@ -15,7 +15,8 @@ const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
 fn open(path: &Path) -> io::Result<File> {
     let file = File::open(path)?;
-    // A repository can contain a symbolic link to a terminal device, where a read would block.
+    // A repository can contain a symbolic link to a terminal device. Use non-blocking mode, so that
+    // reading it fails instead of waiting for input.
     if file.metadata()?.file_type().is_char_device() {
         fcntl_setfl(&file, OFlags::NONBLOCK)?;
     }

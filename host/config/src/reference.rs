@@ -14,7 +14,7 @@ use super::document;
 pub struct Address {
     plugin: PluginKind,
     kind: String,
-    /// Empty for credentials helpers.
+    /// The second label. It is empty for a credentials helper, which has only one label.
     name: String,
 }
 
@@ -47,7 +47,8 @@ impl Address {
         self.plugin
     }
 
-    /// The form that identifies the block in a list of blocks of the same plugin kind.
+    /// The address for a list of blocks of one plugin kind: only the type of a credentials helper,
+    /// and otherwise the full address.
     pub(super) fn short(&self) -> String {
         match self.plugin {
             PluginKind::CredentialsHelper => self.kind.clone(),
@@ -55,7 +56,7 @@ impl Address {
         }
     }
 
-    /// The type, which is the name of a component.
+    /// The block's type: its first label, which names a component or native provider.
     pub fn kind(&self) -> &str {
         &self.kind
     }
@@ -170,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn rejects_other_expressions() {
+    fn rejects_expressions_that_are_not_key_provider_references() {
         for text in [
             "key_provider[\"static\"].a",
             "key_provider.static",

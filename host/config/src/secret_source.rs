@@ -17,7 +17,8 @@ use zeroize::Zeroizing;
 use super::program::{self, Failure};
 use super::source::BYTE_ORDER_MARK;
 
-/// Long enough for a user to unlock a password manager.
+/// The timeout for a variable's `command`. It is long enough for a user to unlock a password
+/// manager.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The longest secret, in bytes.
@@ -35,7 +36,8 @@ pub struct KeySecret {
     pub variable: String,
     /// The value that was read or given.
     pub value: Secret,
-    /// Whether the source is a command, which may prompt a user who can mistype.
+    /// Whether the source is a command. A command may prompt the user, so the value may be
+    /// mistyped.
     pub is_asked: bool,
     /// Whether the environment or the command line overrode the source.
     pub is_given: bool,
@@ -44,7 +46,7 @@ pub struct KeySecret {
 /// The source of a variable's value, which is read on first reference.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum SecretSource {
-    /// A program and its arguments, never empty, and the directory in which it runs.
+    /// A command line, which is never empty, and the directory in which it runs.
     Command(Vec<String>, PathBuf),
     /// A file, and whether its path was given relative to the configuration's directory.
     File(PathBuf, bool),
@@ -63,8 +65,9 @@ impl SecretSource {
         text.map_err(|problem| format!("{name} {problem}"))
     }
 
-    /// Identifies the source: the file, or the command and the files that it names. Only those
-    /// files are assumed to make a command's secret depend on its directory.
+    /// Identifies the source by the file's resolved path, or by the command and the resolved paths
+    /// of the files in its arguments. The directory is left out: a command is assumed to depend on
+    /// it only through those files.
     pub(super) fn identity(&self) -> Vec<OsString> {
         let resolved = |path: &Path| fs::canonicalize(path).or_else(|_| path::absolute(path));
         match self {
@@ -101,8 +104,8 @@ impl SecretSource {
 fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error: io::Error| format!("cannot be read: {error}");
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
-    // Git checks out files with such permissions, and anyone who can commit would choose the
-    // secret.
+    // A relative path may point into a repository. Git checks out files as readable by others, so
+    // rejecting such files keeps anyone who can commit from choosing the secret.
     if is_relative && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
         return Err("is readable by other users\n\
              help: run `chmod 600` on it; if it came with the repository, it is not secret, so replace it".to_owned());
@@ -110,13 +113,14 @@ fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, Strin
     Ok(secret)
 }
 
-/// Runs a program without a shell. It does not inherit standard input, which may carry a protocol,
-/// but can prompt on the terminal.
+/// Runs a program without a shell. The program does not inherit keyhost's standard input, which may
+/// carry a request from `tofu`, but it can still prompt on the terminal.
 fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
     if terminal::is_interrupted() {
         return Err("was not run after the interrupt".to_owned());
     }
-    // A buffer that grows would leave copies of the secret behind.
+    // Allocate the maximum size now, because a growing buffer would leave unwiped copies of the
+    // secret behind.
     let mut bytes = Zeroizing::new(Vec::with_capacity(MAXIMUM_SIZE + 1));
     let mut command = Command::new(&words[0]);
     command.args(&words[1..]).stdin(Stdio::null());

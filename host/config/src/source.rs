@@ -7,7 +7,7 @@ use std::ops::Range;
 use keyhost_secrets::message;
 use zeroize::Zeroizing;
 
-/// An optional prefix of UTF-8 text, which is ignored.
+/// The Unicode byte order mark, which is ignored at the start of a file.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// A byte range in a configuration. All its sources share one offset space, in which each source
@@ -202,7 +202,7 @@ mod tests {
     use super::Source;
 
     #[test]
-    fn points_at_line_and_column_in_characters() {
+    fn error_columns_count_characters_not_bytes() {
         let source = Source::new("f.hcl".to_owned(), "a = 1\n  ü = [x]\n".to_owned());
         let start = source.text().find('[').expect("bracket");
         let error = source.error_showing(&(8..16), &(start..start + 3), false, "no");
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn tolerates_invalid_offsets() {
+    fn offsets_inside_a_character_or_past_the_end_are_clamped() {
         let source = Source::new("f".to_owned(), "ü".to_owned());
         assert_eq!(source.error(&(1..9), "x").to_string(), "f:1:1: x");
         assert_eq!(source.error(&(99..100), "x").to_string(), "f:1:2: x");

@@ -1,4 +1,5 @@
-//! The `states` block: states that cannot be discovered, and directories that have none.
+//! The `states` block, which declares states that keyhost cannot discover, and excludes directories
+//! from the search for states.
 
 use std::path::{Component, Path, PathBuf};
 
@@ -24,28 +25,28 @@ pub struct States {
     pub modules: Vec<Declaration>,
 }
 
-/// One backend location of a module.
+/// A `module` block, which declares one backend location of a module.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Declaration {
-    /// The module, relative to the configuration.
+    /// The module's directory, relative to the configuration.
     pub directory: PathBuf,
     /// The values of `-backend-config`: files relative to the module, or `NAME=VALUE`.
     pub backend_config: Vec<String>,
     /// The values of `-var-file`, relative to the module.
     pub var_files: Vec<String>,
-    /// Workspaces to cover even if the backend does not list them.
+    /// Workspaces whose states are included even if the backend does not list them.
     pub workspaces: Vec<String>,
     /// The file, line and column of the block.
     pub place: String,
 }
 
 impl States {
-    /// Reads the block of a configuration file or directory. It cannot use variables, so no secret
-    /// is read.
+    /// Reads the `states` block of a configuration file or directory. The block cannot use
+    /// variables, so no secret is read.
     ///
     /// # Errors
-    /// [`ConfigError`] if the file has the block and is invalid.
+    /// [`ConfigError`] if the file cannot be read, or may contain the block and is invalid.
     pub fn read(config: &Path) -> Result<Self, ConfigError> {
         match own_file(config) {
             Ok(path) if path.is_file() => {
@@ -86,8 +87,8 @@ impl States {
                 sources.error(&attribute.value.span, message)
             };
             for text in strings(evaluator, attribute)? {
-                // Excluding a directory excludes its contents, so both forms mean the same.
-                let path = below(text.strip_suffix("/**").unwrap_or(&text));
+                // A pattern also excludes a directory's contents, so `a/**` equals `a`.
+                let path = normalize_relative(text.strip_suffix("/**").unwrap_or(&text));
                 let path = path.ok_or_else(|| invalid("it must be relative, and without `..`"))?;
                 let pattern = Pattern::new(&path.to_string_lossy());
                 (states.exclude).push(pattern.map_err(|error| invalid(error.msg))?);
@@ -125,7 +126,7 @@ fn declaration(
         None => Ok(Vec::new()),
     };
     let label = block.labels.concat();
-    let directory = below(&label).ok_or_else(|| {
+    let directory = normalize_relative(&label).ok_or_else(|| {
         let message = format!(
             "the module \"{}\" is not below this file\nhelp: use a relative path without `..`",
             shown_text::sanitize(&label)
@@ -151,8 +152,9 @@ fn strings(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<Vec<String
     })
 }
 
-/// Normalizes a relative path, unless it can leave the directory.
-fn below(path: &str) -> Option<PathBuf> {
+/// Removes `.` components from a path. Returns `None` if the path is absolute or contains `..`,
+/// because it could then leave the configuration's directory.
+fn normalize_relative(path: &str) -> Option<PathBuf> {
     let parts = Path::new(path).components();
     parts
         .filter(|part| *part != Component::CurDir)
@@ -193,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_declarations_name_their_cause() {
+    fn errors_for_an_invalid_states_block_name_the_cause() {
         for (body, cause) in [
             (r#"exclude = "a""#, "must be a list"),
             (r#"exclude = ["a/***"]"#, "invalid pattern"),

@@ -18,7 +18,7 @@ pub enum StorageConfig {
     Default,
     /// `storage "file"`.
     File {
-        /// The file, either absolute or relative to the configuration file's directory.
+        /// The file. A relative `path` has already been joined to the configuration's directory.
         path: PathBuf,
     },
     /// `storage "redis"`.
@@ -36,11 +36,12 @@ pub enum StorageConfig {
 pub struct ClientCertificate {
     /// A PEM certificate chain.
     pub certificate: PathBuf,
-    /// Its PEM private key.
+    /// The certificate's PEM private key.
     pub key: PathBuf,
 }
 
-/// The attributes of each storage type. Only the `url` of `redis` is required here.
+/// The allowed attributes of each storage type. This module requires only the `url` of `redis`.
+/// `method` is checked later, when the `storage` target is used.
 const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ("file", &["method", "path"]),
     (

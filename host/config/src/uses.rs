@@ -11,12 +11,12 @@ use hcl_edit::visit::{self, Visit};
 #[derive(Default)]
 pub(super) struct Uses {
     pub(super) variables: BTreeSet<String>,
-    /// Whether it uses `var` as a whole, or a variable whose name is computed.
+    /// Whether the expression uses `var` as a whole, or a variable whose name is computed.
     pub(super) any_variable: bool,
     pub(super) locals: BTreeSet<String>,
-    /// Whether it refers to `terraform.workspace`.
+    /// Whether the expression refers to `terraform`, and so may use `terraform.workspace`.
     pub(super) workspace: bool,
-    /// Whether it calls `sensitive(…)`.
+    /// Whether the expression calls `sensitive(…)`.
     pub(super) calls_sensitive: bool,
     /// Whether the arguments of `nonsensitive(…)` are skipped.
     skips_nonsensitive: bool,
@@ -31,7 +31,7 @@ impl Uses {
     }
 
     /// Like [`Uses::of`], but skips the arguments of `nonsensitive(…)`.
-    pub(super) fn secret_in(expression: &Expression) -> Self {
+    pub(super) fn outside_nonsensitive(expression: &Expression) -> Self {
         let mut uses = Self {
             skips_nonsensitive: true,
             ..Self::default()

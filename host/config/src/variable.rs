@@ -17,12 +17,13 @@ pub(super) struct Variable {
     /// errors.
     pub(super) source: Option<(SecretSource, Span)>,
     pub(super) is_sensitive: bool,
-    /// Why its default does not apply, followed by a `help:` line.
+    /// If the variable's default must not be used, the reason, followed by a `help:` line.
     pub(super) withheld: Option<String>,
 }
 
 impl Variable {
-    /// Sets the value, converted to the declared type.
+    /// Sets the value, converted to the declared type. Null is ignored unless the variable is
+    /// nullable.
     pub(super) fn set(&mut self, name: &str, value: Value) -> Result<(), String> {
         if self.is_nullable || !value.is_null() {
             self.value = Some(coerce_to_type(self.kind.as_ref(), name, value)?);

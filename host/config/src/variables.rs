@@ -23,9 +23,9 @@ use super::variable_type::Type;
 
 type Variables = BTreeMap<String, Variable>;
 
-/// Reads the declarations and assigns their values. In rising precedence, these come from the
-/// default, the environment, the module's variables files, `-var-file`, `-var` and the state's
-/// variables files.
+/// Reads the `variable` blocks and assigns their values. From lowest to highest precedence, a value
+/// comes from the default, the environment, the module's variables files, `-var-file`, `-var`, and
+/// the `var_files` of the `states` block.
 pub(super) fn variables(
     sources: &Sources,
     body: &Body,
@@ -78,7 +78,8 @@ pub(super) fn variables(
             set_from_string(variable, name, text, &scope)?;
         }
     }
-    // The module may have an unrelated variable of the same name.
+    // The module's variables files cannot set a variable with a `command` or `file`, because their
+    // values may be meant for an unrelated module variable of the same name.
     let without_source = |variable: &Variable| variable.source.is_none();
     for path in files {
         read_file(
@@ -160,7 +161,8 @@ fn secret_source(
     block: &Block,
 ) -> Result<Option<(SecretSource, Span)>, ConfigError> {
     let [command, file] = ["command", "file"].map(|name| block.body.attribute(name));
-    // Modules often declare `default = null` for a value that is supplied elsewhere.
+    // Treat `default = null` as no default, because modules often declare it for a value that is
+    // supplied elsewhere.
     let default = block.body.attribute("default");
     let default = default.filter(|default| !default.value.expression.is_null());
     let (attribute, source) = match (command, file, default) {
@@ -198,7 +200,7 @@ fn read_file(
     let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
     let evaluator = Evaluator::new(&sources, scope);
     for attribute in &body.attributes {
-        // A file may serve several configurations.
+        // Ignore undeclared variables, because a file may serve several configurations.
         let variable = variables.get_mut(&attribute.name);
         if let Some(variable) = variable.filter(|variable| is_settable(variable)) {
             let value = evaluator.evaluate(&attribute.value)?;

@@ -11,7 +11,8 @@ impl Config {
     /// One line for every attribute whose value `component` will see.
     ///
     /// A component decides which of its attributes are secret, so an operator should review the
-    /// others. Expressions are shown unevaluated, because their values may be secrets.
+    /// ones that it can read. Expressions are shown unevaluated, because their values may be
+    /// secrets.
     pub fn visible_attributes(
         &self,
         component: &ComponentConfig,

@@ -7,17 +7,19 @@ use std::sync::{Mutex, PoisonError};
 use keyhost_secrets::file;
 use keyhost_secrets::sha256::Digest;
 
-/// Larger than the size limit of any file of secrets or recipients.
+/// The largest file that is hashed, in bytes. It exceeds the size limit of any file of secrets or
+/// recipients.
 const MAXIMUM_SIZE: usize = 16 << 20;
 
-/// The digest of a file's contents.
+/// The digest of a file's contents, or `None` if it is unreadable or not a regular file.
 type Version = Option<Digest>;
 
 #[derive(Default)]
 pub(super) struct WatchList(Mutex<BTreeMap<PathBuf, Version>>);
 
 impl WatchList {
-    /// Call this before reading the file, so that no change is missed.
+    /// Records the file's current digest, unless it is already watched. Call this before reading
+    /// the file, so that no change is missed.
     pub(super) fn add(&self, path: &Path) {
         let mut files = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         files
@@ -32,7 +34,7 @@ impl WatchList {
 }
 
 fn version(path: &Path) -> Version {
-    // A pipe changes as it is read.
+    // Hash only regular files, because reading a pipe would consume its contents.
     let contents = path.is_file().then(|| file::read(path, MAXIMUM_SIZE));
     Some(Digest::of(&contents?.ok()?))
 }

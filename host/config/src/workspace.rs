@@ -9,7 +9,7 @@ use keyhost_secrets::file;
 /// The name of the default workspace.
 pub const DEFAULT: &str = "default";
 
-/// The longest name, in bytes.
+/// The longest workspace name, in bytes.
 const MAXIMUM_NAME_SIZE: usize = 1 << 10;
 
 /// A module's current workspace, from `TF_WORKSPACE` or `tofu workspace select`, as in `tofu`.

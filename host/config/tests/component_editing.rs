@@ -67,7 +67,7 @@ component "a" {{
 }
 
 #[test]
-fn edits_every_form_of_a_block() {
+fn edits_a_component_block_in_every_hcl_and_json_form() {
     let hcl = [
         "",
         "component a {}",
@@ -121,7 +121,7 @@ fn formats_objects_over_several_lines() {
 }
 
 #[test]
-fn strings_stay_literal() {
+fn template_and_escape_characters_in_strings_round_trip() {
     let pieces = ["$", "%", "{1}", "\"", "\\", "\n", "é", "\u{202e}"];
     for number in 0..pieces.len().pow(3) {
         let piece = |place| pieces[number / pieces.len().pow(place) % pieces.len()];
@@ -150,14 +150,14 @@ fn invisible_characters_are_escaped() {
         editor.set(Some("grants"), "kms", &nested).expect(&edited);
         let edited = editor.finish();
         assert!(!edited.contains(character), "{edited:?}");
-        // OpenTofu's HCL lacks these two escapes of JSON.
+        // HCL's native syntax lacks JSON's `\b` and `\f`, so only a JSON file may contain them.
         let has_json_escape = edited.contains("\\b") || edited.contains("\\f");
         assert!(file == "f.json" || !has_json_escape, "{edited}");
     }
 }
 
 #[test]
-fn rejects_contradictory_blocks() {
+fn rejects_invalid_source_and_signer_settings() {
     for (body, message) in [
         ("source = \"a.wasm\"", "must start with oci://"),
         ("source = \"oci://a/b\"\npath = \"a\"", "cannot both be set"),

@@ -18,7 +18,7 @@ use crate::source::ConfigError;
 pub struct ComponentSource {
     /// `oci://REGISTRY/REPOSITORY[:TAG]@sha256:DIGEST`, with the digest of the manifest.
     pub reference: String,
-    /// `None` if the component was added without a signature.
+    /// The required signer, or `None` if the component was added without a signature.
     pub signer: Option<Signer>,
 }
 
@@ -74,8 +74,9 @@ impl ComponentSource {
         Ok(Some(Self { reference, signer }))
     }
 
-    /// Writes this source and the component's digest. An unchanged signer is left as written,
-    /// since it may be an expression such as `file("cosign.pub")`.
+    /// Writes this source and the component's digest. If `previous` has the same signer, the
+    /// `signer` block is left unchanged, since it may use an expression such as
+    /// `file("cosign.pub")`.
     ///
     /// # Errors
     /// [`ConfigError`] if the text cannot be edited.
@@ -146,7 +147,7 @@ fn string(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<String, Con
 /// `$XDG_DATA_HOME/keyhost/components` or `~/.local/share/keyhost/components`.
 ///
 /// # Errors
-/// [`ConfigError`] if none of these variables is set.
+/// [`ConfigError`] if none of `KEYHOST_COMPONENT_DIR`, `XDG_DATA_HOME` and `HOME` is set.
 pub fn store_directory() -> Result<PathBuf, ConfigError> {
     env_path::get("KEYHOST_COMPONENT_DIR")
         .or_else(|| Some(env_path::data_home()?.join("keyhost/components")))

@@ -80,7 +80,7 @@ fn tf_encryption_is_accepted_in_every_syntax_and_nesting() {
         let config = merged(&text).expect(&text);
         let state = target(&config, TargetName::State);
         assert_eq!(encrypt_command(&state), "environment", "{text}");
-        // Settings that the environment omits are kept.
+        // Settings that `TF_ENCRYPTION` omits are kept.
         let Method::External(external) = &state.methods[0].method else {
             panic!("{text}");
         };
@@ -173,7 +173,7 @@ fn an_override_cannot_turn_off_any_spelling_of_enforced() {
 }
 
 #[test]
-fn enforcement_applies_to_methods_from_tf_encryption() {
+fn an_enforced_target_rejects_an_unencrypted_method_from_tf_encryption() {
     let config = merged("state {\n enforced = true\n method = method.unencrypted.plain\n}");
     let error = config.expect("configuration").target(&TargetName::State);
     let error = error.expect_err("enforced").to_string();

@@ -57,7 +57,7 @@ pub(super) fn lookup(arguments: FuncArgs) -> Result<Value, String> {
     value.ok_or_else(|| "the key does not exist, and no default was given".to_owned())
 }
 
-/// For a repeated key, the last value wins.
+/// Merges objects, skipping null arguments. For a repeated key, the last value wins.
 pub(super) fn merge(arguments: FuncArgs) -> Result<Value, String> {
     let mut merged = Map::new();
     for value in arguments.into_values() {

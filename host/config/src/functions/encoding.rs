@@ -11,7 +11,7 @@ use super::arguments::{strings, to_text, values};
 pub(super) fn base64decode(arguments: FuncArgs) -> Result<Value, String> {
     let [text] = strings(arguments)?;
     let bytes = STANDARD
-        // File contents and command output usually end in a newline.
+        // Ignore line breaks, because file contents and command output usually end in one.
         .decode(text.replace(['\r', '\n'], ""))
         .map_err(|_| "the string is not standard base64 with padding")?;
     String::from_utf8(bytes)

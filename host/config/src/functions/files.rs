@@ -17,11 +17,13 @@ use crate::watch::WatchList;
 const MAXIMUM_FILE_SIZE: usize = 1 << 20;
 
 thread_local! {
-    /// HCL functions are plain function pointers, so they cannot capture their configuration.
+    /// The working directory and watch list of the current evaluation. HCL functions are plain
+    /// function pointers, so they cannot capture these values.
     static CURRENT: RefCell<(PathBuf, Arc<WatchList>)> = RefCell::default();
 }
 
-/// Lends a configuration's working directory and watch list to one evaluation.
+/// A guard that makes a configuration's working directory and watch list available to the file
+/// functions on this thread, until it is dropped.
 pub(crate) struct Access(());
 
 impl Access {
@@ -44,7 +46,7 @@ fn resolve(path: impl AsRef<Path>) -> PathBuf {
     CURRENT.with_borrow(|(directory, _)| directory.join(path))
 }
 
-/// The file that a function reads. As in OpenTofu, `~/` is the home directory.
+/// Resolves a function's path argument. As in OpenTofu, `~/` is the home directory.
 fn locate(path: &str) -> Result<PathBuf, String> {
     let literal = resolve(path);
     if !path.starts_with("~/") {
@@ -54,8 +56,9 @@ fn locate(path: &str) -> Result<PathBuf, String> {
     if !literal.exists() {
         return at_home;
     }
-    // Existing keys may depend on a file in a directory named `~`, so it is still read. It must not
-    // override the home directory, because anyone who can commit a file would choose the key.
+    // The file exists under a directory literally named `~`. Existing keys may depend on it, so it
+    // is read. But it must not shadow a different file in the home directory, because anyone who
+    // can commit a file could then choose the key.
     let contents = |path: &Path| keyhost_secrets::file::read(path, MAXIMUM_FILE_SIZE).ok();
     match at_home {
         Ok(path) if path.exists() && contents(&path) != contents(&literal) => Err(
@@ -126,7 +129,8 @@ pub(super) fn fileexists(arguments: FuncArgs) -> Result<Value, String> {
     Ok(locate(&path)?.is_file().into())
 }
 
-/// Errors omit the path, because it may be a secret that was passed by mistake.
+/// Reads a file and adds it to the watch list. Errors omit the path, because it may be a secret
+/// that was passed by mistake.
 fn read(path: &str) -> Result<Vec<u8>, String> {
     let path = locate(path)?;
     CURRENT.with_borrow(|(_, watched)| watched.add(&path));

@@ -1,6 +1,6 @@
 //! OpenTofu's semantics for operators, loops and templates. The `hcl` crate's versions wrap on
-//! overflow, panic or iterate in a different order, so they are rewritten into calls of internal
-//! functions. Configurations cannot call those by name.
+//! overflow, panic or iterate in a different order, so these constructs are rewritten into calls of
+//! internal functions. Configurations cannot call the internal functions by name.
 
 use hcl::eval::FuncArgs;
 use hcl::{Number, Value};
@@ -22,15 +22,15 @@ const TEXT: &str = "keyhost_text";
 /// The functions, by name.
 pub(super) const FUNCTIONS: [(&str, Function); 13] = [
     ("keyhost_add", |pair| {
-        let exact_operation = |a: i128, b, power| Some((a.checked_add(b)?, power));
+        let exact_operation = |a: i128, b, exponent| Some((a.checked_add(b)?, exponent));
         compute(pair, exact_operation, |a, b| a + b)
     }),
     ("keyhost_subtract", |pair| {
-        let exact_operation = |a: i128, b, power| Some((a.checked_sub(b)?, power));
+        let exact_operation = |a: i128, b, exponent| Some((a.checked_sub(b)?, exponent));
         compute(pair, exact_operation, |a, b| a - b)
     }),
     ("keyhost_multiply", |pair| {
-        let exact_operation = |a: i128, b, power| Some((a.checked_mul(b)?, 2 * power));
+        let exact_operation = |a: i128, b, exponent| Some((a.checked_mul(b)?, 2 * exponent));
         compute(pair, exact_operation, |a, b| a * b)
     }),
     ("keyhost_divide", |pair| {
@@ -38,7 +38,7 @@ pub(super) const FUNCTIONS: [(&str, Function); 13] = [
         compute(pair, exact_operation, |a, b| a / b)
     }),
     ("keyhost_remain", |pair| {
-        let exact_operation = |a: i128, b, power| Some((a.checked_rem(b)?, power));
+        let exact_operation = |a: i128, b, exponent| Some((a.checked_rem(b)?, exponent));
         compute(pair, exact_operation, |a, b| a % b)
     }),
     ("keyhost_equal", |pair| Ok(is_equal(pair)?.into())),
@@ -83,37 +83,37 @@ fn decimal(number: Number) -> Option<(i128, i32)> {
         return Some((integer, 0));
     }
     let text = format!("{:e}", number.as_f64()?);
-    let (digits, power) = text.split_once('e')?;
+    let (digits, exponent) = text.split_once('e')?;
     let fraction = digits.split_once('.').map_or("", |(_, fraction)| fraction);
-    let power = power.parse::<i32>().ok()? - i32::try_from(fraction.len()).ok()?;
-    Some((digits.replace('.', "").parse().ok()?, power))
+    let exponent = exponent.parse::<i32>().ok()? - i32::try_from(fraction.len()).ok()?;
+    Some((digits.replace('.', "").parse().ok()?, exponent))
 }
 
 /// Scales two numbers to integer significands with a common decimal exponent.
 fn aligned(a: Number, b: Number) -> Option<(i128, i128, i32)> {
-    let ((a, a_power), (b, b_power)) = (decimal(a)?, decimal(b)?);
-    let power = a_power.min(b_power);
+    let ((a, a_exponent), (b, b_exponent)) = (decimal(a)?, decimal(b)?);
+    let exponent = a_exponent.min(b_exponent);
     let align = |digits: i128, from: i32| {
-        let zeros = u32::try_from(from - power).ok()?;
+        let zeros = u32::try_from(from - exponent).ok()?;
         digits.checked_mul(10_i128.checked_pow(zeros)?)
     };
-    Some((align(a, a_power)?, align(b, b_power)?, power))
+    Some((align(a, a_exponent)?, align(b, b_exponent)?, exponent))
 }
 
-/// Computes in decimal if the result is exact, and otherwise in floating point. OpenTofu has enough
-/// precision that 0.1 * 3 is 0.3.
+/// Computes in decimal if the result is exact, and otherwise in floating point. Floating point
+/// alone would differ from OpenTofu, which has enough precision that 0.1 * 3 is 0.3.
 fn compute(
     pair: FuncArgs,
     exact_operation: fn(i128, i128, i32) -> Option<(i128, i32)>,
     float_operation: fn(f64, f64) -> f64,
 ) -> Result<Value, String> {
     let [a, b] = numbers(pair)?;
-    let exact = aligned(a, b).and_then(|(a, b, power)| exact_operation(a, b, power));
-    let exact = exact.map(|(mut digits, mut power)| {
-        while power < 0 && digits % 10 == 0 {
-            (digits, power) = (digits / 10, power + 1);
+    let exact = aligned(a, b).and_then(|(a, b, exponent)| exact_operation(a, b, exponent));
+    let exact = exact.map(|(mut digits, mut exponent)| {
+        while exponent < 0 && digits % 10 == 0 {
+            (digits, exponent) = (digits / 10, exponent + 1);
         }
-        (digits, power)
+        (digits, exponent)
     });
     if let Some((result, 0)) = exact {
         let signed = i64::try_from(result).map(Number::from);
@@ -123,7 +123,7 @@ fn compute(
             .map_err(|_| "the result is too large".to_owned());
     }
     let result = match exact {
-        Some((digits, power)) => format!("{digits}e{power}").parse().unwrap_or(f64::NAN),
+        Some((digits, exponent)) => format!("{digits}e{exponent}").parse().unwrap_or(f64::NAN),
         None => {
             let [a, b] = [a, b].map(|number| number.as_f64().unwrap_or(f64::NAN));
             float_operation(a, b)

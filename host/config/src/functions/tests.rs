@@ -25,7 +25,7 @@ fn evaluate(text: &str) -> Result<String, String> {
 }
 
 #[test]
-fn functions_do_what_opentofu_documents() {
+fn functions_match_the_examples_in_the_opentofu_documentation() {
     for (text, expected) in [
         ("base64encode(\"Hello World\")", r#""SGVsbG8gV29ybGQ=""#),
         ("base64decode(\"SGVsbG8gV29ybGQ=\")", r#""Hello World""#),
@@ -153,7 +153,7 @@ fn conditionals_loops_and_try_are_supported() {
 
 /// The expected values come from `terraform console`.
 #[test]
-fn operators_and_conversions_are_those_of_opentofu() {
+fn operators_and_conversions_match_opentofu() {
     for (text, expected) in [
         (r#"[for k, v in {b = "1", a = "2"} : v]"#, r#"["2","1"]"#),
         (
@@ -202,7 +202,8 @@ fn operators_and_conversions_are_those_of_opentofu() {
     }
 }
 
-/// OpenTofu has more precision, so a rounded number would be a different passphrase.
+/// OpenTofu has more precision than keyhost. If keyhost rounded a number in a passphrase, the two
+/// programs would derive different keys.
 #[test]
 fn inexact_or_overflowing_numbers_are_errors() {
     for text in [

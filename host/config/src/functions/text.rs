@@ -35,7 +35,8 @@ pub(super) fn lower(arguments: FuncArgs) -> Result<Value, String> {
 
 pub(super) fn upper(arguments: FuncArgs) -> Result<Value, String> {
     let [text] = strings(arguments)?;
-    // As in Go, each character maps to exactly one character.
+    // OpenTofu uses Go's case mapping, in which each character maps to exactly one character. A
+    // character such as `ß`, whose upper case is longer, therefore stays unchanged.
     let upper = text.chars().map(|character| {
         let mut upper = character.to_uppercase();
         upper
@@ -89,7 +90,7 @@ fn groups(pattern: &Regex, found: &Captures<'_>) -> Value {
     }
 }
 
-/// A search string between slashes is a regular expression.
+/// Replaces every match. A search string between slashes is a regular expression.
 pub(super) fn replace(arguments: FuncArgs) -> Result<Value, String> {
     let [text, old, new] = strings(arguments)?;
     let pattern = old.strip_prefix('/').and_then(|old| old.strip_suffix('/'));
@@ -111,8 +112,8 @@ pub(super) fn split(arguments: FuncArgs) -> Result<Value, String> {
     })
 }
 
-/// Counts grapheme clusters. A negative offset counts from the end, and a length of -1 takes the
-/// rest of the string.
+/// Extracts a substring. The offset and length count grapheme clusters. A negative offset counts
+/// from the end, and a negative length takes the rest of the string.
 pub(super) fn substr(arguments: FuncArgs) -> Result<Value, String> {
     let [text, offset, length] = values(arguments)?;
     let text = to_text(text)?;

@@ -6,10 +6,10 @@ use hcl::eval::{Context, Evaluate};
 use hcl_edit::expr::Expression;
 use hcl_edit::visit_mut::{VisitMut, visit_expr_mut};
 
-/// Returns whether its argument evaluates without an error.
+/// The name of the function that returns whether its argument evaluates without an error.
 pub(crate) const CAN: &str = "can";
 
-/// Returns the first argument that evaluates without an error.
+/// The name of the function that returns the first argument that evaluates without an error.
 pub(crate) const TRY: &str = "try";
 
 /// Replaces each call of `try` or `can` with its result.
@@ -22,8 +22,9 @@ pub(crate) fn resolve(expression: &Expression, context: &Context<'_>) -> Express
 struct Resolver<'a>(&'a Context<'a>);
 
 impl Resolver<'_> {
-    /// `None` for other expressions, and if all arguments of `try` fail. The call then stays in
-    /// place, so that the evaluator reports the error.
+    /// The result of a call of `try` or `can`. Returns `None` for any other expression, and if all
+    /// arguments of `try` fail. The call then stays in place, so that the evaluator reports the
+    /// error.
     fn evaluate_call(&self, node: &Expression) -> Option<Value> {
         let call = node.as_func_call()?;
         let arguments = call.args.iter().cloned().map(hcl::Expression::from);

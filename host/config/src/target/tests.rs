@@ -144,7 +144,7 @@ fn missing_and_invalid_targets_are_reported() {
 }
 
 #[test]
-fn enforced_rejects_unencrypted_methods() {
+fn an_enforced_target_rejects_unencrypted_methods() {
     for (method, fallback) in [
         ("unencrypted.plain", "external.old"),
         ("external.new", "unencrypted.plain"),

@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::invisible::quote_hcl;
 use crate::spans::{append, delete, indentation, replace};
 
-/// Each recursive call follows one preparatory edit, after which the spans are stale.
+/// Sets an attribute, or returns `None` if `text` is invalid. Adding a missing block makes the
+/// parsed spans stale, so the function then calls itself on the new text.
 pub(super) fn set(
     text: &str,
     name: &str,

@@ -1,4 +1,4 @@
-//! Escapes the characters that a reviewer of the file could not see.
+//! Escapes invisible characters, so that they cannot hide from a person who reviews the file.
 
 use keyhost_secrets::shown_text::is_invisible;
 

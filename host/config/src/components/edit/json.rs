@@ -53,7 +53,7 @@ pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
     Some(root.to_string())
 }
 
-/// A block may be written as an object or as an array of objects.
+/// The objects of a block, which HCL's JSON syntax allows as one object or an array of objects.
 fn objects(node: Option<CstNode>) -> Vec<CstObject> {
     match node.as_ref().and_then(CstNode::as_array) {
         Some(array) => array
@@ -66,7 +66,7 @@ fn objects(node: Option<CstNode>) -> Vec<CstObject> {
     }
 }
 
-/// The objects under `key`, which may be repeated.
+/// The objects under `key` in each of `parents`. An object may have the same key several times.
 fn children(parents: &[CstObject], key: &str) -> Vec<CstObject> {
     parents
         .iter()
