@@ -62,7 +62,7 @@ impl AttributeType {
         )
     }
 
-    /// Whether a JSON value is of this type.
+    /// Whether a JSON value is of this type. Always false for a hidden type.
     pub fn accepts(self, value: &Value) -> bool {
         match self {
             Self::String => value.is_string(),
@@ -116,7 +116,7 @@ pub struct Output {
     pub kind: AttributeType,
     /// Whether the value is hidden from the component. A secret output is always a string.
     pub is_secret: bool,
-    /// One sentence for the person who uses it.
+    /// One sentence for the person who uses the output.
     pub description: String,
 }
 
@@ -125,13 +125,14 @@ pub struct Output {
 #[error("invalid descriptor: {0}")]
 pub struct InvalidDescriptor(String);
 
-/// Enough for any provider, few enough to bound the host's work.
+/// The maximum number of attributes, and also of outputs. It is enough for any provider, and bounds
+/// the host's work.
 const MAXIMUM_ATTRIBUTES: usize = 256;
 
 /// The maximum length of a default value, in bytes of JSON.
 const MAXIMUM_DEFAULT_LENGTH: usize = 4 << 10;
 
-/// Suffixes that mark an attribute name as a secret's.
+/// An attribute whose name has one of these suffixes is assumed to hold a secret.
 const SECRET_SUFFIXES: [&str; 15] = [
     "apikey",
     "credential",
@@ -150,8 +151,8 @@ const SECRET_SUFFIXES: [&str; 15] = [
     "token",
 ];
 
-/// These mark a secret only as the whole last word, because harmless names such as `monkey` also
-/// end in them.
+/// Words that mark a secret only if they are the whole last word of an attribute's name, because
+/// harmless names such as `monkey` also end in them.
 const SECRET_WORDS: [&str; 6] = ["jwt", "key", "keys", "pass", "phrase", "psk"];
 
 /// Endings that denote a public key or the name of a KMS key, not key material.

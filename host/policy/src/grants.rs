@@ -3,13 +3,13 @@
 /// The grants of one component.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grants {
-    /// Read secrets as plaintext, and create secrets from its own bytes.
+    /// The component may read secrets as plaintext, and create secrets from its own bytes.
     pub secrets: bool,
-    /// Choose the keys that encrypt new data.
+    /// The component may supply its own keys for encrypting new data.
     pub choose_keys: bool,
-    /// Store values in its own bucket.
+    /// The component may store values in its own bucket.
     pub storage: bool,
-    /// Make requests to these hosts, each with its port unless that is 443.
+    /// The hosts to which the component may send requests, each with its port unless that is 443.
     pub network: Vec<String>,
 }
 

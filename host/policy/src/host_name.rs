@@ -1,4 +1,4 @@
-//! Host names, normalized as the credentials helper protocol's clients do.
+//! Host names, normalized in the same way as by the clients of the credentials helper protocol.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ const DEFAULT_PORT: u16 = 443;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HostName(String);
 
-/// The string is not a valid host name for a token.
+/// The string is not a valid host name with an optional port.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid host \"{}\": {reason}\nhelp: use the form example.com or example.com:8443",

@@ -12,7 +12,7 @@ pub enum PluginKind {
     KeyProvider,
     /// A store of tokens for hosts.
     CredentialsHelper,
-    /// A value that lives for one operation.
+    /// A value that exists only for the duration of one operation.
     EphemeralResource,
 }
 
@@ -24,7 +24,7 @@ impl PluginKind {
         Self::EphemeralResource,
     ];
 
-    /// Its name in the plugin API.
+    /// The kind's name in the plugin API.
     pub const fn name(self) -> &'static str {
         match self {
             Self::KeyProvider => "key-provider",
@@ -38,7 +38,7 @@ impl PluginKind {
         format!("keyhost:plugin/{}", self.name())
     }
 
-    /// The functions of that interface.
+    /// The functions of the interface that a component of this kind exports.
     pub const fn functions(self) -> &'static [&'static str] {
         match self {
             Self::KeyProvider => &["provide"],
@@ -47,12 +47,12 @@ impl PluginKind {
         }
     }
 
-    /// The name of its WIT world.
+    /// The name of the kind's WIT world.
     pub fn world(self) -> String {
         format!("{}-plugin", self.name())
     }
 
-    /// The block that configures such a component.
+    /// The name of the block that configures a component of this kind.
     pub const fn block(self) -> &'static str {
         match self {
             Self::KeyProvider => "key_provider",
@@ -61,7 +61,7 @@ impl PluginKind {
         }
     }
 
-    /// The indefinite article for its name, for messages.
+    /// The indefinite article for the kind's name, for messages.
     pub const fn article(self) -> &'static str {
         match self {
             Self::KeyProvider | Self::CredentialsHelper => "a",

@@ -1,4 +1,5 @@
-//! The record that a KMS component describes and the operator approves.
+//! The description of a KMS's wrap and unwrap requests. A KMS component supplies it, and the
+//! operator approves it in a `kms` grant.
 
 mod document;
 
@@ -55,11 +56,13 @@ pub struct Service {
     pub unwrap_media_type: Option<String>,
     /// Whether the endpoints work only with symmetric keys.
     pub symmetric: bool,
-    /// In a grant, the name of the block that may use it. Older grants have none.
+    /// In a grant, the name of the `key_provider` block that may use it. Grants written by older
+    /// versions have none.
     pub block: Option<String>,
     /// In a grant, the attributes that the block had when the grant was written.
     pub block_attributes: Option<Map<String, Value>>,
-    /// Whether the grant approves no request, and only lets stored metadata repeat its wrap fields.
+    /// Whether the grant only keeps existing data readable. It then approves no requests of its
+    /// own, but stored metadata may still contain the values of its wrap fields.
     pub unwrap_only: bool,
 }
 
@@ -88,17 +91,20 @@ impl Service {
             ("attributes", self.block_attributes.clone().into()),
             ("unwrap_only", self.unwrap_only.then_some(true).into()),
         ];
-        let all = owner.into_iter().chain(self.requests());
+        let all = owner.into_iter().chain(self.request_attributes());
         all.filter(|(_, value)| !value.is_null()).collect()
     }
 
-    /// The names of the attributes in which the requests of two records differ.
+    /// The names of the grant attributes in which the requests of two services differ.
     pub fn differences(&self, other: &Self) -> Vec<&'static str> {
-        let pairs = self.requests().into_iter().zip(other.requests());
+        let pairs = self
+            .request_attributes()
+            .into_iter()
+            .zip(other.request_attributes());
         pairs.filter(|(a, b)| a != b).map(|(a, _)| a.0).collect()
     }
 
-    fn requests(&self) -> Vec<(&'static str, Value)> {
+    fn request_attributes(&self) -> Vec<(&'static str, Value)> {
         let mut names = self.unwrap_field_names.clone();
         names.sort();
         let (key_id_field, key_id) = self.key_id.clone().unzip();
@@ -106,7 +112,7 @@ impl Service {
             ("wrap_url", self.wrap_url.as_str().into()),
             ("unwrap_url", self.unwrap_url.as_str().into()),
             ("authentication", self.authentication.as_str().into()),
-            ("headers", unless_empty(&self.headers)),
+            ("headers", sorted_or_null(&self.headers)),
             ("wrap_media_type", self.wrap_media_type.clone().into()),
             ("unwrap_media_type", self.unwrap_media_type.clone().into()),
             ("wrap_object", self.wrap_object.clone().into()),
@@ -114,7 +120,7 @@ impl Service {
             ("wrap_fields", sorted(&self.wrap_values())),
             (
                 "fixed_unwrap_fields",
-                unless_empty(&self.fixed_unwrap_fields),
+                sorted_or_null(&self.fixed_unwrap_fields),
             ),
             ("unwrap_fields", names.into()),
             ("key_field", self.key_field.as_str().into()),
@@ -135,6 +141,6 @@ fn sorted<T: Clone + Into<Value>>(fields: &[(String, T)]) -> Value {
     fields.into_iter().collect()
 }
 
-fn unless_empty<T: Clone + Into<Value>>(fields: &[(String, T)]) -> Value {
+fn sorted_or_null<T: Clone + Into<Value>>(fields: &[(String, T)]) -> Value {
     (!fields.is_empty()).then(|| sorted(fields)).into()
 }

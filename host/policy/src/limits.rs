@@ -8,15 +8,17 @@ use std::time::Duration;
 pub enum Limit {
     /// All memories and tables of an instance together, in bytes.
     Memory,
-    /// Instructions, as wasmtime counts them.
+    /// Executed instructions, as Wasmtime's fuel counts them.
     Fuel,
-    /// Time in the guest, its storage and its requests, in milliseconds.
+    /// Time spent in the guest, its storage calls and its network requests, in milliseconds.
     Deadline,
-    /// PBKDF2 iterations times output blocks, all jobs together.
+    /// The total cost of a call's key derivations. PBKDF2 costs about its iterations times its
+    /// output blocks, and Argon2id its memory in KiB times its iterations.
     KeyDerivation,
     /// A key that a provider returns, in bytes.
     KeyLength,
-    /// Metadata, in or out, in bytes.
+    /// Metadata that a component receives or returns, in bytes. It also applies to an ephemeral
+    /// resource's values and private state.
     Metadata,
     /// Levels of nesting in metadata.
     MetadataDepth,
@@ -113,7 +115,7 @@ impl Limit {
         self.definition().0
     }
 
-    /// The unit of its values.
+    /// The unit of the limit's values.
     pub const fn unit(self) -> Unit {
         self.definition().1
     }
@@ -244,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn error_names_the_amounts_and_the_setting() {
+    fn exceeding_a_limit_reports_the_amounts_and_the_setting_to_raise() {
         let error = Limits::default()
             .check(Limit::KeyDerivation, 4_000_000_000)
             .expect_err("exceeds the limit")

@@ -14,7 +14,8 @@ const MAX_DESCRIPTION: usize = 640 << 10;
 
 const JSON: &str = "application/json";
 
-/// A grant has always had these, so a missing one is a mistake and gets no default.
+/// The attributes that every version of keyhost writes into a grant. A missing one is therefore a
+/// mistake, and gets no default.
 const REQUIRED_IN_GRANTS: [&str; 6] = [
     "wrap_fields",
     "unwrap_fields",
@@ -24,7 +25,8 @@ const REQUIRED_IN_GRANTS: [&str; 6] = [
     "symmetric",
 ];
 
-/// `null` counts as absent, because that is how many languages write an unset property.
+/// The JSON form of a [`Service`]. `null` counts as absent, because that is how many languages
+/// write an unset property.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object")]
 struct Document {
@@ -65,7 +67,8 @@ impl Service {
         if json.len() > MAX_DESCRIPTION {
             return Err(format!("it is larger than {} KiB", MAX_DESCRIPTION >> 10));
         }
-        // Serde would also read the properties from an array, by position.
+        // Require an object, because Serde would also read the properties from an array, by
+        // position.
         if !json.trim_start().starts_with('{') {
             return Err("expected a JSON object".to_owned());
         }
@@ -100,7 +103,8 @@ fn read<T: DeserializeOwned>(value: Value) -> Result<T, String> {
 }
 
 impl Document {
-    /// Gives equal requests one representation, so that records can be compared.
+    /// Applies the defaults and normalizes equivalent settings, so that two descriptions of the
+    /// same requests compare equal.
     fn into_service(self) -> Result<Service, String> {
         if self.key_id_field.is_some() != self.key_id.is_some() {
             return Err("`key_id_field` and `key_id` must be set together".to_owned());
