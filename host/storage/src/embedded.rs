@@ -29,7 +29,8 @@ type Value = &'static [u8];
 
 const TABLE: TableDefinition<'_, Key, Value> = TableDefinition::new("keyhost");
 
-/// Shorter than a component's default deadline, which keeps running during the wait.
+/// How long to wait for another process's lock. It is shorter than a component's default deadline,
+/// which keeps running during the wait.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRST_BACKOFF: Duration = Duration::from_micros(250);
 const MAXIMUM_BACKOFF: Duration = Duration::from_millis(8);
@@ -118,7 +119,8 @@ impl EmbeddedStorage {
 
     fn open_to_write(&self) -> Result<Option<Database>, StorageError> {
         self.open(Access::Write, |file| {
-            // Without the integrity check, writing to a damaged file can abort the process.
+            // Without the integrity check, redb can abort the process when it writes to a damaged
+            // file.
             let mut builder = builder();
             builder.set_check_integrity_on_open(true);
             builder.create_with_backend(FileBackend::new(file)?)

@@ -52,7 +52,7 @@ pub enum StorageError {
          help: set HOME, or set `path` in the `storage \"file\"` block"
     )]
     Nowhere,
-    /// An entry failed to decrypt. Holds its key and bucket.
+    /// An entry failed to decrypt. Holds the entry's name, as `KEY in BUCKET`.
     #[error(
         "cannot decrypt the store's entry {0}\n  the entry was modified, or encrypted with another key\n\
          help: delete it, or restore the store from a backup"

@@ -1,4 +1,4 @@
-//! An in-memory store, for checking components.
+//! An in-memory store, for tests and for checks that must not touch the real store.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -170,8 +170,9 @@ impl Storage for RedisStorage {
         let name = name::encode(bucket, key);
         let prefix: Vec<u8> =
             self.execute(cmd("GETRANGE").arg(&name).arg(0).arg(MAXIMUM_VALUE_LENGTH))?;
-        // GETRANGE cannot tell a missing key from an empty value. Use GET rather than EXISTS,
-        // because another process may set the key in between.
+        // GETRANGE bounds the response size, but returns the same for a missing key and an empty
+        // value. Distinguish them with GET rather than EXISTS: if another process sets the key in
+        // between, EXISTS would make its value look empty.
         let value = match prefix.is_empty() {
             true => self.execute(cmd("GET").arg(&name))?,
             false => Some(prefix),
@@ -201,7 +202,7 @@ impl Storage for RedisStorage {
 
     fn keys(&self, bucket: &str) -> Result<Vec<String>, StorageError> {
         let pattern = name::pattern(bucket);
-        // SCAN can return a key more than once.
+        // Collect into a set, because SCAN can return a key more than once.
         let mut keys = BTreeSet::new();
         let mut cursor = 0;
         loop {
@@ -231,7 +232,8 @@ impl fmt::Debug for RedisStorage {
     }
 }
 
-/// rustls panics if several providers are compiled in and none is installed as the default.
+/// Installs *ring* as the default cryptography provider. rustls panics if several providers are
+/// compiled in and none is the default.
 fn install_crypto_provider() {
     // An error means that the process has already installed one.
     let _ = rustls::crypto::ring::default_provider().install_default();

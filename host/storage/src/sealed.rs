@@ -1,5 +1,6 @@
-//! Authenticated encryption on top of a store. Each ciphertext is bound to its bucket and key, so
-//! an attacker cannot read a value, modify it or move it to another entry.
+//! Authenticated encryption on top of a store. Each ciphertext is bound to its bucket and key. An
+//! attacker cannot read a value, and a value that was modified or moved to another entry fails to
+//! decrypt.
 
 use std::sync::Arc;
 
@@ -19,7 +20,8 @@ pub struct SealedStorage {
     key: Secret,
 }
 
-/// One bucket of a [`SealedStorage`]. Bucket names and keys are not encrypted.
+/// One bucket of a [`SealedStorage`]. Only values are encrypted, not the bucket's name or the keys
+/// of its entries.
 #[derive(Clone)]
 pub struct Bucket {
     storage: SealedStorage,
@@ -90,7 +92,8 @@ impl Bucket {
         sealed.map_err(|error| StorageError::Failed(self.name.to_string(), error.to_string()))
     }
 
-    /// The encoding is unambiguous, because no bucket name contains a NUL byte.
+    /// Binds a ciphertext to its bucket and key. The encoding is unambiguous, because no bucket
+    /// name contains a NUL byte.
     fn associated_data(&self, key: &str) -> Vec<u8> {
         [self.name.as_bytes(), b"\0", key.as_bytes()].concat()
     }

@@ -13,12 +13,15 @@ const BEHAVIOURS: [(&str, Behaviour); 11] = [
     ("round trip of bytes", arbitrary_bytes_round_trip),
     ("overwriting", set_replaces_the_value),
     ("deleting", delete_removes_only_its_key),
-    ("a long value is refused", a_long_value_is_refused),
+    ("a long value is refused", a_value_over_the_limit_is_refused),
     ("buckets are isolated", buckets_are_isolated),
     ("unusual keys", unusual_keys_round_trip),
     ("keys are sorted", keys_are_sorted),
-    ("set if absent", set_if_absent),
-    ("a race has one winner", a_race_has_one_winner),
+    ("set if absent", set_if_absent_keeps_an_existing_value),
+    (
+        "a race has one winner",
+        only_one_concurrent_set_if_absent_succeeds,
+    ),
     (
         "concurrent threads lose no writes",
         concurrent_threads_lose_no_writes,
@@ -49,7 +52,7 @@ fn exists(storage: &dyn Storage, bucket: &str, key: &str) -> bool {
     storage.exists(bucket, key).expect("the storage reads")
 }
 
-fn a_long_value_is_refused(storage: &dyn Storage) {
+fn a_value_over_the_limit_is_refused(storage: &dyn Storage) {
     let longest = vec![b'x'; MAXIMUM_VALUE_LENGTH];
     set(storage, "long", "key", &longest);
     assert!(get(storage, "long", "key") == Some(longest.clone()));
@@ -159,7 +162,7 @@ fn keys_are_sorted(storage: &dyn Storage) {
     assert_eq!(keys(storage, "sorted"), sorted);
 }
 
-fn set_if_absent(storage: &dyn Storage) {
+fn set_if_absent_keeps_an_existing_value(storage: &dyn Storage) {
     let try_set = |value: &[u8]| {
         storage
             .set_if_absent("absent", "key", value)
@@ -170,7 +173,7 @@ fn set_if_absent(storage: &dyn Storage) {
     assert_eq!(get(storage, "absent", "key").as_deref(), Some(&b""[..]));
 }
 
-fn a_race_has_one_winner(storage: &dyn Storage) {
+fn only_one_concurrent_set_if_absent_succeeds(storage: &dyn Storage) {
     const THREADS: usize = 8;
     for round in 0..5 {
         let key = round.to_string();

@@ -116,7 +116,7 @@ fn check_file(path: &Path, metadata: &Metadata) -> Result<(), StorageError> {
     if metadata.mode() & ACCESSIBLE_TO_OTHERS != 0 {
         return Err(insecure(path, "other users can read or write the file"));
     }
-    // redb would initialize an empty file as a new database.
+    // Reject an empty file, because redb would silently initialize it as a new database.
     if metadata.len() == 0 {
         return Err(damaged(path, "the file is empty"));
     }

@@ -89,7 +89,7 @@ fn reads_and_deletes_do_not_create_the_file() {
 }
 
 #[test]
-fn second_store_reads_the_same_file() {
+fn a_second_store_on_the_same_file_reads_the_stored_value() {
     let fixture = Fixture::new();
     fixture.populated();
     let second = fixture.storage();

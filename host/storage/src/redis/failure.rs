@@ -6,7 +6,8 @@ use redis::{ErrorKind, RedisError};
 
 use crate::error::StorageError;
 
-/// Omits the server's message, because it can echo the request, including a password or a value.
+/// Converts a Redis error. The result omits the server's message, because that can echo the
+/// request, including a password or a value.
 pub(super) fn to_storage_error(
     location: &str,
     timeout: Duration,
@@ -19,7 +20,8 @@ pub(super) fn to_storage_error(
     if error.kind() == ErrorKind::Io {
         return unavailable(connection_reason(timeout, error));
     }
-    // The client reports a failed SELECT and an unusable key only in its message.
+    // The `redis` crate has no error kind for a failed SELECT or a mismatched TLS client key, so
+    // look for them in the message.
     let message = error.to_string();
     if message.contains("refused to switch database")
         && !message.contains("Authentication required")
@@ -35,7 +37,7 @@ pub(super) fn to_storage_error(
             unavailable("the server is still loading its data\nhelp: try again shortly".to_owned())
         }
         code => {
-            let reason = code.map_or_else(|| local_reason(error), server_reason);
+            let reason = code.map_or_else(|| client_reason(error), server_reason);
             StorageError::Failed(location.to_owned(), reason)
         }
     }
@@ -103,7 +105,7 @@ fn server_reason(code: &str) -> String {
     }
 }
 
-fn local_reason(error: &RedisError) -> String {
+fn client_reason(error: &RedisError) -> String {
     match error.kind() {
         ErrorKind::Parse | ErrorKind::UnexpectedReturnType => {
             "the server does not use the Redis protocol".to_owned()

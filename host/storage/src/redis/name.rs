@@ -10,7 +10,7 @@ pub(super) fn encode(bucket: &str, key: &str) -> String {
     format!("{}{}", prefix(bucket), utf8_percent_encode(key, ENCODED))
 }
 
-/// Matches the names of one bucket.
+/// A `SCAN` pattern that matches the names of one bucket.
 pub(super) fn pattern(bucket: &str) -> String {
     format!("{}*", prefix(bucket))
 }

@@ -65,7 +65,7 @@ fn get_is_atomic_during_concurrent_sets_and_deletes() {
 }
 
 #[test]
-fn foreign_keys_are_neither_listed_nor_read() {
+fn keys_of_other_programs_are_neither_listed_nor_read() {
     let server = server::start(&[]);
     let storage = storage(&server.url("redis"));
     storage.set("b", "k", b"v").expect("write");
@@ -204,7 +204,7 @@ fn tls_verifies_the_server_certificate() {
     for refused in [
         storage(&format!("rediss://:pa55@127.0.0.1:{}", server.port)),
         with_ca("127.0.0.1", &other.path().join("ca.pem")),
-        // The certificate names only the IP address.
+        // The certificate names only the IP address, so it is invalid for `localhost`.
         with_ca("localhost", &files.path().join("ca.pem")),
     ] {
         let message = unavailable_message(&refused);
@@ -219,7 +219,8 @@ fn tls_verifies_the_server_certificate() {
 fn tls_to_a_plaintext_server_fails_with_a_hint() {
     let server = server::start(&[]);
     let storage = storage(&format!("rediss://127.0.0.1:{}", server.port));
-    // Redis treats the ClientHello as the start of a command.
+    // Redis treats the ClientHello as the start of a command and may wait for the rest, so use a
+    // short timeout.
     let message = unavailable_message(&storage.with_timeout(Duration::from_millis(500)));
     assert!(message.contains("whether the server uses TLS"), "{message}");
 }

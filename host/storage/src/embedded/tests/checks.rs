@@ -70,7 +70,7 @@ fn rejects_a_directory_that_others_can_write() {
 }
 
 #[test]
-fn rejects_a_file_or_directory_of_another_user() {
+fn rejects_a_file_or_directory_owned_by_another_user() {
     if !geteuid().is_root() {
         return keyhost_test_support::skipped("only root can change a file's owner");
     }
@@ -163,7 +163,8 @@ fn corrupting_one_byte_never_panics() {
             .open(fixture.path())
             .expect("the file opens");
         let length = file.metadata().expect("metadata").len();
-        // Half of the offsets are in the header.
+        // Even steps corrupt the start of the file, where the header is. Odd steps are spread over
+        // the whole file.
         let offset = if step % 2 == 0 {
             step * 2
         } else {

@@ -16,7 +16,7 @@ const PATH: &str = "KEYHOST_TEST_STORAGE";
 const FIRST: &str = "KEYHOST_TEST_FIRST";
 const COUNT: &str = "KEYHOST_TEST_COUNT";
 const KILLS: u64 = 60;
-/// In milliseconds.
+/// The longest random delay before a writer is killed, in milliseconds.
 const MAXIMUM_LIFETIME: u64 = 50;
 
 /// Not a test, but the entry point of the child process that the other tests start.
@@ -41,7 +41,7 @@ fn writer() {
     }
 }
 
-/// Every fifth value spans several database pages.
+/// The value for a record. Every fifth value is large enough to span several database pages.
 fn value(record: u64) -> Vec<u8> {
     let length = if record.is_multiple_of(5) { 20_000 } else { 40 };
     record.to_string().into_bytes().repeat(length)
@@ -100,7 +100,7 @@ fn killing_a_writer_loses_no_acknowledged_writes() {
     let mut fixture = Fixture::new();
     let mut all = Vec::new();
     for round in 0..KILLS {
-        // Start over regularly, so that some kills interrupt the file's creation.
+        // Start with a new file regularly, so that some kills interrupt the file's creation.
         if round % 5 == 0 {
             acknowledged += all.len();
             fixture = Fixture::new();
