@@ -1,4 +1,5 @@
-//! Generated Rust bindings for the contract in `wit/`. Only the adapters use them.
+//! Generated Rust bindings for the contract in `wit/`. `host_api` implements the imports, and
+//! `plugins` calls the exports.
 
 #![allow(missing_docs, unreachable_pub, unused_qualifications)]
 

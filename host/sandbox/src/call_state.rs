@@ -17,7 +17,7 @@ use crate::recipe::{Recipe, RevealKey};
 use crate::sandbox::Sandbox;
 use crate::wasi::context::RestrictedWasi;
 
-/// The minimum that a message counts against the `log` limit, in bytes.
+/// Each message counts as at least this many bytes against the `log` limit.
 const MINIMUM_MESSAGE_COST: usize = 64;
 
 /// Computes a key from the steps recorded so far.

@@ -157,7 +157,7 @@ impl<'a> Request<'a> {
         Ok((bytes, contents))
     }
 
-    /// Whether the file is named after its pin, as files in the component store are.
+    /// Whether the file is named after its pinned digest, as files in the component store are.
     fn is_content_addressed(&self) -> bool {
         self.sha256
             .is_some_and(|pin| self.path.ends_with(format!("sha256/{pin}.wasm")))

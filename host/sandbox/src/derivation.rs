@@ -9,7 +9,7 @@ use keyhost_secrets::secret::Secret;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Key(pub(crate) usize);
 
-/// How one key is derived. A step refers only to earlier ones.
+/// How one key is derived. A step refers only to the keys of earlier steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// The component's input with this index.

@@ -1,5 +1,5 @@
-//! The two Wasmtime engines and their epoch clock. One runs native code, and the other interprets
-//! the bundled components.
+//! The two Wasmtime engines and their epoch clock. One engine runs native code, and the other
+//! interprets the bundled components.
 
 mod clock;
 
@@ -14,9 +14,9 @@ pub(crate) use clock::{RunningClock, TICK};
 /// The size of a guest's stack, in bytes. Interpreted languages need more than Rust does.
 const STACK_SIZE: usize = 1 << 20;
 
-/// The size in bytes up to which a compiled component's memory image may be sparse. With a higher
-/// bound, a small file could fill the cache.
-const WASM_PAGE: u64 = 64 << 10;
+/// The size in bytes up to which a compiled component's memory image may be sparse: one WebAssembly
+/// page. With a higher bound, a small file could compile to an image that fills the compile cache.
+const MAXIMUM_SPARSE_IMAGE: u64 = 64 << 10;
 
 /// The engine could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +75,8 @@ impl Engine {
     pub(crate) fn precompile(wasm: &[u8], threads: usize) -> wasmtime::Result<Vec<u8>> {
         let mut config = config();
         config.cranelift_opt_level(wasmtime::OptLevel::None);
-        // NaN bit patterns differ between CPUs.
+        // NaN bit patterns differ between CPUs. Canonicalize them, so that a guest computes the
+        // same results on every machine.
         config.cranelift_nan_canonicalization(true);
         let engine = wasmtime::Engine::new(&config)?;
         let cores = keyhost_secrets::threads::cores();
@@ -123,7 +124,7 @@ fn config() -> Config {
         .wasm_memory64(false)
         .wasm_multi_memory(true)
         .wasm_relaxed_simd(false)
-        .memory_guaranteed_dense_image_size(WASM_PAGE);
+        .memory_guaranteed_dense_image_size(MAXIMUM_SPARSE_IMAGE);
     if is_address_space_small() {
         config
             .memory_reservation(0)
@@ -166,7 +167,8 @@ pub(crate) fn is_address_space_small() -> bool {
 /// How many calls can run at once on a pooling engine.
 const POOL_SIZE: u32 = 64;
 
-/// Guests in interpreted languages need tables of this many elements.
+/// The maximum number of elements in a pooled table. Guests in interpreted languages need this
+/// many.
 const POOLED_TABLE_ELEMENTS: usize = 1 << 17;
 
 /// How many bytes of a memory or table are zeroed and kept resident after a call. The rest is

@@ -26,7 +26,8 @@ pub enum Fault {
         /// The innermost named function, if the file has function names.
         function: Option<String>,
     },
-    /// The store failed. This ends the call, so that the component cannot hide the failure.
+    /// The storage backend failed. This ends the call, so that the component cannot hide the
+    /// failure.
     #[error("{0}")]
     Storage(String),
     /// The host could not run the guest.

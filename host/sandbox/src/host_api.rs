@@ -17,7 +17,8 @@ use crate::call_state::State;
 use crate::derivation::{Key, Text, TextStep};
 use crate::recipe::Operation;
 
-/// The host's memory for a step and its secret, in bytes, excluding its public inputs.
+/// The host memory that one derivation step and its secret take, in bytes, excluding the step's
+/// public inputs.
 const STEP_SIZE: u64 = 2 << 10;
 
 /// Links the contract's interfaces. The component's imports have already been checked against its

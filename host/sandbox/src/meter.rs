@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use keyhost_policy::limits::{Limit, LimitExceeded, Limits};
 use wasmtime::ResourceLimiter;
 
-/// A table element is a pointer.
+/// The size of a table element in bytes. Each element is a pointer.
 const TABLE_ELEMENT_SIZE: u64 = 8;
 
 /// Counts the usage of one call, and remembers the first limit that it exceeded.
@@ -91,8 +91,8 @@ impl ResourceLimiter for Meter {
         self.grow(current, desired, 1)
     }
 
-    /// Traps, because a failed `memory.grow` would reveal the machine's state. A guest could then
-    /// behave differently when memory is scarce than when it is inspected.
+    /// Traps, because a failed `memory.grow` would reveal the machine's state to the guest. It
+    /// could then behave well under inspection, and differently when memory is scarce.
     fn memory_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
         let out_of_memory = io::Error::new(io::ErrorKind::OutOfMemory, error.to_string());
         Err(out_of_memory.into())
@@ -107,7 +107,8 @@ impl ResourceLimiter for Meter {
         self.grow(current, desired, TABLE_ELEMENT_SIZE)
     }
 
-    /// Also traps, because a pooling engine's tables have a lower maximum size than others.
+    /// Traps, because a pooling engine has a lower maximum table size than other engines, so a
+    /// failed `table.grow` would reveal which engine runs the guest.
     fn table_grow_failed(&mut self, error: wasmtime::Error) -> wasmtime::Result<()> {
         Err(error)
     }
@@ -122,7 +123,7 @@ mod tests {
     use super::{Limit, Limits, Meter};
 
     #[test]
-    fn memories_and_tables_count_together() {
+    fn memories_and_tables_share_the_memory_limit() {
         let mut limits = Limits::default();
         limits.set(Limit::Memory, 100_000);
         let mut meter = Meter::new(Arc::new(limits));

@@ -1,6 +1,6 @@
 //! The derivations that a component requested in one call. The host computes them afterwards.
 //!
-//! [`Made`] is the subset that the 0.2.0 worlds can express.
+//! [`Made`] holds the same derivations, but PBKDF2 is the only KDF that its key steps can express.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -34,11 +34,12 @@ pub enum Operation {
     },
 }
 
-/// The keys of one call.
+/// The operations that compute the keys of one call.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Recipe {
-    /// One operation per key, indexed by [`Key::index`]. Each refers only to earlier ones.
+    /// One operation per key, indexed by [`Key::index`]. An operation refers only to the keys of
+    /// earlier operations.
     pub operations: Vec<Operation>,
     /// The bytes that the component concealed.
     pub concealed: Vec<Secret>,

@@ -9,8 +9,9 @@ use crate::fault::Fault;
 use crate::network::MAXIMUM_BODY;
 use crate::sandbox::Sandbox;
 
-/// How many resources, such as requests, responses and their parts, a component may hold at once.
-/// Each is at most as large as a body, and no other limit counts them.
+/// How many resources, such as requests, responses and their parts, a component with the `network`
+/// grant may hold at once. Each is at most as large as an HTTP body, and no other limit counts
+/// them.
 const MAXIMUM_RESOURCES: usize = 500;
 
 impl Sandbox {
@@ -33,7 +34,8 @@ impl Sandbox {
             .set_fuel(self.limits.get(Limit::Fuel))
             .map_err(|error| Fault::internal(&error))?;
         set_deadline(&mut store);
-        // The arguments of a host call are copied before any other limit applies to them.
+        // Limit the size of a host call's arguments, because wasmtime copies them before any other
+        // limit applies.
         let metadata = usize::try_from(self.limits.get(Limit::Metadata)).unwrap_or(usize::MAX);
         store.set_hostcall_fuel(MAXIMUM_BODY.max(metadata.saturating_mul(2)));
         if !self.grants.network.is_empty() {
@@ -42,8 +44,8 @@ impl Sandbox {
         let result = call(&mut store);
         store.data_mut().record_output();
         let result = result?;
-        // Epochs interrupt only running guest code, so a guest that was blocked in the host can
-        // return after its deadline.
+        // Check the deadline once more. Epochs interrupt only running guest code, so a guest that
+        // was blocked in the host can return after its deadline.
         let meter = &store.data().meter;
         if meter.remaining_time().is_zero() {
             return Err(Fault::Limit(meter.exceeded_without_value(Limit::Deadline)).into());

@@ -24,7 +24,8 @@ pub(crate) struct Sandbox {
     pub(crate) redacts: bool,
     /// If set, makes the guest's random bytes deterministic.
     pub(crate) seed: Option<u64>,
-    /// Whether the component makes HTTP requests, so that WASI's clocks and randomness are real.
+    /// Whether the component can make HTTP requests. If so, WASI's clocks are real and its
+    /// randomness ignores `seed`.
     pub(crate) is_online: bool,
     pub(crate) observer: Option<Arc<dyn Observer>>,
 }

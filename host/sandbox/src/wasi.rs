@@ -50,11 +50,11 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     replace_waits(linker)
 }
 
-/// The interface whose waiting functions are replaced, as wasmtime-wasi names
-/// it.
+/// The interface whose waiting functions are replaced, as wasmtime-wasi names it.
 const MONOTONIC_CLOCK: &str = "wasi:clocks/monotonic-clock@0.2.12";
 
-/// Waits follow the guest's monotonic clock: polling a real timer would measure real time.
+/// Makes waits follow the guest's monotonic clock, which may be virtual. By polling wasmtime's own
+/// timers, a guest could measure real time.
 fn replace_waits(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     linker.allow_shadowing(true);
     let mut clock = linker.instance(MONOTONIC_CLOCK)?;
@@ -74,7 +74,8 @@ fn wait(
 ) -> wasmtime::Result<Resource<DynPollable>> {
     let new = || RestrictedWasi::new(&state.meter, &state.sandbox);
     let clock = &state.wasi.get_or_insert_with(new).clock;
-    // The deadline cannot interrupt a guest that is blocked in the host.
+    // Cap the wait at the remaining time, because the deadline cannot interrupt a guest that is
+    // blocked in the host.
     let duration = clock.wait(duration_from(clock.now()), state.meter.remaining_time());
     state.clocks().subscribe_duration(duration)
 }

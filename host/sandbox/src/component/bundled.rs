@@ -8,8 +8,8 @@ use crate::engine::Engine;
 
 #[allow(unsafe_code)]
 pub(super) fn load(engine: &Engine, official: &Official) -> wasmtime::Result<Component> {
-    // SAFETY: the bytecode is embedded in this program. A test compares it with the output of
-    // `Engine::bytecode`.
+    // SAFETY: the bytecode is embedded in this program. A test checks that it equals the output of
+    // `Engine::bytecode`, so it is valid output of wasmtime's compiler.
     unsafe { Component::deserialize(engine.interpreter(), official.bytecode) }
 }
 
@@ -22,7 +22,7 @@ mod tests {
 
     /// `UPDATE=1` regenerates the bytecode files.
     #[test]
-    fn the_bytecode_is_that_of_the_component() {
+    fn the_embedded_bytecode_matches_a_fresh_compilation() {
         for official in keyhost_components::BUNDLED {
             let bytecode = Engine::bytecode(official.bytes).expect("compiles");
             if std::env::var_os("UPDATE").is_some() {

@@ -19,8 +19,9 @@ use wasmtime::component::Component;
 use super::cost;
 use crate::engine::{Engine, is_address_space_small};
 
-/// The marker between an entry's native code and the digest of component and code. Its number
-/// versions the entry layout and the engine's settings.
+/// The marker that follows an entry's native code. After it comes a SHA-256 digest over the
+/// component's digest and the code. The number in the marker is the version of the entry layout and
+/// of the engine's settings.
 const MAGIC: &[u8; 16] = b"keyhost-cache-5\n";
 
 /// The length of the marker and the digest, in bytes.
@@ -32,8 +33,8 @@ const READ_SIZE: usize = 32 << 10;
 /// The write permission bits for group and others.
 const WRITABLE_BY_OTHERS: u32 = 0o022;
 
-/// The mode of an entry. Neither Git nor a download creates read-only files, so neither can plant
-/// an entry.
+/// The permission bits that an entry must have. Neither a Git checkout nor a download creates
+/// read-only files, so neither can plant an entry.
 const MODE: u32 = 0o400;
 
 /// Receives a warning when the cache cannot be used. Loading continues without the cache.
@@ -45,7 +46,8 @@ pub struct Cache {
     warn: Warn,
 }
 
-/// The file that holds a component's native code, or a note.
+/// A file in the cache. It holds a component's native code, or the bytes stored by
+/// [`Cache::set_note`].
 pub(crate) struct Entry<'a> {
     pub(crate) directory: &'a Path,
     pub(crate) path: PathBuf,
@@ -114,9 +116,10 @@ impl Cache {
         Some(bytes)
     }
 
-    /// Stores `bytes` under `name`, unless the cache is disabled.
+    /// Stores a note, which is data other than code, under `name`. Does nothing if the cache is
+    /// disabled.
     pub fn set_note(&self, name: Digest, bytes: &[u8]) {
-        // Notes are optional, so a failed write is ignored.
+        // Callers work without their notes, so a failed write is ignored.
         let _ = self.note_entry(name).map(|entry| entry.write(bytes));
     }
 
@@ -126,7 +129,8 @@ impl Cache {
         self.entry_for(component, wasmtime_environ::VERSION)
     }
 
-    /// Notes contain no code, so they outlive wasmtime updates.
+    /// A note's entry. Notes contain no code, so the name omits the wasmtime version and stays the
+    /// same when wasmtime is updated.
     fn note_entry(&self, name: Digest) -> Option<Entry<'_>> {
         self.entry_for(name, "")
     }
@@ -141,7 +145,8 @@ impl Cache {
     }
 }
 
-/// wasmtime checks only its major version, and would load code compiled before a security fix.
+/// The file name of an entry. It depends on the full wasmtime version, because wasmtime itself
+/// checks only the major version and would load code compiled before a security fix.
 fn entry_name(component: Digest, wasmtime_version: &str) -> String {
     let name = Sha256::new_with_prefix(MAGIC)
         .chain_update(env!("CARGO_PKG_VERSION"))
@@ -187,7 +192,7 @@ impl Entry<'_> {
         check_owner("the directory", &fs::symlink_metadata(self.directory)?)?;
         let file = OpenOptions::new()
             .read(true)
-            // Opening a FIFO without a writer must not block.
+            // Without `NONBLOCK`, opening a FIFO that has no writer would hang.
             .custom_flags((OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed())
             .open(&self.path)?;
         let metadata = file.metadata()?;

@@ -1,8 +1,8 @@
 //! Estimates the cost of compiling and instantiating a component, before either begins.
 //!
 //! A file of one kilobyte can expand to gigabytes through nested instances, types that double at
-//! every level, or calls that pass a thousand values. The cost constants are measurements of
-//! wasmtime 48, rounded up.
+//! every level, or calls that pass a thousand values. Costs are in bytes unless stated otherwise.
+//! The cost constants are measurements of wasmtime 48, rounded up.
 
 mod data;
 mod function;
@@ -70,7 +70,8 @@ fn estimate(wasm: &[u8]) -> wasmtime::Result<usize> {
         length: wasm.len(),
         ..Estimator::default()
     };
-    // Refuse features that the engine lacks before spending time on validating them.
+    // Disable the features that the engine lacks, so that the validator refuses them without
+    // spending time on type checking.
     let features = WasmFeatures::default() - WasmFeatures::EXCEPTIONS - WasmFeatures::GC;
     let mut validator = Validator::new_with_features(features);
     let mut allocations = FuncValidatorAllocations::default();
@@ -101,9 +102,10 @@ struct Estimator {
     retained: u64,
     /// Bytes that are allocated only during compilation.
     work: u64,
-    /// The memory needed to compile each function.
+    /// The memory needed to compile each function, in bytes.
     functions: Vec<u64>,
-    /// The cost of one instance of each definition that is still being read, outermost first.
+    /// For each module or component that is still being read, the cost of one instance of it. The
+    /// outermost comes first.
     open: Vec<(Encoding, u64)>,
     definitions: Definitions,
 }

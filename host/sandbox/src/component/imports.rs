@@ -158,14 +158,15 @@ impl Interface {
         self.imports.iter().any(|import| import.starts_with(prefix))
     }
 
-    /// Whether the component provides keys through the KMS world.
+    /// Whether the component provides keys through `kms-provider` or `kms-provider-v2`. A component
+    /// that also exports `key-provider` does not count.
     pub fn is_kms(&self) -> bool {
         let derives_keys = self.export(&PluginKind::KeyProvider.export()).is_some();
         let export = self.export(kms::EXPORT).or(self.export(kms::EXPORT_V2));
         export.is_some() && !derives_keys
     }
 
-    /// Whether the component implements the second KMS interface.
+    /// Whether the component provides keys through the `kms-provider-v2` interface.
     #[doc(hidden)]
     pub fn is_kms_v2(&self) -> bool {
         self.is_kms() && self.export(kms::EXPORT_V2).is_some()
@@ -221,7 +222,8 @@ impl Interface {
                 .find(|(kind, _)| *kind == required)
                 .ok_or(InterfaceError::OtherWorld(required))?,
         };
-        // Patch versions change no function.
+        // A patch release of the contract changes no function, so compare only the major and minor
+        // versions.
         let minor = |version: &str| version.rsplit_once('.').map(|(minor, _)| minor.to_owned());
         if minor(version) != minor(CONTRACT) {
             return Err(InterfaceError::OtherVersion(version.to_owned()));
@@ -264,8 +266,8 @@ impl Interface {
         })
     }
 
-    /// Whether the component can supply keys of its own. They encrypt only with the grant
-    /// `choose_keys`.
+    /// Whether the component can supply keys that it chose itself. Such keys may encrypt only if
+    /// the component has the `choose_keys` grant.
     pub fn may_choose_keys(&self, kind: PluginKind) -> bool {
         kind == PluginKind::KeyProvider && self.imports_secrets()
     }
@@ -315,7 +317,7 @@ impl From<BinaryReaderError> for InterfaceError {
 
 /// Describes a parse error and its offset on one line.
 pub fn damage(error: &BinaryReaderError) -> String {
-    // The remaining lines hold the parser's details.
+    // Keep only the first line. The others hold the parser's internal details.
     let reason = error.message().lines().next().unwrap_or_default();
     format!("{reason} at byte {}", error.offset())
 }

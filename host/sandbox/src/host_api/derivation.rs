@@ -66,7 +66,8 @@ impl kdf::Host for State {
 }
 
 impl State {
-    /// Checks only public parameters: an error that depended on the input would be an oracle.
+    /// Records a derivation. Only its public parameters are checked, because an error that depended
+    /// on the secret input would reveal something about it to the component.
     fn derive(&mut self, input: &Resource<Key>, kdf: Kdf) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
         kdf.validate()?;

@@ -11,7 +11,8 @@ use crate::derivation::{Key, Text};
 impl Host for State {
     fn random_bytes(&mut self, length: u32) -> wasmtime::Result<Vec<u8>> {
         self.count_call()?;
-        // The bytes count twice: the host keeps a copy, to recognize them as a salt.
+        // The bytes count twice against the limit, because the host keeps a copy to recognize them
+        // when they are used as a salt.
         self.meter.spend(Limit::Memory, 2 * u64::from(length))?;
         let bytes = self.random.bytes(length as usize)?;
         self.random_outputs.insert(bytes.clone());

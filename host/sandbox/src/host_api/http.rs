@@ -35,7 +35,8 @@ pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> 
     )?;
     types.func_wrap(
         "[method]outgoing-response.body",
-        // Components serve no requests, so a write to a response body would block forever.
+        // Refuse to open a response body. Components serve no requests, so nothing would read the
+        // body and a write to it would block forever.
         |_, (_,): (Resource<HostOutgoingResponse>,)| {
             Ok((Err::<Resource<HostOutgoingBody>, ()>(()),))
         },

@@ -1,5 +1,6 @@
-//! The interface `wasi:keyvalue/store`, limited to the component's own bucket. A store failure or a
-//! value that does not decrypt ends the call, because the component could hide an error.
+//! The interface `wasi:keyvalue/store`, limited to the component's own bucket. A storage failure or
+//! a value that does not decrypt ends the call, because the component could hide an error that was
+//! returned to it.
 
 use keyhost_policy::limits::Limit;
 use keyhost_storage::Bucket;
@@ -64,7 +65,8 @@ impl HostBucket for State {
         self.with_bucket(&bucket, "", |state, bucket| {
             let start = usize::try_from(cursor.unwrap_or(0)).unwrap_or(usize::MAX);
             let all = bucket.keys()?;
-            // Each page reads all keys from the store.
+            // Each page reads all keys from the storage backend, so all of them count against the
+            // `storage` limit.
             state.count_stored(all.iter().map(String::len).sum())?;
             let keys: Vec<_> = all.iter().skip(start).take(PAGE_SIZE).cloned().collect();
             let end = start.saturating_add(PAGE_SIZE);

@@ -83,7 +83,8 @@ pub(super) fn authorize(hosts: &[String], address: &Uri) -> Result<String, Reque
         return Err(RequestError::NotGranted(shown_text::sanitize(&requested)));
     };
     let host = host.to_string();
-    // User information before an `@` would also be sent in the `Host` header.
+    // Also refuse a URI with user information (`user@host`), which would be sent in the `Host`
+    // header.
     if !hosts.contains(&host) || authority.contains('@') {
         return Err(RequestError::NotGranted(host));
     }
@@ -94,7 +95,8 @@ pub(super) fn authorize(hosts: &[String], address: &Uri) -> Result<String, Reque
     }
 }
 
-/// Uses no proxy, and a new client so that components never share a connection.
+/// Sends one request without a proxy. Each request gets a new client, so that components never
+/// share a connection.
 fn exchange(
     request: Request<Vec<u8>>,
     deadline: Instant,

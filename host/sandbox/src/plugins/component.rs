@@ -57,9 +57,10 @@ pub struct Answered<T> {
 /// The resource usage of a call.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Instructions, as wasmtime counts them.
+    /// The number of instructions executed, as wasmtime counts them.
     pub fuel: u64,
-    /// All memories and tables, in bytes.
+    /// The bytes counted against the `memory` limit: all memories and tables, and the host's
+    /// allocations for the guest.
     pub memory: u64,
 }
 
@@ -104,7 +105,7 @@ impl Component {
         log: Arc<dyn LogSink>,
     ) -> Result<Self, Refused> {
         let (pre, contents) = component::load(engine, cache, request)?;
-        // Loading fails if this import is not granted.
+        // Importing `wasi:http` implies the `network` grant, because loading fails without it.
         let is_online = contents.interface.imports_network();
         Ok(Self {
             pre,

@@ -22,7 +22,8 @@ impl Component {
     /// it.
     pub fn describe_unchecked(&self) -> Result<Descriptor, CallError> {
         let mut sandbox = self.sandbox.deterministic();
-        // The descriptor that `inspect` shows must not depend on the date.
+        // Withhold the real clock, because the descriptor that `inspect` shows must not depend on
+        // the date.
         sandbox.is_online = false;
         let described = self.call(&sandbox, |instance, store| {
             let plugin = AnyPlugin::new(&mut *store, instance)?;

@@ -39,7 +39,8 @@ impl fmt::Display for ErrorKind {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
-    /// The component returned an error. Its message is redacted.
+    /// The component returned an error, or a response that violates the contract. The message is
+    /// redacted.
     #[error("{kind}{message}")]
     Guest {
         /// The kind.
@@ -47,7 +48,7 @@ pub enum CallError {
         /// The message.
         message: String,
     },
-    /// The component was stopped.
+    /// The component trapped, or the host stopped it.
     #[error(transparent)]
     Fault(#[from] Fault),
     /// The component's descriptor violates the contract.

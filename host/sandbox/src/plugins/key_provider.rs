@@ -52,8 +52,8 @@ impl Component {
     }
 
     /// Requests a new key, or the key for stored metadata. Unless `is_new` is set, the random seed
-    /// is fixed, so that the call is repeatable. The caller validates the metadata in both
-    /// directions. `reveal` takes precedence over [`Given::reveal`].
+    /// is fixed, so that the call is repeatable. The caller must validate both the metadata that it
+    /// passes and the metadata that is returned. `reveal` takes precedence over [`Given::reveal`].
     pub fn provide_recipe(
         &self,
         given: &Given,

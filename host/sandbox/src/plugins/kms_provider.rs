@@ -34,7 +34,8 @@ impl Component {
         Ok(result.answer)
     }
 
-    /// Returns the service that a KMS component describes, without `authentication`.
+    /// Returns the service that a KMS component describes. Its `authentication` field is left
+    /// empty, because [`Self::authentication_scheme`] returns the scheme.
     pub fn describe_service(&self, given: &Given) -> Result<Service, CallError> {
         let result = self.call_kms(ErrorKind::InvalidConfiguration, |guest, store| {
             guest.call_describe_service(store, &given.to_json())

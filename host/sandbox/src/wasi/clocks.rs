@@ -1,8 +1,8 @@
 //! The clocks that a guest reads through WASI.
 //!
-//! A real clock would let a guest time what the host does with secrets. Only a component
-//! that may make HTTP requests gets one: it needs the time to sign them, and could ask its
-//! server anyway.
+//! A real clock would let a guest time what the host does with secrets. Only a component that may
+//! make HTTP requests gets a real clock: it needs the time to sign its requests, and could ask its
+//! server for the time anyway.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,10 +10,12 @@ use std::time::{Duration, Instant};
 
 use wasmtime_wasi::{HostMonotonicClock, HostWallClock};
 
-/// The first reading in nanoseconds. Go's runtime aborts if it reads zero.
+/// The monotonic clock's first reading, in nanoseconds. It is not zero, because Go's runtime aborts
+/// if it reads zero.
 const START: u64 = 1_000_000_000;
 
-/// Nanoseconds per reading of the virtual clock, so that a busy wait ends.
+/// The virtual clock advances by this many nanoseconds each time it is read, so that a busy wait
+/// ends.
 const TICK: u64 = 1_000;
 
 #[derive(Clone)]
@@ -56,7 +58,8 @@ impl HostMonotonicClock for MonotonicClock {
     }
 }
 
-/// Returns the previous time. A guest has one thread, so the update cannot race.
+/// Advances the virtual time, and returns its previous value. A guest has one thread, so the update
+/// cannot race.
 fn advance(time: &AtomicU64, duration: u64) -> u64 {
     let previous = time.load(Ordering::Relaxed);
     time.store(previous.saturating_add(duration), Ordering::Relaxed);

@@ -25,7 +25,8 @@ impl RestrictedWasi {
     pub(crate) fn new(meter: &Meter, sandbox: &Sandbox) -> Self {
         let output = Output::new(meter.exceeded_without_value(Limit::Log));
         let clock = MonotonicClock::new(sandbox.is_online);
-        // The builder's defaults deny: nothing is inherited or opened here.
+        // The builder denies access by default, and this context inherits nothing from the process
+        // and opens no directory.
         let mut context = WasiCtxBuilder::new();
         context
             .allow_tcp(false)
@@ -36,9 +37,11 @@ impl RestrictedWasi {
         if !sandbox.is_online {
             context.wall_clock(StoppedClock);
         }
-        // The nonce of a signed request must not repeat, even during decryption.
+        // WASI's generators are not seeded for a component that makes HTTP requests, because the
+        // nonce of a signed request must not repeat, even during decryption.
         if let Some(seed) = sandbox.seed.filter(|_| !sandbox.is_online) {
-            // Equal streams would reveal to a component that it is being tested.
+            // Give each generator its own seed, distinct from the seed of `random-bytes`.
+            // Generators with equal output would reveal to a component that it is being tested.
             let mut seeds = StdRng::seed_from_u64(!seed);
             context
                 .secure_random(StdRng::from_rng(&mut seeds))

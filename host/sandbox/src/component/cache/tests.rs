@@ -69,7 +69,7 @@ fn a_damaged_entry_is_recompiled_and_replaced() {
 }
 
 #[test]
-fn a_directory_that_others_can_write_is_not_used() {
+fn a_directory_writable_by_other_users_is_not_used() {
     let fixture = Fixture::new();
     fixture.compile();
     let cache = fixture.directory.path().join("cache");

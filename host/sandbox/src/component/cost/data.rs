@@ -8,10 +8,12 @@ use wasmparser::{ConstExpr, DataKind, DataSectionReader, Operator};
 /// The cost of a segment that generated code copies at instantiation.
 const COPIED_SEGMENT: u64 = 36 << 10;
 
-/// The copies of a memory image: in the compiler, in its output and in the loaded program.
+/// How many copies of a memory image exist: one each in the compiler, in its output and in the
+/// loaded program.
 const COPIES: u64 = 3;
 
-/// The largest mostly empty image that wasmtime creates.
+/// The size in bytes below which wasmtime, by default, builds a memory image even if it is mostly
+/// empty.
 const SPARSE_IMAGE: u64 = 16 << 20;
 
 /// The address range of a memory's initial data, and the number of data bytes in it.
@@ -21,8 +23,9 @@ struct Image {
     content: u64,
 }
 
-/// Wasmtime builds an image of each memory. If the location of any segment is not known statically,
-/// it generates code to copy every segment instead.
+/// Estimates the cost of a data section, in bytes. Wasmtime builds an image of each memory. If the
+/// location of any segment is not known statically, it generates code to copy every segment
+/// instead.
 pub(super) fn estimate(
     section: &DataSectionReader<'_>,
     types: Option<TypesRef<'_>>,

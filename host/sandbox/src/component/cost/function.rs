@@ -12,38 +12,40 @@ use super::module::WIDTH;
 /// The base cost of a function.
 const FUNCTION: u64 = 48 << 10;
 
-/// Each local, even an unused one.
+/// The cost of each local, even an unused one.
 const LOCAL: u64 = 32;
 
-/// A simple operator, such as arithmetic.
+/// The cost of a simple operator, such as arithmetic.
 const PLAIN: u64 = 900;
 
-/// A vector operator, or a conversion from float to integer.
+/// The cost of a vector operator, or of a conversion from float to integer.
 const HEAVY: u64 = 7 << 10;
 
-/// Each byte of an operator beyond the third. A long encoding means a large memory offset, which
-/// the guard pages do not cover.
+/// The cost of each byte of an operator beyond the third. A long encoding means a large memory
+/// offset. The guard pages do not cover such an offset, so the access needs a bounds check.
 const LARGE_OFFSET: u64 = 1 << 10;
 
-/// An operator that ends a basic block, or a direct call.
+/// The cost of an operator that ends a basic block, or of a direct call.
 const BRANCH: u64 = 4 << 10;
 
-/// An operator that calls into the runtime, or checks the fuel and the deadline.
+/// The cost of an operator that calls into the runtime, or checks the fuel and the deadline.
 const SLOW: u64 = 24 << 10;
 
-/// Each operand and result of a `BRANCH` or `SLOW` operator.
+/// The cost of each operand and result of a `BRANCH` or `SLOW` operator.
 const PASSED: u64 = 2 << 10;
 
-/// Each value that is live while another is computed. It costs only time.
+/// The cost of each value that is live while another is computed. It counts only against the time
+/// budget, not the memory budget.
 const LIVE_VALUE: u64 = 17;
 
-/// Each value that is carried from one block to the next.
+/// The cost of each value that stays live from one basic block to the next.
 const CARRIED: u64 = 80;
 
-/// Each local that a loop uses.
+/// The cost of each local that a loop uses.
 const LOOPED: u64 = 2 << 10;
 
-/// Each local that a branch carries to a merge point, where it can have several values.
+/// The cost of each local that a branch passes to a point where control flow merges, so that the
+/// local's value depends on the path taken.
 const MERGED: u64 = 160;
 
 /// A cost above any memory budget, at which estimation stops.
@@ -144,7 +146,8 @@ pub(super) fn estimate(
                 PLAIN + LARGE_OFFSET * length.saturating_sub(3) as u64
             }
         };
-        // Stop before the validator compares every operand with the types of every branch target.
+        // The function is already over budget. Stop before validating this operator, which could
+        // mean comparing every operand with the types of every branch target.
         if memory > CUTOFF {
             break;
         }
@@ -198,7 +201,8 @@ fn width(function: &FuncToValidate<ValidatorResources>) -> u64 {
     }
 }
 
-/// Tracks the last use of each local: every block between two uses carries its value.
+/// Tracks the last use of each local, because its value stays live through every basic block
+/// between two uses.
 struct Locals {
     /// For each local, the number of blocks before its last use.
     last_uses: Vec<u64>,
@@ -208,13 +212,13 @@ struct Locals {
 }
 
 struct Loop {
-    /// Its depth in the control stack.
+    /// The loop's depth in the control stack.
     depth: u32,
-    /// Its index among the function's blocks.
+    /// The loop's index among the function's blocks.
     block: u64,
-    /// The number of locals that it uses.
+    /// The number of locals that the loop uses.
     locals: u64,
-    /// The number of branches back to its start.
+    /// The number of branches back to the loop's start.
     branches: u64,
 }
 

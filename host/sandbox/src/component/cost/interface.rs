@@ -12,7 +12,7 @@ use wasmtime::{ensure, format_err};
 
 use super::parts::Parts;
 
-/// The cost of each part of a type, wherever an item of that type is passed.
+/// The cost of each part of a type (see [`Parts`]), wherever an item of that type is passed.
 const PART: u64 = 1 << 10;
 
 /// The cost, in parts, of each function that crosses a component boundary.
@@ -149,8 +149,9 @@ fn unsupported_import() -> wasmtime::Error {
     format_err!("instantiating an imported component or module is not supported")
 }
 
-/// The validator copies an instance type into every type that contains it, so a few nested types
-/// can expand to gigabytes. No toolchain emits such types.
+/// Whether `ty` is a component type, or an instance type that exports an instance or component. The
+/// validator copies an instance type into every type that contains it, so a few nested types can
+/// expand to gigabytes. No toolchain emits such types, so they can be refused.
 fn is_nested(ty: &ComponentType<'_>) -> bool {
     use ComponentTypeRef::{Component, Instance};
     match ty {

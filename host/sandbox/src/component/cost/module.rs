@@ -13,7 +13,8 @@ pub(super) const WIDTH: u64 = 8 << 10;
 
 const IMPORT: u64 = 1 << 10;
 
-/// Cranelift panics if a function uses 65,536 globals. At this cost, that many exceed any budget.
+/// The cost of each global. Cranelift panics if a function uses 65,536 globals, so the cost is high
+/// enough for that many to exceed any budget.
 const GLOBAL: u64 = 10 << 10;
 
 /// The cost of a function, and of the trampoline that calls it from outside.
@@ -29,26 +30,27 @@ const ELEMENT_SEGMENT: u64 = 12 << 10;
 /// The cost of each byte of the expressions for globals and elements.
 const EXPRESSION: u64 = 300;
 
-/// An instance's field for each function, global, data segment and element.
+/// The size of an instance's field for each function, global, data segment and element.
 const FIELD: u64 = 32;
 
-/// An import in an instance, and the component's record of where it comes from.
+/// The cost of an import in an instance, including the component's record of where it comes from.
 const INSTANCE_IMPORT: u64 = 512;
 
-/// The bookkeeping of a table or an element segment in an instance.
+/// The cost of the bookkeeping for a table or an element segment in an instance.
 const INSTANCE_TABLE: u64 = 256;
 
-/// The bookkeeping of a memory in an instance. Its pages count against the `memory` limit.
+/// The cost of the bookkeeping for a memory in an instance. The pages are not included, because
+/// they count against the `memory` limit.
 const INSTANCE_MEMORY: u64 = 4 << 10;
 
 /// The cost of a section, in bytes.
 #[derive(Default)]
 pub(super) struct Cost {
-    /// Remains allocated after compilation.
+    /// Bytes that remain allocated after compilation.
     pub(super) retained: u64,
-    /// Is allocated only during compilation.
+    /// Bytes that are allocated only during compilation.
     pub(super) work: u64,
-    /// Is allocated for each instance.
+    /// Bytes that are allocated for each instance.
     pub(super) instance: u64,
 }
 

@@ -17,7 +17,7 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// The parts of an item's type.
+    /// The number of parts in an item's type.
     pub(super) fn of_item(&mut self, types: TypesRef<'_>, kind: Kind, index: u32) -> u64 {
         let id = match kind {
             Kind::Func if index < types.component_function_count() => {
@@ -34,14 +34,14 @@ impl Parts {
                 return of_module(types, types.module_at(index));
             }
             Kind::Value => return 1,
-            // An item from the same section, which the validator has not seen yet. Assume the
-            // largest type so far.
+            // The item is defined in the current section, which the validator has not seen yet.
+            // Assume that its type is as large as the largest so far.
             _ => return self.largest.max(1),
         };
         self.of(types, id)
     }
 
-    /// The parts of an instance that consists of `items`.
+    /// The number of parts in an instance that consists of `items`.
     pub(super) fn of_items(
         &mut self,
         types: TypesRef<'_>,

@@ -18,7 +18,7 @@ fn doubled(levels: usize) -> String {
 }
 
 #[test]
-fn instances_multiply_from_level_to_level() {
+fn instances_that_double_at_each_nesting_level_exceed_the_budget() {
     assert!(estimate(&doubled(10)).is_ok());
     assert_refused(&doubled(20), "more memory");
 }
@@ -79,7 +79,8 @@ fn a_damaged_file_is_reported_with_an_offset() {
     assert!(check(&wasm).is_err());
 }
 
-/// Validating each `catch` would compare a thousand types.
+/// Type checking would be slow here: each of the thousand `catch` clauses compares a thousand
+/// types.
 #[test]
 fn unsupported_features_are_refused_before_type_checking() {
     let [types, catches] = ["i32 ", "(catch 0 0) "].map(|item| item.repeat(1_000));

@@ -96,7 +96,8 @@ impl IsTerminal for Stream {
 }
 
 impl StdoutStream for Stream {
-    // Only WASI 0.3 calls this, and no guest is linked to it.
+    // Only WASI 0.3 calls this method, and no guest is linked to that version, so the stream can
+    // discard its input.
     fn async_stream(&self) -> Box<dyn AsyncWrite + Send + Sync> {
         Box::new(empty())
     }
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn both_streams_count_together() {
+    fn stdout_and_stderr_share_the_log_limit() {
         let output = output(2 * SEGMENT_OVERHEAD + 10);
         output
             .add(Level::Debug, &[b'x'; 6])
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn alternating_empty_writes_reach_the_limit() {
+    fn empty_writes_to_alternating_streams_count_against_the_limit() {
         let output = output(100 * SEGMENT_OVERHEAD);
         let streams = [Level::Debug, Level::Info].into_iter().cycle();
         let accepted = streams.take_while(|level| output.add(*level, &[]).is_ok());
