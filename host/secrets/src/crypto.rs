@@ -1,5 +1,5 @@
-//! The cryptography that the host performs for guests. It all runs natively, so callers must apply
-//! their limits before starting an operation.
+//! The cryptography that the host performs for guests. It runs natively, where the sandbox cannot
+//! interrupt it, so callers must apply their limits before starting an operation.
 
 pub mod aead;
 pub mod encoding;

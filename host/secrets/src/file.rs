@@ -1,8 +1,8 @@
 //! Bounded reading of files and streams that may hold secrets.
 //!
-//! No copy of the contents stays in memory unwiped, and the result has room to be encrypted
-//! in place. Errors never contain the path: show it with [`shown_text::path`], which hides a
-//! key that was given in its place.
+//! No copy of the contents stays in memory unwiped, and the result has room to be encrypted in
+//! place. Errors never contain the path: show it with [`shown_text::path`], which redacts a key
+//! that the user passed instead of a path.
 //!
 //! [`shown_text::path`]: crate::shown_text::path
 
@@ -22,7 +22,8 @@ use crate::memory;
 /// The initial buffer size for a source of unknown length, in bytes.
 const MINIMUM_BUFFER: usize = 4096;
 
-/// Spare bytes at the end of the buffer: to encrypt in place, and to detect the end.
+/// The spare bytes at the end of the buffer: room to encrypt in place, and one byte to detect the
+/// end of the input.
 const SPARE: usize = aead::OVERHEAD + 1;
 
 /// How long the writer of a named pipe may take to open it.
@@ -47,7 +48,8 @@ pub fn read(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
 pub fn read_stream(path: &Path, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
     let mut file = open(path)?;
     let kind = file.metadata()?.file_type();
-    // A repository can hold a link to a device that never ends, or waits for input.
+    // Refuse devices, because a repository can contain a symbolic link to a device that never ends
+    // or that waits for input.
     if kind.is_char_device() || kind.is_block_device() {
         return Err(io::Error::other("the path is a device"));
     }
@@ -109,7 +111,8 @@ fn read_to_end(
             // Growing the vector itself would leave an unwiped copy behind.
             let mut larger = allocate(maximum.min(2 * length));
             larger[..length].copy_from_slice(&buffer[..length]);
-            // Spare capacity is wiped much faster than elements.
+            // Clear the old buffer before dropping it, because `Zeroizing` wipes spare capacity
+            // much faster than elements.
             buffer.clear();
             buffer = larger;
         }
@@ -163,13 +166,13 @@ mod tests {
     }
 
     #[test]
-    fn an_endless_source_ends() {
+    fn an_endless_source_is_refused_at_the_size_limit() {
         let error = read_from(io::repeat(b' '), 100_000).expect_err("too large");
         assert_eq!(error.kind(), ErrorKind::FileTooLarge);
     }
 
     #[test]
-    fn reads_a_whole_file_or_nothing() {
+    fn reads_only_regular_files_within_the_size_limit() {
         let own = Path::new(env!("CARGO_MANIFEST_DIR")).join("Cargo.toml");
         let whole = std::fs::read(&own).expect("read");
         assert_eq!(*read(&own, whole.len()).expect("read"), whole);

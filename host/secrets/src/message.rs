@@ -17,7 +17,7 @@ pub fn arrange(message: &str) -> String {
     lines.join("\n")
 }
 
-/// Like [`arrange`], and adds general help unless a cause has its own.
+/// Like [`arrange`], and appends `help` unless the message already has a help line.
 pub fn with_help(message: &str, help: Option<&str>) -> String {
     match help {
         Some(help) if !message.lines().any(|line| line.starts_with(HELP)) => {
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cause_cannot_pose_as_help() {
+    fn an_indented_cause_is_not_treated_as_a_help_line() {
         assert_eq!(
             with_help("a\n  help: x", Some("z")),
             "a\n  help: x\nhelp: z"

@@ -30,7 +30,8 @@ pub fn quietly<T>(work: impl FnOnce() -> T) -> T {
 }
 
 /// Disables core dumps, hides panic messages and, on Linux, stops the user's other processes from
-/// reading this one's memory. Call it first. Kernel refusals are ignored.
+/// reading this process's memory. Call it at the start of `main`. If the kernel refuses a setting,
+/// the error is ignored.
 pub fn harden() {
     let none = Rlimit {
         current: Some(0),

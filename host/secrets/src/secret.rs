@@ -18,7 +18,8 @@ struct Bytes(Zeroizing<Vec<u8>>);
 
 impl Drop for Bytes {
     fn drop(&mut self) {
-        // `Zeroizing` then wipes the whole allocation at once, instead of byte by byte.
+        // Once the vector is empty, `Zeroizing` wipes the whole allocation at once instead of byte
+        // by byte.
         self.0.clear();
     }
 }

@@ -51,7 +51,7 @@ mod tests {
     const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
     #[test]
-    fn matches_the_standard() {
+    fn the_fips_180_4_example_is_hashed_displayed_and_parsed() {
         assert_eq!(Digest::of(b"abc").to_string(), ABC);
         assert_eq!(ABC.parse(), Ok(Digest::of(b"abc")));
         assert!(ABC[1..].parse::<Digest>().is_err());

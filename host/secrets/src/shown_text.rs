@@ -31,7 +31,7 @@ const MINIMUM_REDACTED_LENGTH: usize = 4;
 /// is hidden.
 const MAXIMUM_PATTERN_LENGTH: usize = 1 << 10;
 
-/// The maximum number of secrets tracked. Those of the configuration are added first.
+/// The maximum number of secrets in each list of [`Redactions`]. Further secrets are ignored.
 const MAXIMUM_SECRETS: usize = 256;
 
 /// The maximum number of consecutive spaces.
@@ -62,7 +62,7 @@ pub fn is_key_material(text: impl AsRef<Path>) -> bool {
 #[derive(Clone, Default)]
 pub struct Redactions {
     secrets: Vec<Secret>,
-    /// Too short to mask in a message, but still detected by [`Self::occur_in`].
+    /// Secrets that are too short to mask in a message. [`Self::occur_in`] still detects them.
     short: Vec<Secret>,
 }
 
@@ -113,8 +113,8 @@ impl Redactions {
         if self.is_escaped_in(&redacted) {
             return MARKER.to_owned();
         }
-        // A long run of spaces could wrap the line and make the rest look like keyhost's own
-        // output.
+        // Shorten runs of spaces. A long run could wrap the line and make the rest look like
+        // keyhost's own output.
         let mut spaces = 0;
         let mut rest = redacted.chars().filter(|character| {
             spaces = match character.is_whitespace() && !character.is_control() {
@@ -131,7 +131,7 @@ impl Redactions {
         if is_cut && !shown.ends_with('…') {
             shown.push('…');
         }
-        // GitHub Actions treats a log line that starts with `::` as a command.
+        // Escape a leading `::`, because GitHub Actions treats such a log line as a command.
         if shown.trim_start().starts_with("::") {
             shown.insert(0, '\\');
         }
@@ -293,8 +293,8 @@ fn push(text: &mut String, character: char) {
     }
 }
 
-/// Control characters, spaces other than U+0020, and Unicode's default ignorable code points,
-/// which include the bidirectional controls.
+/// Whether a character is invisible: a control character, a space other than U+0020, or one of
+/// Unicode's default ignorable code points, which include the bidirectional controls.
 #[doc(hidden)]
 pub fn is_invisible(character: char) -> bool {
     !is_harmless(character)
@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_is_not_redacted_again() {
+    fn the_redaction_marker_is_not_itself_redacted() {
         let secrets = ["reda", "cted", "reda", "cted"].repeat(40);
         assert_eq!(redactions(&secrets).sanitize("reda"), "[redacted]");
     }

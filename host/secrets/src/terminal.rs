@@ -19,7 +19,8 @@ pub fn is_released() -> bool {
     IS_RELEASED.load(Ordering::SeqCst)
 }
 
-/// Set by a program that finishes its work in progress after Ctrl-C. No prompt may start then.
+/// Set on Ctrl-C by a program that finishes its work in progress before it exits. No prompt may
+/// start once this flag is set.
 pub static INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
 /// Whether [`INTERRUPTED`] is set.
@@ -27,7 +28,7 @@ pub fn is_interrupted() -> bool {
     INTERRUPTED.load(Ordering::SeqCst)
 }
 
-/// Removes a progress bar from the terminal while it calls its argument once.
+/// A function that hides the progress bar, calls its argument once, and shows the bar again.
 pub type Suspend = fn(&mut dyn FnMut());
 
 static SUSPEND: OnceLock<Suspend> = OnceLock::new();

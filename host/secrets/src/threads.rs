@@ -1,6 +1,7 @@
 //! Parallel work on scoped threads, which also completes when no thread can be started.
 //!
-//! Jobs block on services and on each other's keys, so a work-stealing pool could deadlock.
+//! Jobs block on services and on each other's keys, so they get their own threads: a work-stealing
+//! pool could deadlock.
 
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -64,7 +65,7 @@ pub fn map<T: Sync, R: Send>(items: &[T], threads: usize, work: impl Fn(&T) -> R
 
 /// As [`map`], with one thread per core.
 pub fn map_on_cores<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    // Counting the cores takes longer than a short job.
+    // Counting the cores takes longer than a short job, so skip it unless there are several items.
     let threads = match items.len() {
         0 | 1 => 1,
         _ => cores(),

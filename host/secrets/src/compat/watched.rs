@@ -1,4 +1,5 @@
-//! A process-wide list of files that were read. keyhost itself no longer adds to it.
+//! A process-wide list of files that were read, for detecting changes to them. keyhost itself does
+//! not add to the list.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
@@ -16,7 +17,7 @@ static READ: Mutex<BTreeMap<PathBuf, Option<Version>>> = Mutex::new(BTreeMap::ne
 
 type Version = (Option<SystemTime>, u64);
 
-/// As [`file::read`].
+/// Like [`file::read`], and records the file for [`have_changed`].
 ///
 /// # Errors
 /// As for [`file::read`].
@@ -42,7 +43,7 @@ pub fn have_changed() -> bool {
 }
 
 fn version(path: &Path) -> Option<Version> {
-    // A pipe changes as it is read.
+    // Only regular files have a version, because a pipe changes as it is read.
     let metadata = fs::metadata(path).ok().filter(Metadata::is_file)?;
     Some((metadata.modified().ok(), metadata.len()))
 }

@@ -64,7 +64,8 @@ pub fn open_in_place(
     apply(Operation::Open, key, sealed, associated_data)?;
     let length = sealed.len() - OVERHEAD;
     sealed.copy_within(NONCE_LENGTH..NONCE_LENGTH + length, 0);
-    // The end still holds some of the plaintext.
+    // After the move, the end of the buffer still holds some of the plaintext, so wipe it before
+    // truncating.
     sealed[length..].zeroize();
     sealed.truncate(length);
     Ok(())

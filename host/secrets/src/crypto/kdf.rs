@@ -104,7 +104,7 @@ impl Kdf {
         }
     }
 
-    /// The cost in PBKDF2 iterations. Computing one Argon2 block counts as one.
+    /// The cost in PBKDF2 iterations. Computing one Argon2 block counts as one iteration.
     pub fn work(&self) -> u64 {
         match &self.algorithm {
             Algorithm::Pbkdf2 { iterations, hash } => {
@@ -116,7 +116,7 @@ impl Kdf {
                 iterations,
                 parallelism,
             } => {
-                // The first two blocks of each lane take 64 hashes.
+                // Each lane costs 64 more, for the hashes that compute its first two blocks.
                 let blocks = u64::from(*memory_kib) * u64::from(*iterations);
                 blocks.saturating_add(64 * u64::from(*parallelism))
             }

@@ -35,8 +35,8 @@ pub fn work(salt: &[u8], iterations: u32, key_length: u32, hash: HashFunction) -
         .saturating_mul(blocks)
 }
 
-/// How many SHA-512 keys one core can derive at once. Derivations that run at the same time on
-/// different threads share these lanes.
+/// How many SHA-512 keys one core can derive at once, one in each SIMD lane. Derivations that run
+/// at the same time on different threads share the lanes.
 pub fn lanes() -> usize {
     #[cfg(target_arch = "x86_64")]
     if let Some(lanes) = avx2::lanes() {
@@ -69,7 +69,8 @@ pub(super) fn derive_into(
     derive_portable(password, salt, iterations, hash, key);
 }
 
-/// The `sha2` crate uses the CPU's SHA instructions where it has them.
+/// Derives a key without the AVX2 kernels. The `sha2` crate still uses the CPU's SHA instructions
+/// if there are any.
 fn derive_portable(
     password: &[u8],
     salt: &[u8],

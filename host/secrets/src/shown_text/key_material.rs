@@ -18,7 +18,8 @@ const MINIMUM_TOKEN_LENGTH: usize = 24;
 /// The length of a 128-bit key in hexadecimal.
 const MINIMUM_HEX_LENGTH: usize = 32;
 
-/// Whether the part of `path` that does not exist looks like key material.
+/// Whether `path` looks like key material. Leading components that exist in the file system are not
+/// examined.
 pub(super) fn is_in(path: &Path) -> bool {
     let existing = path
         .ancestors()
@@ -33,16 +34,18 @@ pub(super) fn is_in(path: &Path) -> bool {
         || is_token(text)
 }
 
-/// A hexadecimal key, or a UUID such as an AppRole secret ID.
+/// Whether `text` looks like a hexadecimal key, or a UUID such as an AppRole secret ID.
 fn is_hex(text: &str) -> bool {
     let mut bytes = text.bytes();
     text.len() >= MINIMUM_HEX_LENGTH && bytes.all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
 }
 
-/// Two in five characters of random base64 are capitals; file names have far fewer.
+/// Whether `text` ends in a long word that looks like random base64. Two in five characters of
+/// random base64 are capitals, and file names have far fewer.
 fn is_token(text: &str) -> bool {
     let is_separator = |byte: &u8| !byte.is_ascii_alphanumeric() && !b"+/-_".contains(byte);
-    // A file extension is short, whereas a dotted token ends in its random part.
+    // Examine only the last word: in a file name it is a short extension, whereas a token with dots
+    // ends in its random part.
     let word = text
         .trim_end_matches('=')
         .as_bytes()

@@ -11,13 +11,14 @@ use zeroize::Zeroizing;
 /// A run of this many letters and digits from a secret is not a coincidence.
 const FRAGMENT: usize = 16;
 
-/// Shorter strings occur in ciphertexts by chance, so they count only as whole words.
+/// A string with fewer bytes than this can occur in a ciphertext by chance, so it counts only as a
+/// whole word.
 const DISTINCTIVE: usize = 8;
 
 /// Whether `body` contains `secret` in one of its [`encodings`].
 pub(super) fn contains(body: &[u8], secret: &[u8]) -> bool {
     let encodings = encodings(jwt_signature(secret).unwrap_or(secret));
-    // Without punctuation, line wrapping and separators make no difference.
+    // Compare only letters and digits, so that line wrapping and separators cannot hide a secret.
     let compact_body = alphanumeric(body);
     let compact: Vec<_> = encodings.iter().map(|text| alphanumeric(text)).collect();
     let mut fragments = HashSet::new();
@@ -37,7 +38,8 @@ pub(super) fn contains(body: &[u8], secret: &[u8]) -> bool {
         .any(|window| fragments.contains(window))
 }
 
-/// A JWT is useless without its signature, and its header resembles that of a JWE ciphertext.
+/// Returns the signature if `secret` is a JWT. Only the signature is searched for: a JWT is useless
+/// without it, and a JWT's header could match the header of an unrelated JWE ciphertext.
 fn jwt_signature(secret: &[u8]) -> Option<&[u8]> {
     let signature = secret
         .strip_prefix(b"eyJ")?

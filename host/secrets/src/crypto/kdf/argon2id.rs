@@ -13,7 +13,8 @@ use super::{argon2_error, invalid};
 use crate::crypto::CryptoError;
 use crate::{memory, threads};
 
-/// `pepper` is the optional secret `K`, which the RFC's test vector needs.
+/// Derives `key`. `pepper` is the optional secret `K` of RFC 9106, which only the RFC's test vector
+/// needs.
 pub(super) fn derive(
     pepper: &[u8],
     params: Params,
@@ -26,7 +27,8 @@ pub(super) fn derive(
     let (count, lanes) = (params.block_count(), params.p_cost() as usize);
     let argon2 = Argon2::new_with_secret(pepper, Algorithm::Argon2id, Version::V0x13, params);
     let argon2 = argon2.map_err(argon2_error)?;
-    // Allocated here, so that the blocks are wiped and a failed allocation does not abort.
+    // Allocate the blocks here rather than in the `argon2` crate, so that they are wiped and a
+    // failed allocation does not abort the process.
     let mut blocks = Vec::new();
     let allocated = blocks.try_reserve_exact(count);
     allocated.map_err(|_| argon2_error(argon2::Error::OutOfMemory))?;
@@ -40,19 +42,22 @@ pub(super) fn derive(
     result.map_err(argon2_error)
 }
 
-/// Keeps the lanes out of rayon's global pool, whose threads may be waiting for this key.
+/// Runs `work` in a new thread pool. The threads of rayon's global pool may be waiting for this
+/// key, so running the lanes there could deadlock.
 fn in_own_pool<T: Send>(lanes: usize, mut work: impl FnMut() -> T + Send) -> T {
     let cores = threads::cores();
     let run = || {
         let pool = ThreadPoolBuilder::new().num_threads(lanes.min(cores));
         let result = pool.build_scoped(ThreadBuilder::run, |pool| pool.install(&mut work));
         result.unwrap_or_else(|_| {
-            // No thread can be started. This fails only if the thread is in a pool already.
+            // No thread could be started, so make the current thread a pool of one. That fails only
+            // if the thread already belongs to a pool, which then runs the lanes.
             let single_thread = ThreadPoolBuilder::new().num_threads(1).use_current_thread();
             let _pool = single_thread.build();
             work()
         })
     };
-    // A caller that is a rayon thread would run other jobs while it waits for the pool.
+    // Wait for the pool on a new thread. If the caller is a rayon thread, it would otherwise run
+    // other jobs while it waits, and those could block on this key.
     thread::scope(|scope| threads::begin(scope, run)())
 }

@@ -1,20 +1,20 @@
-//! The memory that all Argon2id derivations of a process may hold at once. Untrusted metadata
-//! chooses the memory cost, and many files can be decrypted in parallel.
+//! The memory that all Argon2id derivations of a process may hold at once. A shared limit is needed
+//! because untrusted metadata chooses the memory cost, and many files can be decrypted in parallel.
 
 use std::env;
 use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
 
-/// Overrides the budget, in MiB.
+/// The environment variable that overrides the budget, in MiB.
 const VARIABLE: &str = "KEYHOST_KDF_MEMORY_MIB";
 
-/// Four derivations with the 64 MiB parameters of RFC 9106.
+/// Enough for four concurrent derivations with the 64 MiB parameters of RFC 9106.
 const DEFAULT_MIB: u32 = 256;
 
 /// A derivation cannot reserve its memory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BudgetError {
-    /// It needs more than the whole budget.
+    /// The derivation needs more than the whole budget.
     #[error(
         "Argon2id needs {needed_mib} MiB of memory, but the budget is {budget_mib} MiB\nhelp: if you chose this memory cost, set {VARIABLE}={needed_mib}"
     )]
@@ -35,7 +35,7 @@ pub(super) struct Budget {
     released: Condvar,
 }
 
-/// Returns its memory to the budget when dropped.
+/// Memory reserved for one derivation. Dropping the reservation returns the memory to the budget.
 pub(super) struct Reservation<'a> {
     budget: &'a Budget,
     mib: u32,

@@ -47,7 +47,7 @@ fn argon2id_matches_rfc_9106_section_5_3() {
     );
 }
 
-/// No thread can be started with a stack of this size.
+/// Reruns the two Argon2id vector tests with a stack size so large that no thread can be started.
 #[test]
 fn argon2id_works_without_threads() {
     let tests = Command::new(env::current_exe().expect("the test program"))
@@ -58,7 +58,7 @@ fn argon2id_works_without_threads() {
     assert!(output.contains("test result: ok. 2 passed"), "{output}");
 }
 
-/// `printf password | argon2 somesalt -id -k 256 -t 3 -p 2 -r`
+/// The expected key is the output of `printf password | argon2 somesalt -id -k 256 -t 3 -p 2 -r`.
 #[test]
 fn argon2id_matches_the_reference_program() {
     assert_eq!(
@@ -105,7 +105,7 @@ fn invalid_parameters_are_errors() {
 }
 
 #[test]
-fn a_derivation_beyond_the_budget_allocates_nothing() {
+fn a_derivation_beyond_the_memory_budget_is_refused() {
     let error = argon2(u32::MAX, 1, 1, b"somesalt", 32).derive(&Secret::new(vec![1; 16]));
     assert!(error.expect_err("4 TiB").to_string().contains("budget"));
 }

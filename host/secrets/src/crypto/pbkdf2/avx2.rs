@@ -1,8 +1,8 @@
 //! PBKDF2-HMAC-SHA512 for x86-64 CPUs with AVX2 and BMI2.
 //!
 //! The `pbkdf2` crate computes the first iteration, the only one that depends on the salt. Every
-//! later one hashes a digest, so the kernels need no buffering, byte swaps or variable padding.
-//! They have no branch or memory index that depends on a secret.
+//! later iteration hashes a digest, so the kernels need no buffering, byte swaps or variable
+//! padding. The kernels have no branch or memory index that depends on a secret.
 
 mod block;
 mod kernel;

@@ -37,7 +37,7 @@ struct Case {
     key: String,
 }
 
-/// A shorter key is a prefix of a longer one.
+/// A shorter key is a prefix of a longer one, so each vector covers every length up to 200 bytes.
 #[test]
 fn every_length_matches_openssl() {
     let vectors: Vectors = serde_json::from_str(include_str!("openssl.json")).expect("vectors");

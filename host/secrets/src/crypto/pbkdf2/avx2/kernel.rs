@@ -3,7 +3,8 @@
 use super::block::Block;
 use super::{lanes, single};
 
-/// More than the stack frames of either kernel in an optimized build.
+/// How many bytes of stack are wiped after a kernel runs. This is more than either kernel uses in
+/// an optimized build.
 const STACK_SIZE: usize = 16 << 10;
 
 /// Proof that this CPU can run the kernels.
@@ -28,7 +29,8 @@ impl Kernel {
                 _ => lanes::iterate(blocks, iterations),
             }
         }
-        // The kernels spill HMAC key states, with which a passphrase can be tested cheaply.
+        // Wipe the stack, because the kernels spill HMAC key states to it. With those, an attacker
+        // could test passphrase guesses cheaply.
         zeroize::zeroize_stack::<STACK_SIZE>();
     }
 }

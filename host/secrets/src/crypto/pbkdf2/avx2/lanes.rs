@@ -65,7 +65,8 @@ fn select(words: &Words, lane: usize) -> [u64; 8] {
     })
 }
 
-/// Replaces `digest` with the hash of a key block, whose state is `state`, followed by `digest`.
+/// Replaces `digest` with the hash of an HMAC key block followed by `digest`. `state` is the hash
+/// state after the key block.
 #[target_feature(enable = "avx2")]
 #[inline(never)]
 fn compress(state: &Words, digest: &mut Words) {

@@ -1,6 +1,6 @@
 //! Combines the derivations of concurrent callers into SIMD lanes.
 //!
-//! There are no worker threads, and nobody waits for a batch to fill. Up to one caller per core
+//! There are no worker threads, and no caller waits for a batch to fill. Up to one caller per core
 //! advances the tasks at the front of a shared queue by one time slice, and the others sleep.
 
 use std::collections::{BTreeMap, VecDeque};

@@ -25,7 +25,8 @@ pub(super) fn iterate(block: &mut Block, iterations: u32) {
     }
 }
 
-/// Replaces `digest` with the hash of a key block, whose state is `state`, followed by `digest`.
+/// Replaces `digest` with the hash of an HMAC key block followed by `digest`. `state` is the hash
+/// state after the key block.
 #[target_feature(enable = "avx2,bmi1,bmi2")]
 #[inline]
 fn compress(state: &[u64; 8], digest: &mut [u64; 8]) {
@@ -108,7 +109,8 @@ fn sigma0(x: __m256i) -> __m256i {
     xor(rotations, right::<7>(x))
 }
 
-/// Takes only two words, because each word of the schedule depends on the one two places earlier.
+/// SHA-512's σ1 function. It takes only two words at a time, because each word of the schedule
+/// depends on the word two places earlier.
 #[target_feature(enable = "avx2")]
 #[inline]
 fn sigma1(x: __m128i) -> __m128i {

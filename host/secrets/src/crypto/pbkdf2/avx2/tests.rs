@@ -11,7 +11,8 @@ use super::scheduler::{SLICE, Scheduler, batch_size};
 use super::start;
 use crate::threads;
 
-/// A block after its first iteration, and the `pbkdf2` crate's key after `more` further ones.
+/// Returns a block after its first iteration, and the key that the `pbkdf2` crate derives with
+/// `more` further iterations.
 fn case(seed: u64, more: u32) -> (Box<Block>, [u8; 64]) {
     let mut random = StdRng::seed_from_u64(seed);
     let [password, salt]: [Vec<u8>; 2] = [(); 2].map(|()| {
@@ -70,7 +71,7 @@ fn concurrent_callers_each_get_their_own_key() {
 }
 
 #[test]
-fn lanes_are_used_only_when_cores_are_scarce() {
+fn tasks_are_batched_only_when_there_are_more_than_two_per_idle_core() {
     let sizes = |cores| [0, 1, 2, 3, 4, 5, 8, 50].map(|queued| batch_size(queued, cores));
     assert_eq!(sizes(0), [0; 8]);
     assert_eq!(sizes(1), [0, 1, 1, 3, 4, 4, 4, 4]);
