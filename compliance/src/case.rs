@@ -41,8 +41,8 @@ pub struct Cases {
     pub ephemeral: Option<EphemeralCase>,
 }
 
-/// A whole `key_provider "ID" "name" { … }` `credentials_helper "ID" { … }`
-/// or `ephemeral_resource "ID" "name" { … }` block.
+/// A whole `key_provider "ID" "name" { … }`, `credentials_helper "ID" { … }` or
+/// `ephemeral_resource "ID" "name" { … }` block.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ParseCase {
@@ -50,7 +50,7 @@ pub struct ParseCase {
     pub name: String,
     /// The block.
     pub text: String,
-    /// Whether it decodes.
+    /// Whether the block decodes.
     pub valid: bool,
     /// Whether `check` accepts the block. Ignored if the block does not decode.
     #[serde(default)]
@@ -135,7 +135,7 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// The name in the contract.
+    /// The name of this variant in the WIT contract.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Unknown => "unknown",
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn the_schema_names_every_table() {
+    fn the_schema_includes_every_table_of_a_case_file() {
         let schema = Cases::schema().to_string();
         for name in [
             "keys",

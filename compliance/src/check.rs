@@ -8,7 +8,7 @@ use crate::subject::{Failure, FailureKind, Kind};
 /// One check. Its identifier is stable.
 #[derive(Clone, Copy, Debug)]
 pub struct Check {
-    /// `suite/name`.
+    /// The identifier, in the form `suite/name`.
     pub id: &'static str,
     /// The requirement and its reason, in one sentence.
     pub demand: &'static str,
@@ -22,13 +22,14 @@ pub struct Check {
 /// A check's findings and a summary of what it tested, or the reason why it was skipped.
 pub(crate) type CheckResult = Result<(Vec<Finding>, String), String>;
 
-/// How many findings of a check are reported, so that a report stays small enough to open.
+/// How many findings of a check are reported, so that a report stays small enough to read.
 const MAXIMUM_FINDINGS: usize = 10;
 
 /// The maximum length of each string in a finding, in characters.
 const MAXIMUM_TEXT_LENGTH: usize = 1_000;
 
-/// The prefix that distinguishes a check with nothing to test from one that could not run.
+/// The prefix of a skip reason that marks a check as having nothing to test, as opposed to being
+/// unable to run.
 const NOT_APPLICABLE: &str = "not applicable: ";
 
 /// The result of a check that has nothing to test. Unlike other skips, it never fails a component.

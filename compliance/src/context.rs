@@ -1,5 +1,5 @@
-//! The state that all checks of a component share. If a check's prerequisite is missing, the error
-//! is the reason for skipping it.
+//! The state that all checks of a component share. If a check's prerequisite is missing, a method
+//! returns a `String` error, which becomes the reason for skipping the check.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -169,8 +169,8 @@ pub(crate) fn is_object(text: &str) -> bool {
     serde_json::from_str::<Value>(text).is_ok_and(|value| value.is_object())
 }
 
-/// The settings for a later call, in which each referenced encryption key is also the decryption
-/// key.
+/// The settings for a call that decrypts: each referenced provider's encryption key also becomes
+/// its decryption key.
 pub(crate) fn with_decryption(settings: &Settings) -> Settings {
     let mut settings = settings.clone();
     for (_, keys) in &mut settings.keys {

@@ -9,7 +9,8 @@ use serde_json::{Map, Value};
 /// The placeholder for the encoded data key in an exchange.
 const KEY: &str = "$KEY";
 
-/// The key of example metadata. It is valid in both base64 alphabets.
+/// The encoded data key that responses contain until a key has been wrapped, so that the metadata
+/// of a case can be unwrapped. It is valid in both base64 alphabets.
 const EXAMPLE_KEY: &str = "ZXhhbXBsZSBrZXkgb2YgMjQgYnl0ZXMu";
 
 /// Maps a URL and a request body to a status and a response body.
@@ -134,7 +135,8 @@ impl Replay {
             sent.clone_into(&mut key);
         }
         let response = Value::from(exchange.response.clone()).to_string();
-        // The limit keeps an untrusted case file from exhausting memory.
+        // Limit the number of replacements, so that an untrusted case file cannot exhaust memory
+        // with many placeholders.
         Ok((200, response.replacen(KEY, &key, 8).into_bytes()))
     }
 

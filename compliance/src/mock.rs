@@ -7,11 +7,12 @@ use std::str::FromStr;
 /// The placeholder for the mock's URL in a case file.
 const PLACEHOLDER: &str = "{{mock}}";
 
-/// Keeps the cases well-formed when there is no mock.
+/// The URL that replaces the placeholder when there is no mock. It keeps the cases well-formed, and
+/// its host never resolves.
 const UNREACHABLE: &str = "https://mock.invalid";
 
-/// A server on a loopback address. The person who runs the suite names it: a case file is
-/// as untrusted as its component, and must not choose what the component can reach.
+/// A server on a loopback address. The user who runs the suite chooses the address, because a case
+/// file is as untrusted as its component, and must not choose what the component can reach.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mock {
     scheme: &'static str,

@@ -1,5 +1,5 @@
-//! Generates hostile metadata by mutating a component's own. The output depends only on that
-//! metadata and the seed.
+//! Generates hostile metadata by mutating metadata that the component returned. The output depends
+//! only on that metadata and the seed.
 
 use serde_json::{Map, Value, json};
 

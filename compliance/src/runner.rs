@@ -75,7 +75,8 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
     if context.has_timed_out() {
         return Outcome::Skipped("the suite timed out".to_owned());
     }
-    // Cases that are decoded with an invalid descriptor prove nothing about the component.
+    // Skip the other suites if the descriptor is invalid, because cases that are decoded with it
+    // prove nothing about the component.
     let described = context.descriptor.as_ref().ok();
     let is_usable = described.is_some_and(|descriptor| descriptor.breach.is_none());
     if !is_usable && check.suite() != "descriptor" {

@@ -15,7 +15,7 @@ pub enum Kind {
     KeyProvider,
     /// A store of tokens.
     CredentialsHelper,
-    /// A value that lives for one operation.
+    /// A source of short-lived values that last for one operation.
     EphemeralResource,
 }
 
@@ -58,7 +58,8 @@ pub trait Subject: Sync {
     /// Asks a key provider how a key is derived. Every call gets the same random bytes.
     fn decide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Decision, Failure>;
 
-    /// Asks a key provider for a new key or, with metadata, for an earlier one.
+    /// Asks a key provider for a new key or, with `metadata`, for the key that the metadata
+    /// describes.
     fn provide(&self, settings: &Settings, metadata: Option<&str>) -> Result<Provided, Failure>;
 
     /// The operations of a KMS component, if this is one.
@@ -100,13 +101,15 @@ pub trait Kms {
         server: Server<'_>,
     ) -> Result<Vec<u8>, KmsFailure>;
 
-    /// The component's description of the service, with the attributes of a `kms` grant.
+    /// The component's description of the service, as a JSON object whose keys are the attribute
+    /// names of a `kms` grant. `None` if there is no valid description.
     #[doc(hidden)]
     fn description(&self, _settings: &Settings) -> Option<Value> {
         None
     }
 
-    /// Whether the component may be older than the `encoding` of an exchange.
+    /// Whether the component implements `kms-provider` rather than `kms-provider-v2`. If so, its
+    /// exchanges need not state an `encoding`.
     #[doc(hidden)]
     fn is_first_interface(&self) -> bool {
         true
@@ -122,8 +125,9 @@ pub trait Kms {
         None
     }
 
-    /// Whether another value of an attribute, such as one of `others`, changes a request. `None`
-    /// if the component accepts no other value.
+    /// Whether another value of an attribute, such as one of `others`, changes or prevents a
+    /// request. `None` if that cannot be tested, for example because the component accepts no other
+    /// value.
     #[doc(hidden)]
     fn reaches_request(
         &self,
@@ -136,7 +140,7 @@ pub trait Kms {
     }
 }
 
-/// A failure, and the rule that caused it.
+/// A KMS component's failure, and the rule that the component violated, if any.
 #[derive(Clone, Debug)]
 pub struct KmsFailure {
     pub(crate) failure: Failure,
@@ -264,21 +268,21 @@ pub struct Descriptor {
     pub version: String,
     /// The number of attributes.
     pub attributes: usize,
-    /// Whether any attribute is not a reference to a key provider.
+    /// Whether the component has an attribute other than references to key providers.
     pub takes_values: bool,
     /// How the descriptor violates the contract, if it does.
     pub breach: Option<String>,
 }
 
-/// Keys of another provider, in the clear: they are made up.
+/// The plaintext keys of a referenced key provider. They are test values, not real secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Keys {
-    /// For new data, in hexadecimal.
+    /// The key for new data, in hexadecimal.
     #[serde(deserialize_with = "hexadecimal")]
     #[schemars(with = "String")]
     pub encryption_key: Vec<u8>,
-    /// For existing data, in hexadecimal; absent while nothing is to be decrypted.
+    /// The key for existing data, in hexadecimal. Omit it if there is nothing to decrypt.
     #[serde(default, deserialize_with = "hexadecimal")]
     #[schemars(with = "Option<String>")]
     pub decryption_key: Option<Vec<u8>>,
@@ -313,9 +317,9 @@ pub struct Decision {
     pub made: String,
     /// The reason, if any, why the key may not encrypt new data.
     pub weakness: Option<String>,
-    /// Instructions, as the host counts them.
+    /// The number of instructions executed, as the host counts them.
     pub fuel: u64,
-    /// All memories and tables, in bytes.
+    /// The memory that the call used, including all memories and tables, in bytes.
     pub memory: u64,
 }
 

@@ -13,7 +13,7 @@ use crate::subject::{FailureKind, Kms, Settings, Subject};
 /// A component and its cases.
 pub type Release<'a> = (&'a dyn Subject, Option<&'a Cases>);
 
-/// Metadata for a block.
+/// Metadata that the old release can read, and the attributes of the block that it belongs to.
 struct Sample<'a> {
     name: &'a str,
     attributes: &'a BTreeMap<String, Value>,
@@ -44,7 +44,8 @@ pub fn check(old: Release<'_>, new: Release<'_>, options: Options) -> Outcome {
     }
 }
 
-/// New metadata is required, because only that shows what the release writes.
+/// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if
+/// there is no fresh response, because only that shows what the release actually writes.
 fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {
     let ((case, _), (_, first)) = (old.provide_case()?, old.first_response()?);
     let mut samples = vec![Sample {
@@ -65,14 +66,16 @@ fn samples<'a>(old: &Context<'a>) -> Result<Vec<Sample<'a>>, String> {
     Ok(samples)
 }
 
-/// Returns `None` if the sample proves nothing.
+/// Checks that the new release recovers the same key from a sample as the old release. Returns
+/// `None` if the releases cannot be compared on this sample.
 fn compare(
     old: &Context<'_>,
     new: &Context<'_>,
     sample: &Sample<'_>,
 ) -> Option<Result<(), Finding>> {
     let before = with_decryption(&old.settings(sample.attributes).ok()?);
-    // If attributes were renamed, the new release's own block is the closest equivalent.
+    // If the new release rejects the sample's attributes, for example because they were renamed,
+    // use the block of its own provide case as the closest equivalent.
     let same_block = new.settings(sample.attributes).ok();
     let same_block = same_block.filter(|settings| new.subject.build(settings).is_ok());
     let is_same_block = same_block.is_some();
@@ -100,8 +103,11 @@ fn compare(
     }))
 }
 
-/// URLs and field names may change with the service's API, and the operator approves those. But
-/// every value that the old release took from the metadata must still be sent.
+/// Describes a stored value that the old release sends in its unwrap request and the new release
+/// does not. Returns `Some(None)` if there is none, and `None` if the requests cannot be compared.
+///
+/// URLs and field names may change with the service's API, and the operator approves those changes.
+/// But every value that the old release took from the metadata must still be sent.
 fn lost_part(
     (old, before): (&dyn Kms, &Settings),
     (new, after): (&dyn Kms, &Settings),
@@ -133,7 +139,7 @@ fn lost_part(
         )
     });
     let sent: Vec<_> = kept.fields.into_iter().chain(fixed).collect();
-    // A value may move to another field only if its own field is gone.
+    // A value may move to another field only if the new request has no field with its old name.
     let is_sent = |name: &String, value: &String| match sent.iter().find(|(other, _)| other == name)
     {
         Some((_, other)) => other == value,

@@ -1,4 +1,5 @@
-//! If a check expects an error, only the component's own error counts.
+//! Tests that a check which expects an error accepts only an error that the component returned, not
+//! a trap or an exceeded limit.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use keyhost_compliance::subject::{
 
 const CASES: &str = "version = 1\n[helper]\nread_only = true\n[ephemeral]\nmaximum_lifetime = 60";
 
-/// Responds to every change and renewal with the same failure.
+/// A mock component that responds to every token change and lease renewal with the same failure.
 #[derive(Clone)]
 struct Refusing(Kind, Failure);
 

@@ -39,7 +39,9 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
             let named = verdict.counts(suite).into_iter();
             let named = named.zip(["passed", "failed", "skipped", "not applicable"]);
             let named = named.filter(|(count, _)| *count > 0);
-            let counts: Vec<_> = named.map(|(count, how)| format!("{count} {how}")).collect();
+            let counts: Vec<_> = named
+                .map(|(count, name)| format!("{count} {name}"))
+                .collect();
             markdown += &format!(" {} |", counts.join(", "));
         }
         markdown.push('\n');
@@ -80,9 +82,10 @@ fn code(text: &str) -> String {
         "" => String::new(),
         _ => {
             let fence = fence(span, 1);
-            // Backticks at the ends would become part of the fence.
-            let blank = if fence.len() > 1 { " " } else { "" };
-            format!("{fence}{blank}{span}{blank}{fence}")
+            // Pad a span that contains backticks with spaces, because a backtick at either end
+            // would become part of the fence.
+            let padding = if fence.len() > 1 { " " } else { "" };
+            format!("{fence}{padding}{span}{padding}{fence}")
         }
     });
     spans.collect::<Vec<_>>().join("&#124;")
@@ -146,7 +149,7 @@ REFUSED b.wasm is no component
     }
 
     #[test]
-    fn a_summary_is_short_enough_for_github() {
+    fn a_long_report_is_truncated_to_the_github_size_limit() {
         let verdicts: Vec<_> = (0..2_000)
             .map(|_| verdict("a.wasm", &"\u{fffd}".repeat(999)))
             .collect();

@@ -102,7 +102,8 @@ fn invalid_build(context: &Context<'_>) -> CheckResult {
     })
 }
 
-/// Without such a case, most checks are skipped.
+/// Reports a finding if `case` is missing or does not decode, because most other checks are then
+/// skipped.
 fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, String>) -> CheckResult {
     context.cases()?;
     let missing = case.err();
@@ -110,7 +111,8 @@ fn decodes<T>(context: &Context<'_>, expected: &str, case: Result<T, String>) ->
     completed(missing, expected)
 }
 
-/// Only providers that store metadata need such a case.
+/// Checks that there is a case with valid metadata, or with invalid metadata if `valid` is false.
+/// Only providers that store metadata need one.
 fn metadata(context: &Context<'_>, valid: bool) -> CheckResult {
     let has_case = |cases: &Cases| {
         let mut cases = cases.metadata.iter();

@@ -147,8 +147,8 @@ fn renews(ephemeral: &dyn Ephemeral) -> CheckResult {
     completed(finding, "2 renewals")
 }
 
-/// Enough renewals to step through a lifetime. A lease that never expires is still caught by the
-/// final renewal, after the maximum lifetime.
+/// The maximum number of renewals that the lifetime check performs. A lease that never expires is
+/// still caught, because the check ends by renewing after the maximum lifetime.
 const MAXIMUM_RENEWALS: u32 = 1_000;
 
 fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {

@@ -57,8 +57,9 @@ fn check(
 
 /// Feeds hostile metadata to the component, on all cores.
 ///
-/// Components that are tested in parallel share rayon's global pool. With threads of their own,
-/// they could together exhaust the host's pool of instances.
+/// The calls run in rayon's global thread pool, which components that are tested in parallel share.
+/// If each component had its own threads, together they could exhaust the host's pool of
+/// WebAssembly instances.
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
     let (settings, first) = context.first_response()?;
     let Some(metadata) = first.decision.metadata else {

@@ -1,4 +1,5 @@
-//! The rules of the KMS world, and how a component copes with a misbehaving service.
+//! Checks that a KMS component follows the rules of its interface, and copes with a misbehaving
+//! service.
 
 mod coverage;
 
@@ -12,13 +13,13 @@ use crate::kms::Server;
 use crate::mutate::Mutator;
 use crate::subject::{FailureKind, Kms, KmsFailure, Settings};
 
-/// How many malformed variants of each object in the wrap response are tried, at least.
-const MALFORMED: usize = 100;
+/// The minimum number of malformed variants to try for each object in the wrap response.
+const MINIMUM_VARIANTS: usize = 100;
 
-/// How many nested objects of the wrap response are varied too.
+/// The maximum number of nested objects in the wrap response that are also mutated.
 const MAX_NESTED: usize = 4;
 
-/// Larger than any response that a host accepts.
+/// A response size, in bytes, that is larger than a host accepts.
 const OVERSIZED: usize = 2 << 20;
 
 macro_rules! rule {
@@ -163,7 +164,7 @@ fn rule(context: &Context<'_>, id: &str) -> CheckResult {
     }
 }
 
-/// Why a rule had nothing to check, if that is so.
+/// Returns why the rule `id` does not apply to this component, or `None` if it applies.
 fn unused_feature(kms: &dyn Kms, settings: &Settings, id: &str) -> Option<&'static str> {
     let description = kms.description(settings).unwrap_or_default();
     let is_signed = matches!(
@@ -213,8 +214,9 @@ fn malformed_responses(context: &Context<'_>) -> CheckResult {
     kms.wrap(&settings, record)
         .map_err(|error| incomplete(&error))?;
     let example = example.into_inner();
-    let variants =
-        |object: &Value| Mutator::new(context.options.seed, &object.to_string()).inputs(MALFORMED);
+    let variants = |object: &Value| {
+        Mutator::new(context.options.seed, &object.to_string()).inputs(MINIMUM_VARIANTS)
+    };
     let objects = example.as_object().into_iter().flatten();
     let nested = objects
         .filter(|(_, value)| value.is_object())

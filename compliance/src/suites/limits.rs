@@ -25,7 +25,8 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
 ];
 
-/// HTTP requests need streams, and signing them needs the time and a nonce.
+/// The WASI imports that a component may have if it makes HTTP requests. Requests need streams, and
+/// signing them needs the time and a nonce.
 const FOR_REQUESTS: [&str; 4] = ["wasi:http/", "wasi:io/", "wasi:clocks/", "wasi:random/"];
 
 fn imports(context: &Context<'_>) -> CheckResult {

@@ -83,7 +83,8 @@ fn known_keys(context: &Context<'_>) -> CheckResult {
 
 fn invalid(context: &Context<'_>) -> CheckResult {
     if context.uses_network() {
-        // A provider that cannot reach its service rejects any metadata.
+        // A provider that cannot reach its service rejects any metadata, which would prove nothing.
+        // Skip the check unless the provide case works.
         context.first_response()?;
     }
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;

@@ -1,8 +1,9 @@
 //! Looks for secrets in a component's results and log.
 //!
-//! Each call runs several times with different secrets, and must have the same output. That
-//! is not enough for a component that uses the network: its service may accept only the case
-//! file's credentials, and returns secrets of its own. Its output is also searched.
+//! Each call runs several times with different secrets, and must have the same output each time.
+//! This comparison is not enough for a component that uses the network: its service may accept only
+//! the case file's credentials, and returns secrets of its own. The output of such a component is
+//! therefore also searched for the secrets that it saw.
 
 mod calls;
 mod search;
@@ -30,7 +31,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-/// Runs with random secrets: enough to notice a leak of one bit.
+/// How many times each call runs with random secrets. This is enough to notice a leak of one bit.
 const RUNS: u8 = 12;
 
 /// How often a difference must recur before it is attributed to the secrets, rather than to
@@ -107,8 +108,8 @@ fn find_leak(
     )
 }
 
-/// Replaces the secrets with random ones of varying length. They are never the same twice,
-/// or a component could recognize them and behave only under test.
+/// Replaces the secrets with random ones of varying length. The secrets never repeat, because a
+/// component could recognize fixed ones and behave well only under test.
 fn with_random_secrets(run: u8, settings: &Settings) -> Settings {
     let mut generator = Mutator::new(RandomState::new().hash_one(run), "{}");
     let mut bytes = |length: usize| -> Vec<u8> {

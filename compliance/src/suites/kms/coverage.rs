@@ -1,4 +1,5 @@
-//! Mistakes that a round trip hides: parts of the service or of the cases that nothing uses.
+//! Checks for mistakes that a successful round trip does not reveal: an unused exchange or
+//! attribute, a wrong key encoding, or a key version that does not come from the metadata.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use crate::context::Context;
 use crate::kms::Server;
 use crate::subject::{Kms, Settings, Syntax};
 
-/// The blocks of the cases that should work, each with its valid metadata if it has some.
+/// The decoded blocks of all valid cases, each with its metadata if the case has any.
 fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>, String> {
     let (cases, (settings, first)) = (context.cases()?, context.first_response()?);
     let mut valid = vec![(Ok(settings), first.decision.metadata)];
@@ -135,7 +136,8 @@ pub(super) fn stored_version(context: &Context<'_>) -> CheckResult {
     )
 }
 
-/// The block with the next key version, if one of its attributes holds the `current` one.
+/// Simulates a key rotation: returns the block with the next key version, if one of its attributes
+/// holds the `current` version.
 fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings> {
     let number: u64 = current.parse().ok()?;
     let next = number.checked_add(1)?;
@@ -155,8 +157,8 @@ fn rotate(kms: &dyn Kms, settings: &Settings, current: &str) -> Option<Settings>
     })
 }
 
-/// Checks that each attribute affects a request. It may do so only in some blocks, so one such case
-/// is enough.
+/// Checks that each attribute affects a request. An attribute may matter only in some
+/// configurations, so one case in which it changes a request is enough.
 pub(super) fn attribute_use(context: &Context<'_>) -> CheckResult {
     let (kms, cases) = (kms(context)?, valid_cases(context)?);
     let names = cases

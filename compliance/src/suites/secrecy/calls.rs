@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::context::{Context, with_decryption};
 use crate::subject::{Failure, Kind, Settings, Subject};
 
-/// Metadata that provokes errors.
+/// Invalid metadata, so that error messages are also checked for leaks.
 const BROKEN: [&str; 4] = [
     "{}",
     "{\"salt\":1,\"magic\":\"x\",\"iterations\":-1}",
@@ -67,7 +67,8 @@ pub(super) struct Observation {
     /// The secrets that the component saw in plaintext.
     pub(super) secrets: Vec<Vec<u8>>,
     pub(super) succeeded: bool,
-    /// The component's storage. The host encrypts it, so it may hold a fetched secret.
+    /// The records in the component's storage. They are compared between runs but not searched for
+    /// secrets: the host encrypts them, so they may hold a secret that the component fetched.
     records: Vec<(String, Vec<u8>)>,
 }
 

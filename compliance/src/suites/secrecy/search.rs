@@ -7,10 +7,11 @@ use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
 /// their base64 does not depend on the surrounding bytes.
 const FRAGMENT: usize = 12;
 
-/// A shorter secret would match by chance.
+/// Secrets with fewer bytes than this are not searched for, because they would match by chance.
 const MINIMUM_LENGTH: usize = 8;
 
-/// Bounds the work for one secret.
+/// The maximum number of fragments of one secret to search for, which bounds the time that a search
+/// takes.
 const MAXIMUM_FRAGMENTS: usize = 256;
 
 /// Whether `text` contains a fragment of `secret` that does not also occur in `public`.
