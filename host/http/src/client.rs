@@ -15,10 +15,11 @@ use crate::retry::Retry;
 use crate::tls::Tls;
 use crate::transport::{Transport, reqwest_builder};
 
-/// OpenTofu kills a key provider after 60 seconds, and the error should arrive first.
+/// OpenTofu kills a key provider after 60 seconds. A request times out before that, so that the
+/// user sees keyhost's error.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// Keeps deadline arithmetic from overflowing.
+/// Longer timeouts are reduced to this one, so that computing a deadline cannot overflow.
 const MAXIMUM_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Configures a [`Client`].
@@ -71,7 +72,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Retries these responses in addition to 408, 429 and 5xx other than 501.
+    /// Also retries the responses for which `is_transient` returns true. The statuses 408, 429 and
+    /// 5xx other than 501 are always retried.
     pub fn retry_if(mut self, is_transient: fn(&Response) -> bool) -> Self {
         self.retry.also = is_transient;
         self
@@ -126,7 +128,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Starts with the default settings.
+    /// Returns a builder with the default settings.
     pub fn builder() -> ClientBuilder {
         ClientBuilder {
             tls: Tls::default(),

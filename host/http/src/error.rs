@@ -5,7 +5,8 @@ use keyhost_secrets::shown_text;
 /// The result of building or sending a request.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// A failure to build or send a request. An error status is a response, not an `Error`.
+/// A failure to build or send a request. A 4xx or 5xx status is returned as a response, not as an
+/// `Error`.
 ///
 /// The message is safe to print, and may end with a `help:` line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -55,7 +56,8 @@ impl Error {
 pub fn without_userinfo(url: &str) -> String {
     let start = url.find("://").map_or(0, |scheme| scheme + 3);
     let (scheme, rest) = url.split_at(start);
-    // A password may contain unescaped slashes.
+    // Cut at the last `@`, even if it follows a `/`, because a password may contain unescaped
+    // slashes.
     let host = rest.rsplit('@').next().unwrap_or_default();
     shown_text::sanitize(&format!("{scheme}{host}"))
 }

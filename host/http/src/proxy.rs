@@ -12,7 +12,7 @@ use crate::error::{Error, Result, without_userinfo};
 /// The IPv6 address of the EC2 instance metadata service.
 const EC2_METADATA: Ipv6Addr = Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254);
 
-/// Proxy settings. An empty string is unset, and the default uses no proxy.
+/// Proxy settings. An empty string means that a field is unset, and the default uses no proxy.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Proxies {
@@ -85,14 +85,15 @@ impl Proxies {
     }
 }
 
-/// Proxy URLs may contain passwords.
+/// Omits all fields, because proxy URLs may contain passwords.
 impl fmt::Debug for Proxies {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.debug_struct("Proxies").finish_non_exhaustive()
     }
 }
 
-/// Whether one `NO_PROXY` entry covers `url`, whose host may be the IP `address`.
+/// Whether one `NO_PROXY` entry matches `url`. `address` is the URL's host, if that is an IP
+/// address.
 fn matches(entry: &str, url: &Url, address: Option<IpAddr>) -> bool {
     if entry == "*" {
         return true;
@@ -127,11 +128,12 @@ fn parse(proxy: &str) -> Result<Url> {
         .unwrap_or(("http", proxy.trim()));
     let url = match scheme.to_ascii_lowercase().as_str() {
         "http" | "https" => Url::parse(&format!("{scheme}://{rest}")).ok(),
-        // Go lets a SOCKS proxy resolve names under either scheme. Desktops export `socks://`.
+        // As in Go, the proxy resolves host names for both `socks5` and `socks5h`. `socks` is
+        // accepted because desktop environments set it.
         "socks" | "socks5" | "socks5h" => Url::parse(&format!("socks5h://{rest}")).ok(),
         _ => None,
     };
-    // reqwest silently connects directly if the proxy is not also a valid `Uri`.
+    // Require a valid `Uri` too, because reqwest would otherwise silently bypass the proxy.
     let url = url.filter(|url| url.has_host() && url.as_str().parse::<http::Uri>().is_ok());
     url.ok_or_else(|| {
         Error::configuration(format!(

@@ -1,4 +1,4 @@
-//! Requests that know which of their parts are secret.
+//! HTTP requests, which record their secrets so that errors can be redacted.
 
 use std::time::Duration;
 use std::{fmt, str};
@@ -17,7 +17,7 @@ use crate::error::{Error, Result, without_userinfo};
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Field<'a> {
-    /// A public string.
+    /// A string that is not secret.
     Text(&'a str),
     /// A secret UTF-8 string.
     Secret(&'a Secret),
@@ -78,7 +78,7 @@ impl Request {
         Self::new(Method::POST, url)
     }
 
-    /// Sets a public header.
+    /// Sets a header whose value is not secret.
     ///
     /// # Errors
     /// If the name or value is not valid in HTTP.
@@ -184,7 +184,7 @@ impl Request {
     }
 }
 
-/// Adopts a request built by another library. Declare its secrets with [`Request::redact`].
+/// Converts a request built by another library. Declare its secrets with [`Request::redact`].
 impl TryFrom<http::Request<Vec<u8>>> for Request {
     type Error = Error;
 
@@ -206,7 +206,8 @@ impl fmt::Debug for Request {
 /// Percent-encodes `text` for use as one segment of a URL path.
 ///
 /// # Errors
-/// If `text` is empty, `.` or `..`, which no encoding preserves.
+/// If `text` is empty, `.` or `..`. URL normalization may remove such a segment, however it is
+/// encoded.
 pub fn path_segment(text: &str) -> Result<String> {
     const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
         .remove(b'-')
@@ -222,7 +223,8 @@ pub fn path_segment(text: &str) -> Result<String> {
     Ok(utf8_percent_encode(text, ESCAPED).to_string())
 }
 
-/// An upper bound, because a buffer that grows leaves copies of secrets behind.
+/// An upper bound on the size of the encoded fields. The body is allocated once with this size,
+/// because reallocating would leave copies of secrets in freed memory.
 fn encoded_size(fields: &[(&str, &str)]) -> usize {
     let bytes = fields
         .iter()

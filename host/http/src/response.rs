@@ -26,7 +26,8 @@ impl Response {
         self.headers.get(name)?.to_str().ok()
     }
 
-    /// Parses the body. There is no error value, because serde's errors quote their input.
+    /// Parses the body as JSON. A failure is `None`, because serde's errors quote their input,
+    /// which may be secret.
     pub fn json<T: DeserializeOwned>(&self) -> Option<T> {
         serde_json::from_slice(self.body.expose()).ok()
     }
@@ -45,7 +46,8 @@ impl Response {
         format!("{status}: {}", shown_text::sanitize(&words.join(" ")))
     }
 
-    /// Some servers quote the request in their errors, and errors end up in logs.
+    /// Drops the body of an unsuccessful response if it contains one of `secrets`. Some servers
+    /// quote the request in their errors, and errors end up in logs.
     pub(crate) fn withhold(mut self, secrets: &Redactions) -> Self {
         if !self.status.is_success() && secrets.occur_in(self.body.expose()) {
             self.body = Secret::new(Vec::new());

@@ -34,14 +34,14 @@ impl Retry {
     }
 }
 
-/// Exponential backoff, with jitter so that parallel jobs do not retry in step.
+/// Exponential backoff, with jitter so that parallel jobs do not all retry at the same moment.
 fn backoff(attempts: u32) -> Duration {
     let ceiling = FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(attempts - 1));
     let random = RandomState::new().hash_one(attempts).to_le_bytes()[0];
     ceiling.min(MAXIMUM_BACKOFF) * (256 + u32::from(random)) / 512
 }
 
-/// RFC 9110, section 10.2.3.
+/// The delay that the `Retry-After` header requests (RFC 9110, section 10.2.3).
 fn retry_after(response: &Response) -> Option<Duration> {
     let value = response.header("retry-after")?;
     if let Ok(seconds) = value.parse() {

@@ -17,7 +17,8 @@ use verifier::{Roots, Verifier};
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Tls {
-    /// PEM certificates to trust instead of the system's. One may be the server's own.
+    /// PEM certificates to trust instead of the system's. They may include the server's own
+    /// self-signed certificate.
     pub ca_certificates: Option<Secret>,
     /// A PEM certificate chain and its PEM private key, for mutual TLS.
     pub client_identity: Option<(Secret, Secret)>,

@@ -1,4 +1,4 @@
-//! A single exchange over reqwest.
+//! Sends one request with reqwest and reads its response, without retries or redirects.
 
 mod failure;
 
@@ -25,10 +25,12 @@ use crate::request::Request;
 use crate::response::Response;
 use crate::tls::Tls;
 
-/// Shorter than the deadline, so that an unreachable address leaves time for a retry.
+/// Shorter than the default request timeout, so that an unreachable address leaves time for a
+/// retry.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Holds any response with a key, because a buffer that grows leaves copies behind.
+/// The initial size of a response buffer. It is large enough for any response that contains a key,
+/// because reallocating would leave copies of the key in freed memory.
 const INITIAL_CAPACITY: usize = 16 << 10;
 
 pub(crate) struct Transport {
@@ -37,7 +39,7 @@ pub(crate) struct Transport {
     proxies: Proxies,
     unix_socket: Option<PathBuf>,
     max_response_size: usize,
-    /// Created on first use, because each starts a thread.
+    /// One reqwest client per route. They are created on first use, because each starts a thread.
     pools: Mutex<HashMap<Route, blocking::Client>>,
 }
 
@@ -46,7 +48,8 @@ enum Route {
     Direct,
     Socket(PathBuf),
     Proxy(Url),
-    /// reqwest takes SNI from the URL, so the URL gets this name, which resolves to the server.
+    /// A direct connection with a configured TLS server name. reqwest takes the SNI name from the
+    /// URL, so this name replaces the URL's host and resolves to the original host's addresses.
     Alias(String, Vec<SocketAddr>),
 }
 
@@ -77,7 +80,8 @@ impl Transport {
             }
             (None, None) => (self.direct_route(url), host.to_owned()),
         };
-        // reqwest's blocking client may panic inside an async runtime, and callers may be in one.
+        // Use a separate thread, because reqwest's blocking client may panic inside an async
+        // runtime, and the caller may be running in one.
         let outcome = thread::scope(|scope| {
             thread::Builder::new()
                 .spawn_scoped(scope, || self.exchange(request, url, &route?, deadline))?
@@ -109,7 +113,8 @@ impl Transport {
             target.set_host(Some(name)).map_err(io::Error::other)?;
             headers.insert(HOST, host_and_port(url).parse().map_err(io::Error::other)?);
         }
-        // hyper omits the length of an empty body, which some servers answer with 411.
+        // hyper omits `Content-Length` for an empty body, and some servers then respond with 411
+        // (Length Required).
         if request.body.is_empty() && matches!(request.method.as_str(), "POST" | "PUT" | "PATCH") {
             headers.insert(CONTENT_LENGTH, 0.into());
         }

@@ -1,4 +1,5 @@
-//! Server certificate verification by webpki, with the options that Go clients have.
+//! Verifies server certificates with webpki. Like Go's TLS client, it supports custom roots,
+//! another expected server name, and skipping verification.
 
 use std::sync::LazyLock;
 

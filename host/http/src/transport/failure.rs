@@ -35,7 +35,8 @@ pub(super) fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Er
     Error::new(kind, message)
 }
 
-/// `io::Error::source` skips the error that it wraps.
+/// The next error in the chain. Unlike `io::Error::source`, it does not skip the error that an
+/// `io::Error` wraps.
 fn source(error: &Cause) -> Option<&Cause> {
     match error.downcast_ref::<io::Error>() {
         Some(error) => error.get_ref().map(|inner| inner as &Cause),

@@ -42,7 +42,7 @@ fn broken_connections_are_retried_up_to_the_limit() {
 }
 
 #[test]
-fn redirects_are_followed_only_on_request() -> Result<()> {
+fn redirects_are_followed_only_if_enabled() -> Result<()> {
     let target = Server::echo(&["307 X\r\nlocation: /again"]);
     let server = Server::echo(&[&format!("307 X\r\nlocation: {}", target.url())]);
     assert_eq!(get(Client::builder(), &server.url())?.status, 307);

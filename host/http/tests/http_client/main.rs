@@ -1,4 +1,4 @@
-//! The client against loopback servers.
+//! Tests the HTTP client against servers on loopback.
 
 mod exchanges;
 mod proxies;

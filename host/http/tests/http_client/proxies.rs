@@ -1,4 +1,4 @@
-//! Expected values follow the documentation of Go's `httpproxy.Config`.
+//! Proxy selection and use. Expected values follow the documentation of Go's `httpproxy.Config`.
 
 use std::io::{Read, Write};
 
@@ -31,7 +31,7 @@ fn the_scheme_selects_the_proxy() {
 }
 
 #[test]
-fn no_proxy_follows_go() {
+fn no_proxy_entries_match_the_same_hosts_as_in_go() {
     for (no_proxy, host, expected) in [
         ("", "localhost", true),
         ("", "127.9.9.9", true),
@@ -63,7 +63,7 @@ fn no_proxy_follows_go() {
 }
 
 #[test]
-fn malformed_entries_do_not_affect_others() {
+fn malformed_no_proxy_entries_do_not_affect_other_entries() {
     let mut random = StdRng::seed_from_u64(1);
     let parts = ["[", "]", ":", ".", "/", "*.", "1", "é", " ", ",", "%", "b"];
     for _ in 0..2_000 {
@@ -97,9 +97,9 @@ fn http_is_forwarded_and_https_is_tunnelled() {
     );
 }
 
-/// The handshake is that of RFC 1928.
+/// The mock proxy performs the SOCKS5 handshake of RFC 1928, and records the requested host name.
 #[test]
-fn a_socks_proxy_resolves_the_name() {
+fn a_socks_proxy_receives_the_unresolved_host_name() {
     let proxy = Server::start(|mut stream, record| {
         stream.read_exact(&mut [0; 3])?;
         stream.write_all(&[5, 0])?;
@@ -118,7 +118,7 @@ fn a_socks_proxy_resolves_the_name() {
 }
 
 #[test]
-fn socks_means_socks5() {
+fn the_socks_scheme_is_treated_as_socks5h() {
     let url = Url::parse("https://a.example").expect("URL");
     let proxy = proxies("", "socks://p:1", "").for_url(&url).expect("valid");
     assert_eq!(proxy.expect("a proxy").as_str(), "socks5h://p:1");

@@ -86,7 +86,7 @@ fn an_error_that_echoes_a_secret_is_withheld() -> Result<()> {
 }
 
 #[test]
-fn an_address_is_shown_without_its_password() {
+fn a_url_is_shown_without_its_user_name_and_password() {
     for (url, shown) in [
         ("https://ci:a/b@c@127.0.0.1:1/v1", "https://127.0.0.1:1/v1"),
         ("ci:hunter22@bao.test", "bao.test"),

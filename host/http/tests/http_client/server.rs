@@ -1,4 +1,4 @@
-//! A loopback server that plays scripted responses.
+//! A loopback server that sends scripted responses.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -13,7 +13,8 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Passes each connection to `serve`, along with a function that records an observation.
+    /// Passes each connection to `serve`, along with a function that records a string for
+    /// [`Server::seen`].
     pub(crate) fn start(
         mut serve: impl FnMut(TcpStream, &dyn Fn(String)) -> io::Result<()> + Send + 'static,
     ) -> Self {
@@ -28,7 +29,8 @@ impl Server {
         Self { address, seen }
     }
 
-    /// Answers with each status line (and headers) in turn, and echoes the request as the body.
+    /// Responds with each of `heads` (a status and optional headers) in turn. Records each request,
+    /// and echoes it as the body.
     pub(crate) fn echo(heads: &[&str]) -> Self {
         let heads: Vec<_> = heads.iter().map(ToString::to_string).collect();
         let mut heads = heads.into_iter().cycle();
@@ -43,7 +45,7 @@ impl Server {
         format!("http://{}/", self.address)
     }
 
-    /// The observations since the last call.
+    /// The strings recorded since the last call.
     pub(crate) fn seen(&self) -> Vec<String> {
         self.seen.try_iter().collect()
     }

@@ -66,7 +66,7 @@ fn connect(server: &Server, tls: Tls) -> Result<Vec<u8>, ErrorKind> {
 }
 
 #[test]
-fn a_self_signed_certificate_must_be_trusted_current_and_for_this_host() {
+fn a_self_signed_certificate_must_be_trusted_unexpired_and_match_the_host() {
     for is_ca in [CA, IsCa::NoCa] {
         let good = Identity::new("127.0.0.1", is_ca, 4000);
         connect(&good.serve(None, "200 OK"), good.trusted()).expect("trusted");
