@@ -48,7 +48,7 @@ impl Artifact {
         self.requested.pinned(self.manifest_digest)
     }
 
-    /// Checks that the manifest names the component that a configuration pins.
+    /// Checks that the manifest's component layer has the digest that the configuration pins.
     fn check_pin(&self, sha256: Digest) -> Result<()> {
         check_digest(
             "the component",

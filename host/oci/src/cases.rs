@@ -1,7 +1,7 @@
 //! Stores and retrieves the compliance case file.
 //!
-//! It is published twice: as a blob of its own, which every keyhost release reads, and inside the
-//! config blob, which survives copies that omit referrers.
+//! The file is published twice: as a blob of its own, which every keyhost release can read, and
+//! inside the config blob, so that a mirror that was copied without referrers still has it.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -27,7 +27,8 @@ pub(crate) fn embed(config: &mut Value, cases: &[u8]) {
     config[CONFIG_FIELD] = STANDARD.encode(cases).into();
 }
 
-/// Uploads the case file with a manifest that protects it from garbage collection.
+/// Uploads the case file, and a manifest that references it so that the registry does not
+/// garbage-collect it. `subject` is the component's manifest.
 pub(crate) fn attach(
     repository: &mut Repository,
     subject: &[u8],
@@ -52,7 +53,8 @@ pub(crate) fn attach(
     if header(&response, "oci-subject").is_some() {
         return Ok(());
     }
-    // The fallback tag itself is left to the signer: an immutable tag can be written only once.
+    // The registry has no referrers API, so the manifest needs a tag. Do not use the fallback tag
+    // itself: signing tools need that one, and an immutable tag can be written only once.
     let tag = format!("{}.cases", referrers::fallback_tag(Digest::of(subject)));
     repository.tag(&tag, &manifest)
 }

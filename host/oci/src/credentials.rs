@@ -65,7 +65,8 @@ impl Credentials {
         Self::from_files(files.into_iter().flatten().collect())
     }
 
-    /// The most specific entry wins, and among equals the one in the earliest file.
+    /// Finds the credentials for a repository. The most specific entry wins, and ties go to the
+    /// earliest file.
     pub(crate) fn find(&self, reference: &Reference) -> Result<Option<Login>> {
         let mut candidates = Vec::new();
         for path in &self.files {
@@ -122,7 +123,8 @@ struct Entry {
     identitytoken: Zeroizing<String>,
 }
 
-/// Go, in which Docker is written, decodes `null` as the empty value.
+/// Deserializes `null` as the default value, because Docker, which is written in Go, reads these
+/// files that way.
 fn empty_if_null<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
     deserializer: D,
 ) -> std::result::Result<T, D::Error> {
@@ -135,7 +137,7 @@ pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, C
     if text.trim().is_empty() {
         return Ok(found);
     }
-    // The parser's own message could quote a password.
+    // Report only the position, because serde's message could quote a password.
     let file: ConfigFile = serde_json::from_str(text).map_err(|error| {
         let (line, column) = (error.line(), error.column());
         unreadable(path).with_cause(format!(
@@ -159,7 +161,8 @@ pub(crate) fn parse(path: &Path, text: &str, name: &str) -> Result<Vec<(usize, C
     Ok(found)
 }
 
-/// The length of the prefix of `name` that a key covers.
+/// The length of the prefix of the repository `name` that matches `key`, a key of `auths` or
+/// `credHelpers`. Returns `None` if the key does not apply.
 fn specificity(key: &str, name: &str) -> Option<usize> {
     let prefix = match key.split_once("://") {
         // In a URL key, the path is an API version and not a repository.
@@ -176,7 +179,8 @@ fn specificity(key: &str, name: &str) -> Option<usize> {
 }
 
 impl Entry {
-    /// `docker login` leaves an empty entry when a helper holds the credentials.
+    /// Returns `None` for an entry without a secret, which `docker login` writes when a helper
+    /// holds the credentials.
     fn login(self, path: &Path, key: &str) -> Result<Option<Login>> {
         let (username, secret) = if !self.identitytoken.is_empty() {
             (IDENTITY_TOKEN_USER.to_owned(), self.identitytoken)

@@ -66,7 +66,8 @@ pub struct Error {
 }
 
 impl Error {
-    /// Every line is sanitized, because most of them quote a registry.
+    /// Creates an error. Every line is sanitized, because most lines quote untrusted text from a
+    /// registry.
     pub(crate) fn new(kind: ErrorKind, message: impl fmt::Display) -> Self {
         Self {
             kind,
@@ -119,7 +120,8 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
-/// Turns [`ErrorKind::NotFound`] into `None`. Any other failure must not pass for absence.
+/// Turns [`ErrorKind::NotFound`] into `None`. Other failures stay errors, so that a failed request
+/// is never mistaken for missing content.
 pub(crate) fn optional<T>(result: Result<T>) -> Result<Option<T>> {
     match result {
         Err(error) if error.kind == ErrorKind::NotFound => Ok(None),

@@ -84,14 +84,14 @@ impl fmt::Display for Grant {
 pub struct GrantPlan {
     all: BTreeSet<Grant>,
     confirmed: BTreeSet<Grant>,
-    /// Already in the `component` block.
+    /// The grants that are already written in the `component` block.
     written: BTreeSet<Grant>,
     uses_network: bool,
 }
 
 impl GrantPlan {
-    /// Starts with the grants that a component's imports require. A component cannot name its
-    /// hosts, so it only matters whether `required.network` is empty.
+    /// Starts with the grants that a component's imports require. Imports do not say which hosts a
+    /// component contacts, so only whether `required.network` is empty matters.
     pub fn new(required: &Grants) -> Self {
         let mut all = Grant::list(required);
         all.retain(|grant| grant.host().is_none());
@@ -128,10 +128,10 @@ impl GrantPlan {
         self.all.extend(held);
     }
 
-    /// Records that the operator gave a grant.
+    /// Records that the operator confirmed a grant.
     ///
     /// # Errors
-    /// [`ErrorKind::InvalidInput`] if the component cannot use it.
+    /// [`ErrorKind::InvalidInput`] if the component does not need the grant.
     pub fn confirm(&mut self, grant: &Grant) -> Result<()> {
         let is_optional =
             *grant == Grant::ChooseKeys || grant.host().is_some() && self.uses_network;
@@ -157,7 +157,7 @@ impl GrantPlan {
         self.all.difference(&self.confirmed).cloned().collect()
     }
 
-    /// Whether the component uses the network and no host has been named.
+    /// Whether the component uses the network but has no `network=HOST` grant yet.
     pub fn needs_host(&self) -> bool {
         self.uses_network && self.all.iter().all(|grant| grant.host().is_none())
     }
@@ -165,7 +165,7 @@ impl GrantPlan {
     /// Writes the confirmed grants that the block does not have yet.
     ///
     /// # Errors
-    /// [`ConfigError`] if the text cannot be edited.
+    /// [`ConfigError`] if the configuration file cannot be edited.
     pub fn write(&self, editor: &mut ComponentEditor) -> std::result::Result<(), ConfigError> {
         for grant in self.confirmed.difference(&self.written) {
             let (name, value) = match grant {

@@ -13,7 +13,8 @@ use crate::repository::parse;
 
 pub(crate) const CONFIG_TYPE: &str = "application/vnd.wasm.config.v0+json";
 pub(crate) const LAYER_TYPE: &str = "application/wasm";
-/// The types that predate the CNCF layout, which GitLab.com's allowlist includes.
+/// Media types that predate the CNCF layout. They are the fallback for registries that allow only
+/// known types, such as GitLab.com's.
 pub(crate) const PORTABLE_CONFIG_TYPE: &str = "application/vnd.wasm.config.v1+json";
 pub(crate) const PORTABLE_LAYER_TYPE: &str = "application/vnd.wasm.content.layer.v1+wasm";
 pub(crate) const CASES_DIGEST: &str = "vnd.keyhost.compliance-cases.digest";
@@ -22,8 +23,8 @@ pub(crate) const CASES_SIZE: &str = "vnd.keyhost.compliance-cases.size";
 /// The largest case file, in bytes.
 pub const MAX_CASES_SIZE: usize = 1 << 20;
 
-/// The blobs that a component's manifest names. The config blob is only the publisher's claim
-/// about the component, so it is read only for its copy of the case file.
+/// The blobs that a component's manifest names. keyhost does not trust the config blob's
+/// description of the component, and reads that blob only for its copy of the case file.
 pub(crate) struct Layout {
     pub(crate) component: Descriptor,
     pub(crate) config: Descriptor,
@@ -100,7 +101,8 @@ fn is_wasm(layer: &Descriptor) -> bool {
         LAYER_TYPE
         | PORTABLE_LAYER_TYPE
         | "application/vnd.bytecodealliance.wasm.component.layer.v0+wasm" => true,
-        // `oras push` gives this type to any file, without archiving it.
+        // `oras push` gives this tar media type to any file without archiving it, so go by the file
+        // name.
         IMAGE_LAYER_TYPE => layer
             .annotations
             .as_ref()

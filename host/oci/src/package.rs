@@ -21,7 +21,8 @@ use crate::repository::Repository;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Package<'a> {
-    /// The component's type. Other tools save the file as `NAME.wasm`.
+    /// The component's name, which is the ID in its descriptor. Other tools save the file as
+    /// `NAME.wasm`.
     pub name: &'a str,
     /// The component.
     pub component: &'a [u8],
@@ -47,7 +48,7 @@ impl<'a> Package<'a> {
         }
     }
 
-    /// Uploads the package and returns its manifest digest. The tag moves last, so a failed
+    /// Uploads the package and returns its manifest digest. The tag is updated last, so a failed
     /// push leaves it unchanged.
     ///
     /// # Errors

@@ -54,7 +54,7 @@ impl Reference {
 impl FromStr for Reference {
     type Err = Error;
 
-    /// Errors never quote the text, which may contain `user:password@`.
+    /// Errors never quote `text`, because it may contain `user:password@`.
     fn from_str(text: &str) -> Result<Self> {
         let invalid = |cause: &str| {
             Error::new(ErrorKind::InvalidInput, format!("invalid OCI reference: {cause}"))
@@ -73,7 +73,8 @@ impl FromStr for Reference {
             return Err(invalid("it must not contain credentials")
                 .with_help("use `docker login` or `oras login`"));
         }
-        // Docker would silently resolve such a name on Docker Hub.
+        // Docker would silently look up a name without a registry host on Docker Hub. Require the
+        // host instead.
         if !host.contains(['.', ':']) && host != "localhost" {
             return Err(invalid("it must name a registry host and a repository"));
         }
@@ -118,7 +119,8 @@ impl fmt::Display for Reference {
     }
 }
 
-/// Parses `sha256:HEX`. Digests from a registry pass through here before they enter a URL.
+/// Parses `sha256:HEX`. Every digest from a registry is parsed before it is used in a URL, so that
+/// it cannot change the path.
 pub(crate) fn parse_digest(text: &str) -> Result<Digest> {
     let digest = text
         .strip_prefix("sha256:")

@@ -1,4 +1,4 @@
-//! Lists the manifests that are attached to another, such as its signatures.
+//! Lists a manifest's referrers: the manifests that are attached to it, such as signatures.
 
 use keyhost_secrets::sha256::Digest;
 use reqwest::blocking::Response;
@@ -14,7 +14,8 @@ const MAX_PAGES: usize = 20;
 const MAX_REFERRERS: usize = 200;
 const WHAT: &str = "the list of referrers";
 
-/// The tag that clients maintain on registries without the referrers API.
+/// The tag under which clients list the referrers of `subject` on registries without the referrers
+/// API.
 pub(crate) fn fallback_tag(subject: Digest) -> String {
     format!("sha256-{subject}")
 }
@@ -31,7 +32,7 @@ pub(crate) fn from_tag(repository: &mut Repository, subject: Digest) -> Result<V
     Ok(referrers)
 }
 
-/// Queries the referrers API. The list is empty if the registry lacks it.
+/// Queries the referrers API. The list is empty if the registry does not support the API.
 pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<Vec<Digest>> {
     let mut referrers = Vec::new();
     let mut url = repository.0.url(&format!("referrers/sha256:{subject}"));
@@ -53,7 +54,8 @@ pub(crate) fn from_api(repository: &mut Repository, subject: Digest) -> Result<V
     Err(too_long(&url))
 }
 
-/// The specification prescribes 404, but some registries reject the unknown route differently.
+/// Whether `error` means that the registry has no referrers API. The specification prescribes 404,
+/// but some registries use other statuses.
 fn is_unsupported(error: &Error) -> bool {
     error.kind() == ErrorKind::NotFound || matches!(error.status, Some(400 | 405 | 406 | 501))
 }

@@ -15,7 +15,8 @@ use crate::reference::{Reference, parse_digest};
 use crate::session::Session;
 use crate::transport::{Request, header, location, read_body};
 
-/// The size that the distribution specification expects registries and clients to support.
+/// The manifest size, in bytes, that the distribution specification expects registries and clients
+/// to support.
 pub(crate) const MAX_MANIFEST_SIZE: u64 = 4 << 20;
 
 pub(crate) struct Repository(pub(crate) Session);
@@ -35,7 +36,8 @@ impl Repository {
     }
 
     fn get_manifest(&mut self, name: &str, what: &str, digest: Option<Digest>) -> Result<Vec<u8>> {
-        // Container images are accepted too, so that the error can say what was found.
+        // Accept container images and indexes too, so that the error can say that the reference
+        // names one of them instead of a component.
         let accept = [
             MANIFEST_TYPE,
             INDEX_TYPE,
@@ -54,7 +56,8 @@ impl Repository {
         Ok(bytes)
     }
 
-    /// Downloads and checks a blob. The descriptor's `urls` are deliberately ignored.
+    /// Downloads a blob, and checks its size and digest. The descriptor's `urls` are deliberately
+    /// ignored, so that a manifest cannot direct requests to other hosts.
     pub(crate) fn blob(
         &mut self,
         descriptor: &Descriptor,
@@ -128,7 +131,8 @@ impl Repository {
         }
     }
 
-    /// Points a tag at a manifest. An immutable tag that already names it is not an error.
+    /// Points a tag at a manifest. If the registry refuses, as it does for an immutable tag, this
+    /// still succeeds when the tag already points at that manifest.
     pub(crate) fn tag(&mut self, tag: &str, manifest: &[u8]) -> Result<()> {
         let Err(error) = self.put(tag, manifest) else {
             return Ok(());

@@ -18,7 +18,7 @@ use crate::error::{Error, ErrorKind, Result};
 use crate::reference::Reference;
 use crate::transport::{self, Request, Transport, bad_response, read_body};
 
-/// The limit for token and error responses.
+/// The size limit for token and error responses, in bytes.
 const MAX_RESPONSE_SIZE: u64 = 256 << 10;
 /// How many entries of an error response are shown.
 const MAX_ERRORS: usize = 3;
@@ -54,10 +54,11 @@ impl Session {
         url
     }
 
-    /// Sends a request for `what`, logging in or renewing the token if the registry asks.
+    /// Sends a request, logging in or renewing the token if the registry responds with 401. `what`
+    /// names the requested item in error messages.
     pub(crate) fn send(&mut self, request: &Request<'_>, what: &str) -> Result<Response> {
-        // Upload locations and pagination links may name other hosts, which neither receive
-        // credentials nor get to choose a token service.
+        // Upload locations and pagination links may name other hosts. Send those hosts no
+        // credentials, and ignore their challenges, which could name any token service.
         let origin = self.api.origin();
         let is_registry = request.url.origin() == origin;
         let authorization = self.authorization.as_ref().filter(|_| is_registry);
@@ -155,14 +156,16 @@ impl Session {
                     .send(&Request::get(realm, "application/json"), basic)?
             }
         };
-        // Callers would take `NotFound` to mean that the requested manifest is absent.
+        // Do not report this 404 as `NotFound`, which callers would take to mean that the requested
+        // manifest is absent.
         if response.status() == 404 {
             return Err(bad_response(
                 response.url(),
                 "the token service was not found",
             ));
         }
-        // Nor does its status say anything about the request that needed the token.
+        // Clear the token service's status, because callers would take it for the registry's
+        // response to their own request.
         self.check_status(response, "a token").map_err(|mut error| {
             error.status = None;
             error

@@ -1,4 +1,4 @@
-//! Finds an artifact's signatures and explains why none is acceptable.
+//! Finds and verifies an artifact's signatures, and explains the failure if none is acceptable.
 
 mod bundle;
 mod crypto;
@@ -26,8 +26,8 @@ pub(crate) fn verify(
     policy: &Policy,
 ) -> Result<()> {
     let (mut rejections, mut failure) = (Vec::new(), None);
-    // A signature may predate the registry's referrers API, so both lists are searched. A failure
-    // in one matters only if the other has no valid signature.
+    // A signature may predate the registry's support for the referrers API, so search both the
+    // fallback tag and the API. A failure in one matters only if the other has no valid signature.
     for list in [referrers::from_tag, referrers::from_api] {
         let found = list(repository, subject)
             .and_then(|list| search(repository, &list, subject, policy, &mut rejections));
@@ -49,7 +49,8 @@ pub(crate) fn verify(
     Err(explain(name, policy, rejections))
 }
 
-/// Returns whether a referrer satisfies the policy, and records why the others do not.
+/// Returns whether any referrer satisfies the policy. Adds the reason for each rejected one to
+/// `rejections`.
 fn search(
     repository: &mut Repository,
     referrers: &[Digest],
@@ -76,8 +77,9 @@ fn search(
     Ok(false)
 }
 
-/// Returns `None` for a referrer that is not a signature. The layer's media type decides, because
-/// some registries and cosign versions list bundles under the wrong artifact type.
+/// Returns `None` for a referrer that is not a signature. Signatures are recognized by their
+/// layer's media type, because some registries and cosign versions list bundles under the wrong
+/// artifact type.
 fn check_referrer(
     repository: &mut Repository,
     digest: Digest,

@@ -11,8 +11,8 @@ use keyhost_secrets::sha256::Digest;
 
 use crate::error::{Error, ErrorKind, Result};
 
-/// A directory of components, named by their digests. It need not be trusted: a component is
-/// compared with its pin whenever it is loaded.
+/// A directory of components, named by their digests. The directory need not be trusted, because a
+/// component is checked against its pinned digest whenever it is loaded.
 #[derive(Clone, Debug)]
 pub struct Store {
     directory: PathBuf,
@@ -24,7 +24,7 @@ impl Store {
         Self { directory }
     }
 
-    /// Whether the store has an intact copy of at most `limit` bytes.
+    /// Whether the store has a file of at most `limit` bytes whose content matches `digest`.
     pub fn contains(&self, digest: Digest, limit: u64) -> bool {
         let limit = u32::try_from(limit).unwrap_or(u32::MAX) as usize;
         file::read(&stored_path(&self.directory, digest), limit)

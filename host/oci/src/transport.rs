@@ -1,9 +1,9 @@
 //! Sends requests with redirects, retries and size limits. Messages show only the host and port,
 //! because the rest of a URL may hold a presigned token.
 //!
-//! `oci_client::Client` is not used for this. It has no redirect policy and resends
-//! `Authorization` when a storage host redirects a second time, and it reads manifests, tokens
-//! and error bodies without a limit.
+//! keyhost does not use `oci_client::Client`, which has no redirect policy, resends `Authorization`
+//! when a storage host redirects a second time, and reads manifests, tokens and error bodies
+//! without a limit.
 
 use std::io::{self, Read};
 use std::time::{Duration, Instant};
@@ -21,17 +21,18 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 const MAX_REDIRECTS: usize = 10;
 const RETRIES: usize = 2;
-/// A server that asks for a longer wait, in seconds, is not retried.
+/// The longest `Retry-After` delay to wait for, in seconds. If a server asks for more, the request
+/// is not retried.
 const MAX_RETRY_AFTER: u64 = 10;
 
 #[derive(Clone)]
 pub(crate) struct Request<'a> {
     pub(crate) method: Method,
     pub(crate) url: Url,
-    /// `Accept` for a GET request, otherwise `Content-Type`.
+    /// The value of the `Accept` header for a GET request, and of `Content-Type` for any other.
     pub(crate) media_type: &'a str,
     pub(crate) body: &'a [u8],
-    /// A body with credentials is not redirected to another origin.
+    /// Whether the body contains credentials. If so, a redirect to another origin is an error.
     pub(crate) has_secret_body: bool,
 }
 
@@ -83,7 +84,8 @@ impl Transport {
             client,
             allows_loopback_http: is_loopback(&http),
         };
-        // A TLS server drops a plain request or responds with 400.
+        // A registry on loopback may use plain HTTP, so probe for that. A TLS server drops a plain
+        // HTTP request or responds with 400.
         let is_plain = transport.allows_loopback_http
             && transport
                 .send_once(&Request::get(http.clone(), "*/*"), None)
@@ -91,7 +93,8 @@ impl Transport {
         Ok((transport, if is_plain { http } else { https }))
     }
 
-    /// Follows redirects. `authorization` is dropped for good once they leave the first origin.
+    /// Sends a request and follows redirects. After a redirect to another origin, `authorization`
+    /// is never sent again, even if a later redirect returns to the first origin.
     pub(crate) fn send(
         &self,
         request: &Request<'_>,
@@ -166,7 +169,7 @@ impl Transport {
     }
 }
 
-/// Reads a body of at most `limit` bytes, reporting how many have arrived.
+/// Reads a body of at most `limit` bytes. `progress` receives the number of bytes read so far.
 pub(crate) fn read_body(
     mut response: Response,
     what: &str,

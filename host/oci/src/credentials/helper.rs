@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::error::{Error, ErrorKind, Result};
 
-/// Long enough to unlock a keychain.
+/// Long enough for the user to unlock a keychain when the helper prompts for it.
 const TIMEOUT: Duration = Duration::from_secs(120);
 const MAX_OUTPUT: usize = 64 << 10;
 

@@ -15,8 +15,8 @@ use sigstore_verify::types::{
 
 use super::policy::{Policy, Requirement};
 
-/// The predicate type of `cosign sign`. An attestation is not an endorsement: it may well
-/// record a failed test.
+/// The predicate type that `cosign sign` writes. Any other type is an attestation, which does not
+/// count as a signature: it may record a failed test, for example.
 const SIGNATURE_PREDICATE: &str = "https://sigstore.dev/cosign/sign/v1";
 
 /// Why a bundle does not satisfy a policy, most significant reason first.
@@ -53,10 +53,11 @@ pub(crate) fn check(bytes: &[u8], subject: Digest, policy: &Policy) -> Result<()
     let other_signer = || Rejection::OtherSigner(claimed_signer(&bundle));
     match &policy.requirement {
         Some(Requirement::Key(key, scheme)) if bundle.signing_certificate().is_none() => {
-            // `Verifier` insists on a log entry or a timestamp. A pinned key needs neither,
-            // and cosign writes neither when it signs without Sigstore's services.
+            // Bypass `Verifier`, which requires a transparency log entry or a timestamp. A pinned
+            // key needs neither, and cosign writes neither when it signs without Sigstore's
+            // services.
             verify_with_key(envelope, key, *scheme).map_err(|_| {
-                // The hint is not authenticated, so it only selects the error message.
+                // The bundle's key hint is not authenticated, so it only selects the error message.
                 match key_hint(&bundle) {
                     Some(hint) if hint.as_bytes() != Digest::of(key.as_bytes()).as_bytes() => {
                         other_signer()
@@ -86,7 +87,8 @@ fn verify_with_key(
 ) -> Result<(), crypto::Error> {
     let verify = |scheme| verify_signature(key, &envelope.pae(), &envelope.signature.sig, scheme);
     match verify(scheme) {
-        // cosign uses the prehashed variant for imported keys, and the bundle does not say so.
+        // Try Ed25519ph too, because cosign uses it for imported keys and the bundle does not
+        // record which variant was used.
         Err(_) if scheme == SigningScheme::Ed25519 => verify(SigningScheme::Ed25519Ph),
         result => result,
     }
@@ -108,7 +110,8 @@ fn parse(bytes: &[u8]) -> Result<Bundle, Rejection> {
     serde_json::from_slice(bytes).map_err(malformed)
 }
 
-/// Returns the bundle's envelope if its payload says that `subject` is being signed.
+/// Returns the bundle's DSSE envelope if its payload is a cosign signature statement about
+/// `subject`. The signature itself is not verified here.
 fn signature_envelope<'a>(
     bundle: &'a Bundle,
     subject: &Sha256Hash,

@@ -1,4 +1,5 @@
-//! Gives `sigstore-verify` the cryptography that keyhost already links, instead of AWS-LC.
+//! A cryptography provider for `sigstore-verify`, based on crates that keyhost already links, so
+//! that AWS-LC is not needed.
 
 use ml_dsa::{MlDsa44, MlDsa65, MlDsa87, MlDsaParams};
 use p521::ecdsa::signature::Verifier;
@@ -7,11 +8,11 @@ use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use sigstore_verify::crypto::{self, CryptoProvider, Error, HashContext, Result, SigningScheme};
 use sigstore_verify::types::HashAlgorithm;
 
-/// Must precede any use of `sigstore-verify`, which panics without a provider. Keeps a provider
-/// that an embedder installed or enabled.
+/// Installs the provider, unless a program that embeds keyhost has installed or enabled another.
+/// Must be called before any use of `sigstore-verify`, which panics without a provider.
 pub(super) fn install() {
     if crypto::try_default_provider().is_none() {
-        // Fails only if another thread has just installed one.
+        // This fails only if another thread has just installed a provider, which is harmless.
         let _ = crypto::install_default_provider(&Provider);
     }
 }
@@ -58,13 +59,14 @@ impl CryptoProvider for Provider {
             SigningScheme::MlDsa44 => verify_ml_dsa::<MlDsa44>(key, data, signature),
             SigningScheme::MlDsa65 => verify_ml_dsa::<MlDsa65>(key, data, signature),
             SigningScheme::MlDsa87 => verify_ml_dsa::<MlDsa87>(key, data, signature),
-            // `sigstore-verify` checks Ed25519ph itself.
+            // Ed25519ph never reaches this provider, because `sigstore-verify` checks it itself.
             other => return Err(Error::UnsupportedAlgorithm(format!("{other:?}"))),
         };
         verified.ok_or(Error::SignatureInvalid { scheme })
     }
 
-    /// Only message signatures need this, and keyhost accepts only DSSE envelopes.
+    /// Unsupported, because only Sigstore's message signatures are prehashed, and keyhost accepts
+    /// only DSSE envelopes.
     fn verify_prehashed(&self, scheme: SigningScheme, _: &[u8], _: &[u8], _: &[u8]) -> Result<()> {
         Err(Error::UnsupportedAlgorithm(format!("prehashed {scheme:?}")))
     }
@@ -101,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_scheme_verifies_what_openssl_signed_and_nothing_else() {
+    fn each_scheme_accepts_only_its_own_unmodified_openssl_signature() {
         use SigningScheme::*;
         install();
         let vectors = include_str!("../../tests/vectors/signatures.json");

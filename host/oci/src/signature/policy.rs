@@ -84,7 +84,8 @@ impl Policy {
         self.signer.as_ref()
     }
 
-    /// Describes a signer. Different encodings of one key get the same description.
+    /// Describes a signer for messages and comparisons. Different encodings of one key get the same
+    /// description.
     pub fn describe(signer: Option<&Signer>) -> String {
         match signer {
             Some(Signer::PublicKey(text)) => match parse_key(text, "") {

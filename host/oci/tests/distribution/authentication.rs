@@ -39,7 +39,7 @@ fn with_token_service() -> (Registry, Registry) {
 }
 
 #[test]
-fn uses_the_most_specific_entry_of_any_file() {
+fn uses_the_most_specific_entry_across_all_credential_files() {
     let registry = protected("Basic", BASIC);
     let right = |key| LOGIN.replace("HOST", key);
     let wrong = |key| right(key).replace("sesame", "barley");
@@ -125,7 +125,7 @@ fn exchanges_a_password_for_one_token_per_operation() {
 }
 
 #[test]
-fn null_values_are_unset() {
+fn null_values_in_a_credential_file_count_as_unset() {
     let registry = protected(r#"Basic realm="test""#, BASIC);
     let (login, _directory) = credentials(
         &registry,

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::registry::{CASES, COMPONENT, Registry, assert_fails, digest, response};
 
 #[test]
-fn downloads_what_was_pushed_and_reports_progress() {
+fn downloads_the_pushed_component_and_case_file_and_reports_progress() {
     let mut artifact = Registry::with_component().resolve();
     let (progress, size) = (Cell::new((0, 0)), COMPONENT.len() as u64);
     let bytes = artifact.component(size, |received, total| progress.set((received, total)));

@@ -75,7 +75,7 @@ fn reports_each_refused_media_type() {
 }
 
 #[test]
-fn sanitizes_the_detail_whatever_its_type_and_code() {
+fn registry_error_details_are_shown_sanitized_for_any_json_type_and_error_code() {
     for (detail, shown) in [
         (json!("a\n\u{1b}[2J\u{202e}"), r"a\u{a}\u{1b}[2J\u{202e}"),
         (json!({ "reason": ["policy"] }), r#"{"reason":["policy"]}"#),
@@ -91,7 +91,7 @@ fn sanitizes_the_detail_whatever_its_type_and_code() {
 }
 
 #[test]
-fn leaves_the_referrers_tag_to_signers_and_can_be_repeated_with_immutable_tags() {
+fn push_does_not_write_the_referrers_tag_and_can_be_repeated_with_immutable_tags() {
     let registry = Registry::empty();
     let mut written = BTreeSet::new();
     registry.intercept(move |request| {
@@ -110,7 +110,7 @@ fn leaves_the_referrers_tag_to_signers_and_can_be_repeated_with_immutable_tags()
 }
 
 #[test]
-fn a_copy_without_referrers_has_the_case_file() {
+fn the_case_file_is_read_from_the_config_if_its_blob_is_missing() {
     let registry = Registry::with_component();
     let cases = digest(str::from_utf8(CASES).expect("UTF-8"));
     registry.state().content.remove(&cases).expect("a blob");

@@ -5,7 +5,7 @@ use rand::{RngExt, SeedableRng};
 use crate::registry::{assert_fails, digest};
 
 #[test]
-fn rejects_ambiguous_references() {
+fn rejects_invalid_or_ambiguous_references() {
     for (text, message) in [
         ("registry.example/a", "must start with oci://"),
         ("oci://team/a", "must name a registry host"),

@@ -25,7 +25,7 @@ type Override = Box<dyn FnMut(&Request) -> Option<String> + Send>;
 
 #[derive(Default)]
 pub(crate) struct State {
-    /// By tag or digest.
+    /// The stored manifests and blobs, by tag or digest.
     pub(crate) content: BTreeMap<String, String>,
     pub(crate) requests: Vec<Request>,
     overrides: Vec<Override>,
@@ -36,7 +36,8 @@ pub(crate) struct Registry {
     state: Arc<Mutex<State>>,
 }
 
-/// The body ends when the connection closes, unless `header` gives a length.
+/// Formats a raw HTTP response. Its body ends when the connection closes, unless `header` gives a
+/// length.
 pub(crate) fn response(status: u16, header: &str, body: &str) -> String {
     let head = format!("HTTP/1.1 {status} Status\r\nConnection: close\r\n{header}");
     format!("{}\r\n\r\n{body}", head.trim_end())
@@ -63,7 +64,8 @@ impl Registry {
             for mut stream in listener.incoming().flatten() {
                 if let Ok(request) = read_request(&stream) {
                     let response = shared.lock().expect("lock").respond(request);
-                    // The client hangs up on oversized responses.
+                    // Ignore write errors, because the client disconnects if a response is too
+                    // large.
                     let _ = stream.write_all(response.as_bytes());
                 }
             }
@@ -82,7 +84,8 @@ impl Registry {
         self.state.lock().expect("lock")
     }
 
-    /// Later overrides take precedence.
+    /// Overrides the response to each request for which `respond` returns `Some`. Later overrides
+    /// take precedence.
     pub(crate) fn intercept(
         &self,
         respond: impl FnMut(&Request) -> Option<String> + Send + 'static,
