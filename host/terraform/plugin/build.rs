@@ -12,7 +12,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure()
         .build_client(false)
         .build_transport(false)
-        // Messages carry secrets, so they do not implement `Debug`.
+        // Do not derive `Debug`, because protocol messages carry secrets.
         .skip_debug(["."])
         .compile_fds(descriptors)?;
     Ok(())

@@ -1,4 +1,4 @@
-//! Calls into the program's `EphemeralResources` implementation.
+//! Runs the methods of the `EphemeralResources` implementation, which may block or panic.
 
 use crate::diagnostic::Diagnostic;
 

@@ -15,7 +15,7 @@ pub enum Severity {
 /// A message for the user. Terraform prints and logs it, so it must not contain secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Whether it fails the run.
+    /// Whether the diagnostic fails the run.
     pub severity: Severity,
     /// One line, without a full stop.
     pub summary: String,

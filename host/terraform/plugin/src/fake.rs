@@ -21,7 +21,8 @@ pub(crate) enum Outcome {
     Delayed(Duration),
 }
 
-/// One type, `session`: `name` is configured, `token` is computed.
+/// Provides one resource type, `session`, with the required attribute `name` and the computed
+/// attribute `token`.
 #[derive(Default)]
 pub(crate) struct Fake {
     pub(crate) open: Outcome,

@@ -1,4 +1,5 @@
-//! The go-plugin handshake. The plugin reads environment variables and prints one line.
+//! The handshake of go-plugin, Terraform's plugin library. The plugin reads environment variables
+//! that the client sets, and prints one line that says how to connect.
 
 use std::env;
 use std::io::{self, Write};

@@ -15,13 +15,15 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use crate::options::Options;
 
-/// A local peer needs milliseconds.
+/// The timeout for the TLS handshake. It is generous, because a local client needs only
+/// milliseconds.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The delay after `accept` fails, for example at the limit on open files.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// The capacity of the connection queue. The client opens one connection, and any excess waits.
+/// The capacity of the queue of authenticated connections. It is small because the client opens
+/// only one. If the queue is full, further connections wait.
 const QUEUE_CAPACITY: usize = 4;
 
 type Connection = io::Result<TlsStream<UnixStream>>;

@@ -21,8 +21,8 @@ use crate::options::Options;
 use crate::resources::EphemeralResources;
 use lease::{Lease, LeaseId, LeaseState};
 
-/// The client enforces no minimum. A renewal time in the past makes it call thousands of times a
-/// second.
+/// The shortest delay before a renewal. The client enforces no minimum, so a renewal time in the
+/// past would make it renew thousands of times a second.
 const MINIMUM_RENEWAL_DELAY: Duration = Duration::from_secs(1);
 
 /// The end of the year 9999, in seconds since 1970, which is the protocol's latest timestamp. A
@@ -43,12 +43,14 @@ pub(crate) struct Renewed {
     pub(crate) diagnostics: Vec<Diagnostic>,
 }
 
-/// The leases of this process. Its futures must run to completion even if the client cancels the
-/// request, because an unrecorded lease would stay open.
+/// The leases of this process. The futures that its methods return must run to completion even if
+/// the client cancels the request, because a lease that was opened but not recorded would never be
+/// closed.
 pub(crate) struct Leases {
     resources: Arc<dyn EphemeralResources>,
     options: Arc<Options>,
-    /// In opening order. Closed leases stay in the list, so that a second close finds them.
+    /// Every lease, in the order of opening. Closed leases stay in the list, so that a second close
+    /// request finds them already closed.
     all: std::sync::Mutex<Vec<Arc<Lease>>>,
     /// Set by the first `close_all`. From then on, no lease may stay open.
     stopping: AtomicBool,
@@ -135,7 +137,8 @@ impl Leases {
             response.diagnostics = ensure_error(diagnostics, "The lease was not renewed");
             self.log_all(type_name, &response.diagnostics);
         });
-        // An error would make OpenTofu fail an operation that has otherwise succeeded.
+        // Downgrade errors to warnings, because an error would make OpenTofu fail an operation that
+        // has otherwise succeeded.
         for diagnostic in &mut response.diagnostics {
             diagnostic.severity = Severity::Warning;
         }
@@ -145,7 +148,7 @@ impl Leases {
                 state.ends_at = renewed.ends_at;
                 response.renew_at = next_renewal(renewed.renew_at);
             }
-            // Terraform discards the diagnostics of a renewal, so the close repeats them.
+            // Terraform discards the diagnostics of a renewal, so keep them for the close response.
             state.warnings.extend_from_slice(&response.diagnostics);
             response.token = token(&lease.id, &state.private);
         });
@@ -168,9 +171,9 @@ impl Leases {
     pub(crate) async fn close_all(&self) {
         let _closing_all = self.closing_all.lock().await;
         let is_first = !self.stopping.swap(true, Ordering::SeqCst);
-        // Running opens have the newest leases and close them on their own, so wait for them first.
-        // Wait only once, because the process has just 2 s left after it responds to a shutdown
-        // request.
+        // Leases that are still being opened are the newest, and `open` closes them itself, so wait
+        // for those calls first. Only the first `close_all` waits: the last one runs after the
+        // response to the shutdown request, when the process has just 2 s left.
         let limit = self.options.close_time_limit;
         if is_first && timeout(limit, self.opening.write()).await.is_err() {
             (self.options.log)("Shutting down while a resource is still being opened");
@@ -193,7 +196,8 @@ impl Leases {
 
     async fn close_now(&self, lease: &Lease) -> Vec<Diagnostic> {
         let limit = self.options.close_time_limit;
-        // A renewal that hangs must not keep the lease open for ever.
+        // Wait for a running renewal, but with a timeout, so that a hung renewal cannot keep the
+        // lease open.
         let _operation = timeout(limit, lease.operation.lock()).await;
         let Some(state) = lease.take() else {
             return Vec::new();
@@ -256,8 +260,8 @@ fn token(id: &LeaseId, private: &[u8]) -> Vec<u8> {
     [id, private].concat()
 }
 
-/// The renewal time for the client. It is at least [`MINIMUM_RENEWAL_DELAY`] from now, or `None` if
-/// the protocol cannot represent it.
+/// The renewal time to send to the client, at least [`MINIMUM_RENEWAL_DELAY`] from now. Returns
+/// `None` if no renewal was requested, or if the protocol cannot represent the time.
 fn next_renewal(renew_at: Option<SystemTime>) -> Option<SystemTime> {
     let at = renew_at.filter(|at| *at <= SystemTime::UNIX_EPOCH + MAXIMUM_TIMESTAMP)?;
     Some(at.max(SystemTime::now() + MINIMUM_RENEWAL_DELAY))

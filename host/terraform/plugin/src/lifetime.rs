@@ -14,7 +14,8 @@ use crate::leases::Leases;
 /// How often to check that Terraform is still running.
 const PARENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Equal to the time that go-plugin's client waits for the handshake.
+/// The plugin exits if no client connects within this time. go-plugin's client waits equally long
+/// for the handshake.
 const FIRST_CONNECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Watches for shutdown events from the moment that the plugin starts.

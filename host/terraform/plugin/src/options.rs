@@ -4,7 +4,8 @@ use std::time::Duration;
 
 /// Options for [`serve`](crate::serve).
 pub struct Options {
-    /// The provider's name, as in `terraform-provider-NAME`: the prefix of all types.
+    /// The provider's name, as in `terraform-provider-NAME`. It is the prefix of every resource
+    /// type.
     pub provider_name: String,
     /// The timeout for closing one lease. The default equals OpenTofu's own timeout for closes.
     pub close_time_limit: Duration,

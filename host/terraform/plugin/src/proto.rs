@@ -1,4 +1,4 @@
-//! The messages and services of the two protocols, as compiled by `build.rs`.
+//! The messages and services of Terraform's and go-plugin's protocols, as compiled by `build.rs`.
 
 #![allow(
     clippy::all,
@@ -13,7 +13,7 @@ pub(crate) mod tfplugin6 {
     tonic::include_proto!("tfplugin6");
 }
 
-/// go-plugin's own service.
+/// go-plugin's `GRPCController` service, through which the client requests a shutdown.
 pub(crate) mod plugin {
     tonic::include_proto!("plugin");
 }

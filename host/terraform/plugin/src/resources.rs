@@ -17,7 +17,7 @@ use crate::diagnostic::Diagnostic;
 ///
 /// Implementations must not write to standard output, which the protocol uses.
 pub trait EphemeralResources: Send + Sync + 'static {
-    /// Every type, with its schema. Must not change during a run.
+    /// Returns every resource type, with its schema. The result must not change during a run.
     ///
     /// # Errors
     ///
@@ -45,7 +45,7 @@ pub trait EphemeralResources: Send + Sync + 'static {
     fn renew(&self, type_name: &str, private: &[u8]) -> Result<Lease, Vec<Diagnostic>>;
 
     /// Closes a lease, given its latest private state, possibly in a different process from the one
-    /// that opened it. Called once per lease, even if it fails.
+    /// that opened it. Called exactly once per lease; a failed close is not retried.
     ///
     /// # Errors
     ///

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use crate::proto::tfplugin6::{Schema, schema};
 use crate::resources::{Attribute, AttributeType, ResourceType, Role};
 
-/// Every type of a provider.
+/// Every resource type of a provider.
 pub(crate) struct Types {
     prefix: String,
     types: Vec<ResourceType>,

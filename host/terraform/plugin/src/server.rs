@@ -18,24 +18,26 @@ use crate::resources::EphemeralResources;
 use crate::service::{Controller, Provider, Router};
 use crate::{socket, tls};
 
-/// The time allowed for in-flight responses. The client kills the process 2 s after the response to
-/// its shutdown request.
+/// The time allowed at shutdown for in-flight responses. It must be under 2 s, because the client
+/// kills the process that long after the response to its shutdown request.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The plugin server failed to start.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ServeError {
-    /// See [`is_plugin_start`].
+    /// Terraform did not start this program as a plugin. See [`is_plugin_start`].
     #[error("not started by terraform")]
     NotStartedByTerraform,
-    /// Without a client certificate, any of the user's processes could connect.
+    /// Terraform passed no valid client certificate. Serving without one would let any of the
+    /// user's processes connect.
     #[error("terraform supplied no client certificate")]
     NoClientCertificate,
     /// The server's key or certificate could not be generated.
     #[error("failed to generate the server certificate")]
     Identity,
-    /// Setting up the runtime, signal handlers or socket failed, or writing to standard output did.
+    /// The runtime, signal handlers or socket could not be set up, or the handshake line could not
+    /// be written.
     #[error("failed to start the server")]
     Io(#[from] io::Error),
 }
@@ -57,7 +59,7 @@ pub fn serve(resources: Arc<dyn EphemeralResources>, options: Options) -> Result
         .enable_all()
         .build()?;
     let result = runtime.block_on(run(resources, Arc::new(options), client));
-    // Dropping the runtime would wait for calls that hang.
+    // Do not simply drop the runtime, because that would wait for calls that hang.
     runtime.shutdown_background();
     result
 }
@@ -90,7 +92,7 @@ async fn run(
     lifetime.wait_for_shutdown(Arc::clone(&leases)).await;
     leases.close_all().await;
     drop(stop);
-    // A failure can no longer be reported to the client.
+    // Ignore the result, because a failure can no longer be reported to the client.
     let _ = timeout(DRAIN_TIMEOUT, server).await;
     drop(directory);
     Ok(())

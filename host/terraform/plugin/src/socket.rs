@@ -1,4 +1,4 @@
-//! The socket, in a directory that only this user may enter.
+//! The plugin's Unix socket, in a directory that only the current user can access.
 
 use std::fs::Permissions;
 use std::io;
@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use tokio::net::UnixListener;
 
-/// `sun_path` in unix(7) holds 108 bytes, including the terminating NUL.
+/// The longest socket path, in bytes. `sun_path` in unix(7) holds 108 bytes, including the
+/// terminating NUL.
 const MAXIMUM_PATH_LENGTH: usize = 107;
 
 /// Binds a socket in a new private directory. Dropping the `TempDir` removes both.

@@ -28,7 +28,7 @@ pub(crate) fn configure(
     let certificate = CertificateParams::new(vec![SERVER_NAME.to_owned()])?.self_signed(&key)?;
     let certificate = certificate.der().clone();
     let key = PrivatePkcs8KeyDer::from(key.serialize_der());
-    // Select the provider explicitly instead of relying on the process default.
+    // Select the cryptography provider explicitly instead of relying on the process default.
     let crypto = Arc::new(ring::default_provider());
     let verifier = PinnedClient {
         certificate: client,

@@ -144,7 +144,7 @@ fn fake(home: &Path) -> Command {
 }
 
 #[test]
-fn explains_itself_when_run_without_the_cookie() {
+fn says_that_it_is_a_plugin_when_run_without_the_magic_cookie() {
     let home = tempfile::tempdir().expect("home");
     for cookie in [None, Some("another")] {
         let mut command = fake(home.path());
@@ -219,7 +219,7 @@ fn keeps_serving_after_an_interrupt() {
 }
 
 #[test]
-fn finds_a_short_path_for_its_socket() {
+fn puts_its_socket_in_tmp_if_tmpdir_is_too_long() {
     let client = Identity::new();
     let home = tempfile::tempdir().expect("home");
     let deep = home.path().join("d".repeat(100));

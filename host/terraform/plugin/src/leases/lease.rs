@@ -5,16 +5,16 @@ use std::time::SystemTime;
 
 use crate::diagnostic::Diagnostic;
 
-/// Random, so that it is unique across processes.
+/// A lease's ID. It is random, so that it is unique across processes.
 pub(super) type LeaseId = [u8; 16];
 
 pub(super) struct Lease {
     pub(super) id: LeaseId,
-    /// Without the provider's prefix.
+    /// The resource type, without the provider's prefix.
     pub(super) type_name: String,
     /// Held while the lease is being renewed or closed.
     pub(super) operation: tokio::sync::Mutex<()>,
-    /// Set when the lease's single close has finished.
+    /// Set when closing has finished. It makes concurrent callers share one close.
     pub(super) closed: tokio::sync::OnceCell<()>,
     /// `None` once the close has begun.
     state: Mutex<Option<LeaseState>>,

@@ -37,7 +37,7 @@ async fn closes_with_the_latest_private_state() {
 }
 
 #[tokio::test]
-async fn closes_a_lease_of_another_process() {
+async fn closes_a_lease_that_another_process_opened() {
     let (_, first) = leases(Fake::default());
     let token = open(&first, "a").await;
     let (fake, second) = leases(Fake::default());
@@ -138,7 +138,7 @@ async fn a_failed_close_is_not_retried() {
 }
 
 #[tokio::test]
-async fn closes_in_spite_of_a_renewal_that_hangs() {
+async fn closes_a_lease_while_its_renewal_hangs() {
     let (fake, leases) = leases(Fake {
         renew: Outcome::Delayed(OVER_TIMEOUT),
         ..Fake::default()
@@ -168,7 +168,7 @@ async fn rejects_a_malformed_token() {
 }
 
 #[tokio::test]
-async fn waits_only_once_for_a_hanging_open() {
+async fn only_the_first_close_all_waits_for_a_hanging_open() {
     let (fake, leases) = leases(Fake {
         open: Outcome::Delayed(10 * TIMEOUT),
         ..Fake::default()

@@ -1,4 +1,4 @@
-//! go-plugin's own service.
+//! go-plugin's `GRPCController` service, through which the client requests a shutdown.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ pub(crate) struct Controller {
 
 #[tonic::async_trait]
 impl GrpcController for Controller {
-    /// Closes all leases before responding. The client waits indefinitely for the response, but
-    /// kills the process 2 s after it.
+    /// Closes all leases before responding, because the client waits indefinitely for the response
+    /// but kills the process 2 s after receiving it.
     async fn shutdown(&self, _: Request<Empty>) -> Result<Response<Empty>, Status> {
         let leases = Arc::clone(&self.leases);
         super::provider::run_to_completion(async move { leases.close_all().await }).await?;

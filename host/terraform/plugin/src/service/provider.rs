@@ -102,7 +102,8 @@ impl Provider {
                 ..Default::default()
             }),
             Err(mut diagnostics) => {
-                // The client does not close a resource whose open failed.
+                // Close the lease here, because the client does not close a resource that failed to
+                // open.
                 diagnostics.extend(self.leases.close(name, &lease.token).await);
                 Err(diagnostics)
             }
@@ -210,7 +211,8 @@ impl provider_server::Provider for Provider {
         .await
     }
 
-    /// Called when the user interrupts the run. The client may then never close the open leases.
+    /// Called when the user interrupts the run. Closes all leases, because the client might never
+    /// close them after an interrupt.
     async fn stop_provider(&self, _: Request<stop::Request>) -> RpcResult<stop::Response> {
         let leases = Arc::clone(&self.leases);
         run_to_completion(async move {

@@ -73,7 +73,8 @@ impl Config {
         &self.json
     }
 
-    /// The attributes whose value will be known only after another change.
+    /// The names of the attributes whose values are unknown, which Terraform shows as "known after
+    /// apply".
     pub(crate) fn unknown(&self) -> &[String] {
         &self.unknown
     }
@@ -124,8 +125,8 @@ fn from_json_text(
     given.collect()
 }
 
-/// Every MessagePack extension encodes an unknown value, with or without refinements. One unknown
-/// element makes the whole attribute unknown.
+/// Whether `value` is or contains an unknown value. Terraform encodes unknown values, with or
+/// without refinements, as MessagePack extensions, and uses extensions for nothing else.
 fn is_unknown(value: &rmpv::Value) -> bool {
     match value {
         rmpv::Value::Ext(..) => true,

@@ -35,8 +35,8 @@ fn number(value: &rmpv::Value) -> Option<Number> {
             .or_else(|| integer.as_i64().map(Number::from)),
         rmpv::Value::F32(float) => Number::from_f64((*float).into()),
         rmpv::Value::F64(float) => Number::from_f64(*float),
-        // Exact if it fits an `i64`. Otherwise use the nearest `f64`, because a JSON `Number` has
-        // no arbitrary precision.
+        // A decimal string is converted exactly if it fits an `i64`. Otherwise use the nearest
+        // `f64`, because a JSON `Number` does not have arbitrary precision.
         rmpv::Value::String(decimal) => {
             let decimal = decimal.as_str()?;
             let integer = decimal.parse::<i64>().map(Number::from);

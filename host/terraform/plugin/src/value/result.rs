@@ -59,7 +59,7 @@ pub(crate) fn encode_opened(
 ///
 /// # Errors
 ///
-/// When it cannot be encoded.
+/// If the result cannot be encoded.
 pub(crate) fn encode_deferred(
     attributes: &[Attribute],
     config: &Config,

@@ -41,7 +41,8 @@ fn a_failed_close_fails_the_plan() {
     assert_plan_fails_with("close", "In close.");
 }
 
-/// Terraform closes no leases in this case, so the plugin does, and the client waits for it.
+/// Terraform closes no leases after a provisioner fails. The plugin closes them at shutdown, and
+/// Terraform waits for that, even if it is slow.
 #[test]
 fn a_failed_consumer_leaves_nothing_open() {
     let client = Fixture::new(

@@ -1,4 +1,4 @@
-//! A client with the fake provider installed.
+//! A `tofu` or `terraform` client with the fake provider installed.
 
 use std::fs;
 use std::ops::Deref;

@@ -56,11 +56,11 @@ fn an_interrupted_apply_leaves_nothing_open() {
     let run = running.finish().expect_failure();
     assert!(!run.output().contains("plugin"), "{run:?}");
     client.assert_nothing_left();
-    // Terraform closed the plan's two leases in an order of its own choosing.
+    // Skip the first two closes, which belong to the plan phase and come in no fixed order.
     assert_eq!(client.calls().closed_names()[2..], ["second", "first"]);
 }
 
-/// The call cannot be cancelled, but the process exits without waiting for it to finish.
+/// The `open` call cannot be cancelled, but the plugin exits without waiting for it to finish.
 #[test]
 fn a_hanging_open_does_not_keep_the_plugin_running() {
     let client = Fixture::new(
@@ -108,7 +108,7 @@ fn a_killed_apply_leaves_nothing_open() {
 
 /// Closing the terminal ends Terraform without a shutdown request to its plugins.
 #[test]
-fn a_lost_terminal_leaves_nothing_open() {
+fn closing_the_terminal_leaves_nothing_open() {
     let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);
     client.wait_for_file("started");

@@ -1,4 +1,4 @@
-//! `tofu` or `terraform` runs the fake provider in `examples/`.
+//! Tests that run the fake provider in `examples/` under `tofu` or `terraform`.
 //!
 //! However a run ends, each lease must be closed once, and no process or socket may remain.
 

@@ -22,7 +22,7 @@ resource "terraform_data" "consumer" {{
 }
 
 #[test]
-fn a_slow_apply_renews_and_closes_with_the_latest_state() {
+fn a_slow_apply_renews_the_lease_and_closes_it_with_the_latest_private_state() {
     let client = client("nothing");
     client.apply().expect_success();
     let calls = client.calls();

@@ -49,7 +49,7 @@ fn validate_opens_nothing() {
 }
 
 #[test]
-fn plan_opens_and_closes() {
+fn plan_opens_and_closes_the_resource() {
     let client = Fixture::new(CONFIGURATION);
     client.run(&["plan"]).expect_success();
     assert_eq!(client.calls().count("opened"), 1);
@@ -72,7 +72,7 @@ fn apply_passes_the_value_to_its_consumer() {
 }
 
 #[test]
-fn a_saved_plan_holds_no_secret_and_opens_again() {
+fn a_saved_plan_holds_no_secret_and_applying_it_reopens_the_resource() {
     let client = Fixture::new(CONFIGURATION);
     client.run(&["plan", "-out=saved"]).expect_success();
     let shown = client.run(&["show", "-json", "saved"]).expect_success();

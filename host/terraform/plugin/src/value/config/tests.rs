@@ -5,7 +5,8 @@ use serde_json::json;
 use super::*;
 use crate::resources::{AttributeType, Role};
 
-/// cty's unknown value, and the extension type of an unknown value with refinements.
+/// An unknown value in the encoding of cty, Terraform's type system. `REFINED` is the extension
+/// type of an unknown value with refinements.
 const UNKNOWN: rmpv::Value = rmpv::Value::Ext(0, Vec::new());
 const REFINED: i8 = 12;
 
@@ -111,7 +112,7 @@ fn an_unknown_object_is_unknown_in_all_its_attributes() {
 }
 
 #[test]
-fn reads_the_bytes_of_a_real_client() {
+fn reads_an_unknown_value_as_go_cty_encodes_it() {
     // {"name": unknown}, as go-cty writes it.
     let config = decode_bytes(b"\x81\xa4name\xd4\x00\x00".to_vec());
     assert_eq!(config.expect("a configuration").unknown(), ["name"]);
@@ -148,7 +149,7 @@ fn rejects_malformed_configurations() {
 }
 
 #[test]
-fn survives_deep_nesting() {
+fn rejects_deep_nesting_without_overflowing_the_stack() {
     // Arrays of one element, nested about a million levels deep.
     let deep = decode_bytes(vec![0x91; 1 << 20]);
     assert_eq!(failure(deep), DecodeError::Malformed);
