@@ -11,7 +11,7 @@ use keyhost_terraform_plugin::{
 };
 use serde_json::{Map, Value};
 
-/// The type, without the provider's prefix.
+/// The resource type's name, without the provider's prefix.
 pub(crate) const TYPE: &str = "key";
 
 const PROVIDER: &str = "key_provider";

@@ -80,7 +80,7 @@ fn config() -> keyhost::Result<Config> {
     unit::load_config(&path, is_discovered, &inputs, &workspace::chosen(module))
 }
 
-/// The configuration that `keyhost exec` uses for this module.
+/// The path of the configuration that `keyhost exec` would use for this module.
 fn config_path() -> keyhost::Result<PathBuf> {
     if let Some(path) = defaults::named_config() {
         return Ok(path);

@@ -23,8 +23,8 @@ use serde_json::{Map, Value};
 use crate::reference::reference;
 use crate::{key, log_line, schema};
 
-/// The `NAME` in `TYPE.NAME`, the keyhost address of every resource that Terraform configures. It
-/// appears in messages.
+/// keyhost addresses a resource as `TYPE.NAME`. Every resource that Terraform configures gets this
+/// `NAME`, which appears in messages.
 const NAME: &str = "terraform";
 
 /// The ephemeral resource components of a configuration, or the error from loading it.
@@ -115,8 +115,8 @@ impl Provider {
     }
 }
 
-/// The components and the configuration live as long as the process, so that later calls reuse
-/// loaded components and derived keys.
+/// Sets up the components of `config`. The configuration is leaked so that they live as long as the
+/// process, and later calls reuse loaded components and derived keys.
 fn components(config: Config, log: Arc<PluginLog>) -> Result<Components<'static>, Diagnostic> {
     let config: &'static Config = Box::leak(Box::new(config));
     let warn = |text: &str| log_line(&format!("warning: {text}"));
@@ -180,7 +180,8 @@ impl EphemeralResources for Provider {
         if type_name == key::TYPE {
             return key::address(config).err().into_iter().collect();
         }
-        // Unknown values are missing here, so the other types are validated when they are opened.
+        // `config` omits values that are not known yet, so the other resource types are validated
+        // when they are opened.
         Vec::new()
     }
 
@@ -249,7 +250,8 @@ fn host_lease(private: &[u8]) -> HostLease {
 }
 
 fn lease(lease: &HostLease) -> Lease {
-    // Terraform renews at exactly the given time, which is too late if the lease expires then.
+    // Ask for the renewal early: Terraform renews at exactly the given time, which is too late if
+    // the lease expires then.
     let now = WallClock::system().seconds();
     let renew_at = lease.renew_at.map(|at| with_margin(at, now));
     let time = |seconds| UNIX_EPOCH.checked_add(Duration::from_secs(seconds));

@@ -58,14 +58,14 @@ fn result(output: &Output) -> Attribute {
     }
 }
 
-/// Key provider references are written as strings.
+/// The Terraform type for an attribute type. Key provider references are written as strings.
 fn kind(kind: Kind) -> AttributeType {
     match kind {
         Kind::String | Kind::Passphrase | Kind::Key | Kind::KeyProvider => AttributeType::String,
         Kind::Number => AttributeType::Number,
         Kind::Bool => AttributeType::Bool,
         Kind::ListOfString => AttributeType::ListOfString,
-        // No component has an object.
+        // `Object` never occurs here, because components cannot declare that type.
         Kind::MapOfString | Kind::Object => AttributeType::MapOfString,
     }
 }

@@ -1,4 +1,4 @@
-//! A client with keyhost's plugin installed.
+//! A `tofu` or `terraform` client with keyhost's plugin installed.
 
 use std::fs;
 use std::ops::Deref;
@@ -11,7 +11,7 @@ const PLUGIN: &str = env!("CARGO_BIN_EXE_terraform-provider-keyhost");
 
 pub(crate) const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
-/// Components are compiled once for all tests.
+/// A cache directory that all tests share, so that each component is compiled only once.
 const CACHE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/provider-cache");
 
 const HEAD: &str = r#"
@@ -82,7 +82,8 @@ impl Fixture {
         self.storage().keys("ephemeral/session").expect("leases")
     }
 
-    /// The stored record of a lease. It is encrypted, so it changes at each renewal.
+    /// The stored record of a lease. It is encrypted, so a test can see only that it changes at
+    /// each renewal.
     pub(crate) fn lease(&self, name: &str) -> Option<Vec<u8>> {
         let record = self.storage().get("ephemeral/session", name);
         record.expect("read")

@@ -31,7 +31,7 @@ resource "terraform_data" "consumer" {
 "#;
 
 #[test]
-fn a_session_is_renewed_during_the_apply_and_revoked_after() {
+fn a_session_is_renewed_during_the_apply_and_closed_afterwards() {
     let client = Fixture::new(SESSION);
     let mut apply = client.start(&["apply", "-auto-approve"]);
     let lease = client.wait_for_lease();
@@ -85,8 +85,8 @@ resource "terraform_data" "consumer" {
     client.assert_not_in_state(subkey);
 }
 
-/// The key's command runs once before Terraform starts, and once more if a new store must be
-/// encrypted with the key.
+/// The command that supplies the key runs once before Terraform starts, and once more if a new
+/// store must be encrypted with the key. The plugin does not run it again.
 #[test]
 fn plugin_gets_keys_from_the_agent_under_exec() {
     let configuration = r#"
@@ -247,7 +247,7 @@ fn configuration_errors_are_reported() {
 }
 
 #[test]
-fn a_lease_that_ends_too_early_is_a_warning() {
+fn a_lease_that_expires_while_in_use_causes_a_warning() {
     let short = SESSION.replace("lifetime = 3", "lifetime = 3\n  maximum_lifetime = 3");
     let client = Fixture::new(&short);
     let run = client.run(&["apply", "-auto-approve"]).expect_success();
@@ -276,7 +276,7 @@ fn an_interrupted_or_killed_terraform_leaves_no_lease() {
 }
 
 #[test]
-fn the_reference_has_every_type() {
+fn the_docs_command_lists_every_resource_type() {
     let client = Fixture::new(SESSION);
     let docs = client.plugin("docs");
     for part in [
