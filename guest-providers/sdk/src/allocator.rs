@@ -15,8 +15,8 @@ unsafe extern "C" {
 /// A bump allocator, which can free only its last allocation. It is smaller and faster than
 /// the default allocator, and all memory is released when the call ends.
 ///
-/// Do not use it if the component allocates heavily in loops, or if other code grows the
-/// memory.
+/// Do not use this allocator if the component allocates heavily in loops, or if other code grows
+/// the linear memory.
 ///
 /// ```ignore
 /// #[cfg(target_arch = "wasm32")]

@@ -58,7 +58,7 @@ mod tests {
     use crate::{Attribute, AttributeType};
 
     #[test]
-    fn defaults_are_json() {
+    fn default_values_are_encoded_as_json() {
         let with = |value: serde_json::Value| {
             Attribute::new("a", AttributeType::String, "A.")
                 .with_default(value)

@@ -6,7 +6,7 @@ use crate::{Adapter, Key, Keys, Plugin};
 pub use crate::bindings::credentials_helper::exports::keyhost::plugin::credentials_helper as exported;
 pub use exported::Answer;
 
-/// Selects the tokens that clients receive. Host names are normalized.
+/// Selects the token that a client receives for a host. Host names arrive in normalized form.
 pub trait CredentialsHelper: Plugin {
     /// Selects the token for a host.
     ///
@@ -14,7 +14,7 @@ pub trait CredentialsHelper: Plugin {
     /// If the lookup fails.
     fn get(attributes: Self::Attributes, keys: Keys, host: &str) -> Result<Answer, String>;
 
-    /// Allows a client to store or delete a token.
+    /// Decides whether a client may store or delete a host's token. The default allows both.
     ///
     /// # Errors
     /// The reason for refusing, which is shown to the user.

@@ -47,14 +47,14 @@ impl Output {
         }
     }
 
-    /// Declares a secret string, which the component cannot read.
+    /// Declares a secret string output. The component sees only handles to its secret parts.
     pub fn secret(name: &str, description: &str) -> Self {
         Self::new(name, OutputType::SecretText, description)
     }
 }
 
 impl Opened {
-    /// Combines the outputs. `values` has a field for each output that is not secret.
+    /// Builds the result of `open`. `values` has a field for each output that is not secret.
     ///
     /// # Errors
     /// If `values` cannot be serialized as JSON.
@@ -97,7 +97,7 @@ impl From<String> for Part {
     }
 }
 
-/// The component's own bucket, for components that are granted `storage`.
+/// Opens the component's own key-value bucket. The component needs the `storage` grant.
 ///
 /// # Errors
 /// If the bucket cannot be opened.

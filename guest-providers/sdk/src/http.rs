@@ -34,14 +34,14 @@ const WRITE_SIZE: usize = 4096;
 
 const READ_SIZE: u64 = 64 << 10;
 
-/// The real time since the Unix epoch, for signing requests.
+/// The current wall-clock time since the Unix epoch, for signing requests.
 pub fn now() -> Duration {
     let time = wasip2::clocks::wall_clock::now();
     Duration::new(time.seconds, time.nanoseconds)
 }
 
-/// Unpredictable bytes. Unlike [`random_bytes`](crate::handles::random_bytes), they do not
-/// repeat during decryption, provided that the component also sends requests.
+/// Returns random bytes. They are fresh even during decryption, if the component also sends HTTP
+/// requests; [`random_bytes`](crate::handles::random_bytes) is deterministic during decryption.
 pub fn nonce(length: u32) -> Vec<u8> {
     wasip2::random::random::get_random_bytes(length.into())
 }
@@ -128,7 +128,7 @@ impl Request {
         Ok(self.header("content-type", "application/json").body(body))
     }
 
-    /// Sends the request and reads the response. An error status is not an error.
+    /// Sends the request and reads the response. A 4xx or 5xx response is returned as `Ok`.
     pub fn send(&self) -> Result<Response, String> {
         self.exchange()
             .map_err(|cause| format!("the request to {} failed: {cause}", self.authority))
@@ -211,7 +211,7 @@ mod tests {
     use super::{Request, percent_encode};
 
     #[test]
-    fn splits_urls() {
+    fn urls_are_split_into_authority_and_path_or_rejected() {
         for (url, expected) in [
             ("https://a.example", Some("a.example /")),
             ("https://a.example?x=/", Some("a.example /?x=/")),

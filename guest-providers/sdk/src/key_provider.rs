@@ -18,8 +18,8 @@ pub trait KeyProvider: Plugin {
 
     /// Returns a key, and the metadata needed to derive it again.
     ///
-    /// With `stored`, returns the key of the call that produced that metadata. It has been
-    /// deserialized, but an attacker may have written it.
+    /// If `stored` is given, returns the same key as the call that produced that metadata. `stored`
+    /// has been deserialized but not authenticated, so an attacker may have written it.
     ///
     /// # Errors
     /// [`Error::InvalidMetadata`] if the stored metadata is corrupt or belongs to another
@@ -40,7 +40,7 @@ pub trait Metadata: Sized {
     /// If the metadata is invalid.
     fn read(text: &str) -> Result<Self, String>;
 
-    /// The JSON to store.
+    /// Returns the JSON to store, or `None` if there is no metadata.
     ///
     /// # Errors
     /// If serialization fails.

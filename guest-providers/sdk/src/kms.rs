@@ -50,8 +50,8 @@ pub struct Ciphertext {
 }
 
 impl Service {
-    /// The most common API: the key is sent as base64 in `plaintext`, and unwrapped from
-    /// `ciphertext`.
+    /// Describes the most common KMS API: the wrap request has the data key as base64 in the field
+    /// `plaintext`, and the unwrap request has the wrapped key in the field `ciphertext`.
     pub fn new(wrap_url: String, unwrap_url: String) -> Self {
         Self {
             wrap_url,

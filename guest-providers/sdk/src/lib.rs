@@ -87,7 +87,7 @@ pub use bindings::plugin::wasi::keyvalue::store;
 #[doc(hidden)]
 pub use plugin::Adapter;
 
-/// The output of `wit-bindgen`. A test checks that it is current.
+/// The output of `wit-bindgen`. A test checks that it is up to date with `wit/`.
 #[doc(hidden)]
 #[rustfmt::skip]
 #[allow(missing_docs, unreachable_pub, unused_qualifications)]

@@ -12,8 +12,8 @@ use crate::{Descriptor, Key};
 
 /// A component and its configuration. Every call gets a fresh instance.
 pub trait Plugin: Sized + 'static {
-    /// The block's attributes, with defaults filled in. Secrets and key providers
-    /// deserialize as `true`.
+    /// The block's attributes, with defaults filled in. A secret or key provider attribute that is
+    /// set deserializes as `true`; its handle is in [`Keys`].
     type Attributes: DeserializeOwned;
 
     /// Returns the component's ID, version and attributes.
@@ -28,11 +28,11 @@ pub trait Plugin: Sized + 'static {
     }
 }
 
-/// For a component that reads no attributes.
+/// The [`Plugin::Attributes`] type of a component that reads no plain attributes.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 pub struct NoAttributes {}
 
-/// The secrets and keys of a component's attributes.
+/// The handles for a block's secret and key provider attributes, by attribute name.
 pub struct Keys(pub(crate) Vec<(String, Key)>);
 
 impl Keys {
@@ -52,7 +52,7 @@ impl Keys {
     }
 }
 
-/// Adapts a component to the generated traits.
+/// Implements the traits that `wit-bindgen` generates, by calling the plugin `P`.
 #[doc(hidden)]
 pub struct Adapter<P>(PhantomData<P>);
 
@@ -71,7 +71,7 @@ impl<P: Plugin> configuration::Guest for Adapter<P> {
 /// Deserializes a JSON object, with error messages that are meant for the user.
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| {
-        // serde's error names no attribute, and uses Rust's type names, such as `u32`.
+        // serde's error omits the attribute and says `u32`, so report a bad number separately.
         let attributes: BTreeMap<String, Value> = serde_json::from_str(text).unwrap_or_default();
         let is_odd = |value: &Value| value.is_number() && !value.is_u64();
         match attributes.iter().find(|(_, value)| is_odd(value)) {

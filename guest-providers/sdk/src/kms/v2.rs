@@ -1,8 +1,8 @@
 //! The second interface for KMS providers, `kms-provider-v2`.
 //!
-//! It adds fields that are fixed for both requests, nested bodies, numbers, headers and more
-//! authentication schemes. keyhost's `docs/kms-components.md` lists the verbs, key fields and
-//! headers that the host accepts.
+//! Compared with the first, it adds fields that are fixed for both requests, nested bodies,
+//! numbers, headers and more authentication schemes. keyhost's `docs/kms-components.md` lists the
+//! verbs, key fields and headers that the host accepts.
 //!
 //! ```
 //! use keyhost_guest::kms::v2::{Authentication, Ciphertext, KmsProvider, Service, UnwrapRequest};
@@ -76,7 +76,7 @@ pub trait KmsProvider: Plugin {
     /// The JSON object that is stored with the encrypted data.
     type Metadata: Serialize + DeserializeOwned;
 
-    /// Describes both requests. An error means that the block is invalid.
+    /// Describes the wrap and unwrap requests. An error means that the block is invalid.
     fn service(attributes: Self::Attributes) -> Result<Service, String>;
 
     /// Converts a wrap response into metadata.

@@ -26,8 +26,8 @@ pub struct Service {
 }
 
 impl Service {
-    /// The most common API: the key is sent as base64 in `plaintext`, and unwrapped from
-    /// `ciphertext`. The URLs may differ only in the verb and `{version}`.
+    /// Describes the most common KMS API: wrap sends the data key as base64 in `plaintext`, and
+    /// unwrap sends `ciphertext`. The two URLs may differ only in the verb and `{version}`.
     pub fn new(wrap_url: impl Into<String>, unwrap_url: impl Into<String>) -> Self {
         Self {
             wrap_url: wrap_url.into(),
@@ -63,8 +63,8 @@ impl Service {
             .with_unwrap_only_field(unwrap, value)
     }
 
-    /// Sends a field with only the wrap request. If it names the key, the host also requires
-    /// [`with_key_id_check`](Self::with_key_id_check).
+    /// Sends a field with only the wrap request. If the field names the KMS key, the host also
+    /// requires [`with_key_id_check`](Self::with_key_id_check).
     ///
     /// The value is the same for every data key, so it must not be an IV or a nonce.
     pub fn with_wrap_only_field(mut self, name: &str, value: impl Into<FieldValue>) -> Self {
@@ -80,8 +80,8 @@ impl Service {
     }
 
     /// Names the fields that an [`UnwrapRequest`](super::UnwrapRequest) may have, instead of
-    /// `ciphertext`. Stored metadata controls their values, so the host refuses a wrap field and
-    /// any name for a key or an algorithm.
+    /// `ciphertext`. Stored metadata controls their values, so the host refuses the name of a wrap
+    /// field, and the names that services use to select a key or an algorithm.
     pub fn with_unwrap_fields<'a>(mut self, names: impl IntoIterator<Item = &'a str>) -> Self {
         self.unwrap_fields = names.into_iter().map(str::to_owned).collect();
         self
@@ -112,7 +112,7 @@ impl Service {
         self.with("encoding", name)
     }
 
-    /// Encloses the fields of each request in an object.
+    /// Nests each request's fields in a JSON object. The arguments are the names of those objects.
     pub fn with_request_objects(self, wrap: &str, unwrap: &str) -> Self {
         self.with("wrap_object", wrap).with("unwrap_object", unwrap)
     }
@@ -122,7 +122,7 @@ impl Service {
         self.with("response_object", name)
     }
 
-    /// Sends a public header with both requests.
+    /// Sends a non-secret header with both requests.
     pub fn with_header(mut self, name: &str, value: impl Into<String>) -> Self {
         self.headers.insert(name.to_owned(), value.into());
         self
@@ -139,8 +139,8 @@ impl Service {
         self.with("authentication", scheme.name())
     }
 
-    /// Claims that these requests work only with symmetric keys, which lets the key protect the
-    /// token store. Anyone who has the public half of an asymmetric key can wrap.
+    /// Declares that these requests work only with symmetric keys. Only such a key may protect the
+    /// token store, because anyone with an asymmetric key's public half can forge a wrapped key.
     pub fn symmetric(mut self) -> Self {
         self.symmetric = true;
         self

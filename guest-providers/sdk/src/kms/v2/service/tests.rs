@@ -7,7 +7,7 @@ fn service() -> Service {
 }
 
 #[test]
-fn a_field_is_fixed_for_both_requests() {
+fn with_field_and_its_variants_add_a_fixed_field_to_both_requests() {
     let service = service()
         .with_field("tag_len", 128)
         .with_optional_field("aad", Some("YQ=="))
