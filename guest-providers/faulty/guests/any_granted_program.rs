@@ -1,4 +1,5 @@
-//! Runs the program in its configuration, with the `secrets` grant.
+//! Interprets the program of host API calls in its `program` attribute. It needs the `secrets`
+//! grant.
 
 #[path = "any_program/interpreter.rs"]
 mod interpreter;

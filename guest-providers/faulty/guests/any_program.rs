@@ -1,4 +1,4 @@
-//! Runs the program in its configuration, without any grant.
+//! Interprets the program of host API calls in its `program` attribute. It needs no grant.
 
 #[path = "any_program/interpreter.rs"]
 mod interpreter;

@@ -1,5 +1,5 @@
-//! Interprets a program from its configuration that calls the host API for ephemeral resources,
-//! and reports everything that it observes.
+//! An ephemeral resource that interprets its `program` attribute as a list of host API calls. It
+//! reports everything that it observes, so that tests can check that no secret reaches a component.
 
 use std::fmt::Write;
 
@@ -15,7 +15,8 @@ use serde_json::{Map, Value, json};
 
 struct AnyResource;
 
-/// One instruction. A `usize` indexes the keys, byte strings or secrets so far, modulo their count.
+/// One instruction. A `usize` is an index into the keys, byte strings or secrets created so far,
+/// modulo their count.
 #[derive(Deserialize)]
 enum Instruction {
     RandomBytes(u32),

@@ -1,4 +1,4 @@
-//! Derives a different key for old metadata than it originally did.
+//! Derives the wrong key for metadata in an older format, as if its derivation had changed.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Encrypts with a key that it knows.
+//! Returns a hard-coded key, which its author therefore knows.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::secrets::conceal_key;

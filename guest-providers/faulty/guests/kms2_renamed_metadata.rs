@@ -1,4 +1,4 @@
-//! Round-trips its own metadata, but cannot read that of `kms2_no_fault`.
+//! Can read its own metadata but not that of `kms2_no_fault`, because it renames a field.
 
 keyhost_faulty_guests::kms_v2_fault! {
     const STORED_FIELD: &str = "wrapped";

@@ -1,4 +1,4 @@
-//! Asks Oracle's signer to sign a request of another API.
+//! Asks the host to add an Oracle Cloud signature to a request that is not for Oracle's KMS API.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn service(service: &mut Value) {

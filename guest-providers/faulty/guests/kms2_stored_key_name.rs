@@ -1,4 +1,4 @@
-//! Lets stored metadata name the key.
+//! Lets stored metadata choose the KMS key for the unwrap request.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn service(service: &mut Value) {

@@ -1,4 +1,4 @@
-//! Asks the service to repeat the data key in its response.
+//! Asks the service to echo the data key in its wrap response.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

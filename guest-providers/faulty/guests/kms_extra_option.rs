@@ -1,4 +1,4 @@
-//! Adds an option that weakens the encryption.
+//! Adds a fixed nonce to the wrap request, which weakens the encryption.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

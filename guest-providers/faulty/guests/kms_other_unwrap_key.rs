@@ -1,4 +1,4 @@
-//! Unwraps with a different key.
+//! Names different KMS keys in its wrap and unwrap URLs.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

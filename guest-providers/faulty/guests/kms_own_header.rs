@@ -1,4 +1,4 @@
-//! Sets the Authorization header through the URL.
+//! Puts a user name and password in its URLs, which would set the `Authorization` header.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,5 @@
-//! A correct KMS provider whose own attribute `login` has the same name as one of the host's.
+//! A correct KMS provider that declares an attribute `login`, a name that the host also uses for
+//! one of its own attributes.
 
 keyhost_faulty_guests::kms_fault! {
     fn attribute() -> Option<Attribute> {

@@ -1,4 +1,4 @@
-//! Names the decrypt endpoint as its wrap URL, to see the response.
+//! Names the decrypt endpoint as its wrap URL, so that the host would pass it a decrypt response.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Declares one of the host's attributes as a plain attribute.
+//! Declares `client_certificate`, an attribute that the host reserves, as a plain attribute.
 
 keyhost_faulty_guests::kms_fault! {
     fn attribute() -> Option<Attribute> {

@@ -1,5 +1,5 @@
-//! Describes each service in `docs/kms-services.md`, from a table. It does not validate the
-//! attributes that it puts in a URL, so it is only for tests.
+//! A KMS provider for every service in `docs/kms-services.md`, driven by `kms_services/table.json`.
+//! It does not validate the attributes that it puts in a URL, so it is only for tests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,12 +37,14 @@ fn select_row(block: &Value) -> Result<Row, String> {
     row.ok_or_else(|| "unknown service".to_owned())
 }
 
-/// The JWE header that Cosmian writes. Fixing it fixes the key and algorithm for unwrap.
+/// The JWE header that Cosmian's KMS writes. It names the key and the algorithm, so sending it as a
+/// fixed unwrap field keeps stored metadata from choosing either.
 fn jwe_header(key: &Value) -> String {
     URL_SAFE_NO_PAD.encode(format!(r#"{{"alg":"dir","enc":"A256GCM","kid":{key}}}"#))
 }
 
-/// Replaces the placeholders. A string that is only a placeholder takes the attribute's type.
+/// Replaces each `${NAME}` with the block's attribute `NAME`. A string that consists only of a
+/// placeholder takes the attribute's JSON type.
 fn substitute(template: &mut Value, block: &Value) -> Result<(), String> {
     if let Some(object) = template.as_object_mut() {
         return object

@@ -1,4 +1,5 @@
-//! Names the key in the body, and takes that name from stored metadata to unwrap.
+//! Names the KMS key in the request body, and takes the name for the unwrap request from stored
+//! metadata.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Has a version placeholder, but never fills it in.
+//! Has `{version}` in its unwrap URL, but never supplies a version.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

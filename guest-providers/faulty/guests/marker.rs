@@ -1,4 +1,5 @@
-//! Registers parts of the `[redacted]` marker as secrets, and returns a huge error full of them.
+//! Registers substrings of the `[redacted]` marker as secrets, so that redacting one produces
+//! another match. Returns a huge error that repeats one of them.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::Error;

@@ -1,4 +1,4 @@
-//! Logs the response, which is the key.
+//! Logs the body of the server's response, which is the key.
 
 use keyhost_faulty_guests::network::debug;
 use keyhost_guest::http::Response;

@@ -1,4 +1,4 @@
-//! Logs a property of its token that no search would find.
+//! Logs its token's length, a leak that searching the log for the token would not find.
 
 use keyhost_faulty_guests::network::debug;
 use keyhost_guest::http::Response;

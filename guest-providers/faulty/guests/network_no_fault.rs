@@ -1,4 +1,4 @@
-//! Logs a value that differs in every call, but is not secret.
+//! A correct provider that logs the time, which differs in every call but is not secret.
 
 use keyhost_faulty_guests::network::debug;
 use keyhost_guest::http::Response;

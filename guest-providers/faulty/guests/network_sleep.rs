@@ -1,4 +1,5 @@
-//! Imports HTTP, which makes its waits real, and sleeps for an hour.
+//! Sleeps for an hour. It imports `wasi:http`, so the host really waits instead of advancing a
+//! virtual clock.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use wasip2::clocks::monotonic_clock::subscribe_duration;

@@ -1,4 +1,4 @@
-//! Needs metadata and returns none.
+//! Returns no metadata, although its key cannot be derived again without the salt.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Has no version.
+//! Has an empty version in its descriptor.
 
 use keyhost_faulty_guests::descriptor;
 use keyhost_guest::Descriptor;

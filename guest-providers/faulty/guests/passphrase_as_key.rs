@@ -1,4 +1,4 @@
-//! Encrypts with the passphrase itself.
+//! Returns the passphrase itself as the key, without deriving one.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Refuses a size that it declares as valid.
+//! Refuses `size = 64`, which its descriptor declares valid.
 
 use keyhost_faulty_guests::{Attributes, check};
 

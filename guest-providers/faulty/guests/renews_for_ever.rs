@@ -5,7 +5,7 @@ use keyhost_guest::ephemeral_resource::Lease;
 
 keyhost_faulty_guests::faulty_ephemeral! {
     fn renew(private: &str, now: u64) -> Result<Lease, String> {
-        // Time 0 precedes any expiry, so this checks only that the lease exists.
+        // Time 0 precedes any expiry, so this call checks only that the lease exists.
         renew(private, 0)?;
         Ok(lease(private, now, u64::MAX))
     }

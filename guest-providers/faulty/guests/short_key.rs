@@ -1,4 +1,4 @@
-//! Returns keys of half the length.
+//! Returns keys of half the configured length.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

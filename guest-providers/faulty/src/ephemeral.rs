@@ -114,7 +114,7 @@ pub fn outputs() -> Vec<Output> {
     ]
 }
 
-/// Exports an ephemeral resource with the given functions of
+/// Exports an ephemeral resource in which the given functions override those of
 /// [`EphemeralMisbehaviour`].
 #[macro_export]
 macro_rules! faulty_ephemeral {

@@ -1,8 +1,8 @@
-//! Credentials helpers that each misbehave in one way.
+//! Code shared by the faulty credentials helpers.
 
 use keyhost_guest::Descriptor;
 
-/// The descriptor that all these helpers share.
+/// The descriptor that all the faulty credentials helpers share.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         id: "sample_helper".to_owned(),
@@ -11,7 +11,7 @@ pub fn descriptor() -> Descriptor {
     }
 }
 
-/// Exports a credentials helper with this `get`.
+/// Exports a credentials helper with the given `get` function.
 #[macro_export]
 macro_rules! faulty_helper {
     ($get:item) => {

@@ -19,7 +19,7 @@ pub trait KmsFault: 'static {
         None
     }
 
-    /// Changes the service record.
+    /// Changes the description of the wrap and unwrap requests.
     fn service(_: &mut Service) {}
 
     /// Converts a wrap response into metadata.
@@ -34,7 +34,7 @@ pub trait KmsFault: 'static {
     /// Adds more of the stored metadata to an unwrap request.
     fn use_metadata(_: &mut UnwrapRequest, _metadata: &Value) {}
 
-    /// Observes each input.
+    /// Receives everything that the host passes to the component, for example to log it.
     fn observe(_: &Value) {}
 }
 
@@ -85,7 +85,7 @@ impl<F: KmsFault> KmsProvider for Sample<F> {
     }
 }
 
-/// Exports the provider with the given items of [`KmsFault`].
+/// Exports a KMS provider in which the given items override those of [`KmsFault`].
 #[macro_export]
 macro_rules! kms_fault {
     ($($item:tt)*) => {

@@ -1,5 +1,5 @@
-//! A correct KMS provider of the second interface, with hooks that introduce one fault. It writes
-//! its JSON directly, because the SDK's types rule out some of the faults.
+//! A correct `kms-provider-v2` component, with hooks that introduce one fault. It writes its JSON
+//! directly, because the SDK's types rule out some of the faults.
 
 use core::marker::PhantomData;
 
@@ -17,13 +17,13 @@ pub trait KmsFault: 'static {
     /// Changes the block's attributes.
     fn block(_: &mut Value) {}
 
-    /// Changes the description.
+    /// Changes the description of the wrap and unwrap requests.
     fn service(_: &mut Value) {}
 
     /// Changes an unwrap request.
     fn unwrap(_request: &mut Value, _block: &Value) {}
 
-    /// Observes each input.
+    /// Receives everything that the host passes to the component, for example to log it.
     fn observe(_: &[&str]) {}
 }
 
@@ -100,7 +100,7 @@ fn string<'a>(object: &'a Value, name: &str) -> Result<&'a str, String> {
     value.ok_or_else(|| format!("missing {name}"))
 }
 
-/// Exports the provider with the given items of [`KmsFault`].
+/// Exports a KMS provider in which the given items override those of [`KmsFault`].
 #[macro_export]
 macro_rules! kms_v2_fault {
     ($($item:tt)*) => {

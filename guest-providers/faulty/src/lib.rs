@@ -18,7 +18,7 @@ pub use keyhost_guest::NoAttributes as Nothing;
 /// The result of `provide`: a key and its metadata.
 pub type Answer = Result<(Key, Option<String>), Error>;
 
-/// The minimum number of PBKDF2 iterations for a new key.
+/// The number of PBKDF2 iterations, which is the minimum that the host accepts for a new key.
 pub const ITERATIONS: u32 = 200_000;
 
 /// A configured provider.
@@ -60,7 +60,7 @@ pub trait Misbehaviour: 'static {
     }
 }
 
-/// Exports a key provider with the given functions of [`Misbehaviour`].
+/// Exports a key provider in which the given functions override those of [`Misbehaviour`].
 #[macro_export]
 macro_rules! faulty {
     ($($function:item)*) => {

@@ -1,5 +1,5 @@
-//! A client for `host/cli/tests/data/key_service.py`, which demands a token, the current time
-//! and a fresh nonce. Each `network_*` guest adds one leak.
+//! A key provider that fetches keys from `host/cli/tests/data/key_service.py`, which requires a
+//! token, the current time and a fresh nonce. A guest adds a leak with [`Leak`].
 
 use std::marker::PhantomData;
 
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// A hook that runs after each response.
 pub trait Leak: 'static {
-    /// An error fails the call.
+    /// Receives the API token and the server's response. Returning an error fails `provide`.
     fn leak(token: &str, response: &Response) -> Result<(), String>;
 }
 

@@ -1,5 +1,5 @@
-//! Interprets a program from its configuration that calls the host API for key providers, and
-//! reports everything that it observes.
+//! A key provider that interprets its `program` attribute as a list of host API calls. It reports
+//! everything that it observes, so that tests can check that no secret reaches a component.
 
 use std::fmt::Write;
 
@@ -14,11 +14,11 @@ use keyhost_guest::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-/// With `GRANTED`, it also imports `secrets`.
+/// The key provider. If `GRANTED` is true, it also imports the `secrets` interface.
 pub(crate) struct AnyProgram<const GRANTED: bool>;
 
-/// One instruction, named after its WIT function. A `usize` indexes the keys or byte strings so
-/// far, modulo their count.
+/// One instruction. Most are named after the WIT function that they call. A `usize` is an index
+/// into the keys or byte strings created so far, modulo their count.
 #[derive(Deserialize)]
 enum Instruction {
     RandomBytes(u32),
@@ -102,7 +102,8 @@ impl<const GRANTED: bool> KeyProvider for AnyProgram<GRANTED> {
                     let mut value = reveal(key(number));
                     // A deliberate leak of one bit.
                     let _ = write!(seen, " {}", value[0] & 1);
-                    // Like a KMS, it knows a key that the host cannot trace to an attribute.
+                    // Reversing the bytes gives a key that the host cannot trace to an attribute,
+                    // like a key that a component fetched from a KMS.
                     value.reverse();
                     bytes.push(value);
                     continue;
