@@ -3,7 +3,7 @@
 
 use keyhost_guest::{Answer, CredentialsHelper, Descriptor, Keys, NoAttributes, Plugin};
 
-/// Selects the token for a client without seeing it.
+/// Selects the token that a client receives. The component never sees the token itself.
 struct Helper;
 
 impl Plugin for Helper {
@@ -19,7 +19,7 @@ impl Plugin for Helper {
 }
 
 impl CredentialsHelper for Helper {
-    /// keyhost looks up the token by host name.
+    /// Tells keyhost to return the token that its configuration has for this host.
     fn get(_: NoAttributes, _: Keys, _host: &str) -> Result<Answer, String> {
         Ok(Answer::Configured)
     }

@@ -6,11 +6,11 @@ use keyhost_guest::outputs::{Encoding, random};
 use keyhost_guest::{Attribute, AttributeType, Descriptor, EphemeralResource, Keys, Plugin};
 use serde::{Deserialize, Serialize};
 
-/// In bytes.
+/// The minimum and maximum number of random bytes in a password.
 const MINIMUM_LENGTH: u32 = 16;
 const MAXIMUM_LENGTH: u32 = 1024;
 
-/// Asks the host for a password, and gets an opaque handle.
+/// Asks the host to generate a password. The component gets only an opaque handle to it.
 struct Password;
 
 #[derive(Deserialize)]
@@ -18,7 +18,7 @@ struct Attributes {
     length: u32,
 }
 
-/// The public outputs. This resource has none.
+/// The outputs that are not secret. This resource has none.
 #[derive(Serialize)]
 struct Values {}
 

@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 
 const ITERATIONS: u32 = 600_000;
 
-/// In bytes.
+/// The lengths of the key and the salt, in bytes.
 const KEY_LENGTH: u32 = 32;
 const SALT_LENGTH: u32 = 32;
 
-/// Derives the keys. They and the passphrase are opaque handles.
+/// Asks the host to derive keys. The component gets only opaque handles to the passphrase and the
+/// keys.
 struct Provider;
 
 /// Stored with the encrypted data, where an attacker can modify it.
@@ -67,7 +68,8 @@ impl KeyProvider for Provider {
 /// Decodes a stored salt.
 fn decode(text: &str) -> Result<Vec<u8>, Error> {
     let salt = hex::decode(text).unwrap_or_default();
-    // The decoder also accepts upper case, which is not canonical.
+    // `hex::decode` also accepts upper case. Encode the salt again and compare, so that each salt
+    // has only one valid encoding.
     if salt.len() != SALT_LENGTH as usize || hex::encode(&salt) != text {
         return Err(Error::invalid_metadata(
             "salt must be 64 lower-case hex digits",
