@@ -43,7 +43,7 @@ struct Parameters {
 }
 
 impl Parameters {
-    /// Checks the ranges of RFC 9106, section 3.1. The host enforces the minimum for new keys.
+    /// Checks the ranges of RFC 9106, section 3.1. The host checks that new keys are strong enough.
     fn validate(self) -> Result<(), &'static str> {
         if self.iterations == 0 {
             Err("iterations must be at least 1")

@@ -6,7 +6,7 @@ use keyhost_guest::kms::{KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, AttributeType, Descriptor, Plugin};
 use serde::{Deserialize, Serialize};
 
-/// Azure also offers RSA1_5 and CBC, with which forged metadata would be a padding oracle.
+/// The allowed algorithms. Azure's RSA1_5 and CBC would give forged metadata a padding oracle.
 const ALGORITHMS: [&str; 4] = ["RSA-OAEP-256", "A128GCM", "A192GCM", "A256GCM"];
 
 #[derive(Deserialize)]
@@ -17,7 +17,7 @@ struct AzureVault {
     symmetric_key_size: Option<u32>,
 }
 
-/// Binary values are in base64url.
+/// Azure's response to an encrypt request. Binary values are in base64url.
 #[derive(Deserialize)]
 struct Response {
     kid: String,
@@ -27,7 +27,7 @@ struct Response {
     aad: Option<String>,
 }
 
-/// Binary values are in standard base64. The order and the nulls match OpenTofu.
+/// The stored metadata, with OpenTofu's field order and nulls. Binary values are standard base64.
 #[derive(Deserialize, Serialize)]
 struct Metadata {
     ciphertext: String,
@@ -95,7 +95,7 @@ impl KmsProvider for AzureVault {
             key_field: "value".to_owned(),
             encoding: "base64url".to_owned(),
             nested: false,
-            // Metadata selects the version and algorithm, and an older version may be RSA.
+            // Even with an AES key, stored metadata could select an older version that is RSA.
             symmetric: false,
         })
     }

@@ -33,7 +33,7 @@ impl Plugin for ExoscaleKms {
     }
 
     fn check(block: &Self) -> Result<(), String> {
-        // The zone becomes part of a host name.
+        // The zone becomes part of the host name, so a `.` or `/` in it could select another host.
         let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
         if block.zone.is_empty() || !block.zone.bytes().all(is_allowed) {
             return Err("zone must be the name of a zone, such as ch-gva-2".to_owned());

@@ -6,7 +6,7 @@ use keyhost_guest::{Attribute, Descriptor, Plugin};
 
 const AAD_FIELD: &str = "additionalAuthenticatedData";
 
-/// Google's limit, in bytes.
+/// Google's size limit for additional authenticated data, in bytes.
 const MAX_AAD: usize = 64 << 10;
 
 #[derive(serde::Deserialize)]
@@ -52,7 +52,7 @@ impl Plugin for GcpKms {
         else {
             return Err("kms_encryption_key must have the form projects/P/locations/L/keyRings/R/cryptoKeys/K, without a version".to_owned());
         };
-        // A domain-scoped project ID contains a colon.
+        // A domain-scoped project ID contains a colon, so each side of it is checked separately.
         for name in project.split(':').chain([location, ring, key]) {
             segment("each part of kms_encryption_key", name)?;
         }
@@ -72,7 +72,7 @@ impl KmsProvider for GcpKms {
         let key = &block.kms_encryption_key;
         let url = |verb| format!("https://cloudkms.googleapis.com/v1/{key}:{verb}");
         let mut service = Service::new(url("encrypt"), url("decrypt"));
-        // Asymmetric keys have their own method, `asymmetricDecrypt`.
+        // `decrypt` works only with symmetric keys; asymmetric keys need `asymmetricDecrypt`.
         service.symmetric = true;
         Ok(service.with_field(AAD_FIELD, block.additional_authenticated_data))
     }

@@ -31,7 +31,7 @@ struct Attributes {
 struct Metadata {
     /// In standard base64.
     salt: String,
-    /// Only compared with the block's `info`: metadata must not select another environment's key.
+    /// Must equal the block's `info`, so that metadata cannot select another environment's key.
     info: String,
     key_length: u32,
 }

@@ -1,8 +1,8 @@
 //! Oracle Cloud Infrastructure Key Management.
 //!
-//! The key, its version and the algorithm are in the request body. All three come from the block,
-//! so stored metadata controls only the ciphertext. A version has its own OCID, so a stored one
-//! could select another key, and Oracle need not return a `keyId` that the host could check.
+//! The key, its version and the algorithm all come from the block, so stored metadata controls only
+//! the ciphertext. The version is not stored: it has its own OCID, so a forged one could select
+//! another key, and Oracle need not return a `keyId` with which the host could detect that.
 
 use keyhost_guest::kms::v2::{Authentication, Ciphertext, KmsProvider, Service, UnwrapRequest};
 use keyhost_guest::{Attribute, Descriptor, Plugin};
@@ -49,7 +49,7 @@ impl Plugin for OciKms {
         check_ocid("key_id", &block.key_id, "ocid1.key.")?;
         match (block.encryption_algorithm.as_str(), &block.key_version_id) {
             (AES, None) => Ok(()),
-            // A fixed version would make earlier states unreadable when it changes.
+            // With a pinned version, changing the pin would make earlier states unreadable.
             (AES, Some(_)) => Err(format!(
                 "key_version_id is only for {RSA}; an AES key follows rotations without it"
             )),
@@ -82,7 +82,7 @@ impl KmsProvider for OciKms {
             .with_field("keyId", block.key_id)
             .with_field("encryptionAlgorithm", &block.encryption_algorithm)
             .with_optional_field("keyVersionId", block.key_version_id);
-        // The algorithm is fixed for unwrap too, so a forged RSA ciphertext cannot decrypt.
+        // Unwrap also uses the block's algorithm, so with AES a forged RSA ciphertext is rejected.
         Ok(match block.encryption_algorithm.as_str() {
             AES => service.symmetric(),
             _ => service,

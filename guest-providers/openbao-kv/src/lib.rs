@@ -96,7 +96,7 @@ impl CredentialsHelper for OpenBao {
             (404, None) if server.is_kv_version_1(&join(&[&mount])) => Err(format!(
                 "{mount} is a version 1 key-value store; version 2 is required"
             )),
-            // A missing mount comes with an error message, and a missing secret without.
+            // A 404 without an error message means a missing secret; a missing mount has a message.
             (404, None) => Ok(Answer::Unknown),
             (403, _) => Err(format!("{address} denied this token access to {entry}")),
             (300..400, _) => Err(format!(
@@ -116,7 +116,7 @@ impl CredentialsHelper for OpenBao {
     }
 }
 
-/// Joins paths without empty segments, which Vault rejects.
+/// Joins paths and drops empty segments, because Vault rejects them.
 fn join(paths: &[&str]) -> String {
     let segments = paths.iter().flat_map(|path| path.split('/'));
     segments

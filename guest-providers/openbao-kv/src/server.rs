@@ -21,7 +21,7 @@ struct Errors {
 impl Server<'_> {
     /// Reads `/v1/PATH`, and retries transient statuses.
     pub(crate) fn get(&self, path: &str) -> Result<Response, String> {
-        // Keep `%`: the server decodes the path, and a mount may already be percent-encoded.
+        // Keep `/`, and also `%`, because the configured mount may already be percent-encoded.
         let path = percent_encode(path).replace("%2F", "/").replace("%25", "%");
         let mut request =
             Request::get(&format!("{}/v1/{path}", self.address.trim_end_matches('/')))?

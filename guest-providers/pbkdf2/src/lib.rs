@@ -16,7 +16,7 @@ use serde::Deserialize;
 use metadata::Metadata;
 use parameters::Hash;
 
-/// OpenTofu's minimum for encryption.
+/// The minimum iteration count for new keys, which is the same as OpenTofu's.
 const MINIMUM_ITERATIONS: u32 = 200_000;
 
 /// Derives a new key with a fresh salt, or an existing key with the parameters in its stored

@@ -1,5 +1,5 @@
 //! The `session` ephemeral resource: a JWT, signed (HS256) with a key that the component never
-//! sees. Its lease is recorded in the component's storage while it is active.
+//! sees. The token's lease is recorded in the component's storage while the lease is active.
 
 mod lease;
 mod token;
