@@ -104,11 +104,11 @@ components: bindings
 	$(MAKE) guests
 	cd $(GUESTS) && cp $(OFFICIAL) "$(CURDIR)/host/components/"
 	sh guest-providers/provenance.sh record $(GUESTS) $(OFFICIAL)
-	UPDATE=1 $(CARGO) test --locked --workspace --lib the_bytecode_is_that_of_the_component
+	UPDATE=1 $(CARGO) test --locked --workspace --lib the_embedded_bytecode_matches_a_fresh_compilation
 
 # Regenerates the Rust SDK's bindings from wit/.
 bindings: setup
-	UPDATE=1 $(CARGO) test --locked --workspace --bins the_sdk_has_the_bindings_of_the_contract
+	UPDATE=1 $(CARGO) test --locked --workspace --bins the_sdk_bindings_match_the_wit_files
 
 # Builds the tests too, so that dependencies are compiled with only one set of features.
 keyhost: setup
