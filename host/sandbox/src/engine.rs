@@ -16,7 +16,7 @@ const STACK_SIZE: usize = 1 << 20;
 
 /// The size in bytes up to which a compiled component's memory image may be sparse: one WebAssembly
 /// page. With a higher bound, a small file could compile to an image that fills the compile cache.
-const MAXIMUM_SPARSE_IMAGE: u64 = 64 << 10;
+pub(crate) const MAXIMUM_SPARSE_IMAGE: u64 = 64 << 10;
 
 /// The engine could not be set up.
 #[derive(Debug, thiserror::Error)]

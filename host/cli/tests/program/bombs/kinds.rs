@@ -71,6 +71,8 @@ pub(super) const KINDS: &[Kind] = &[
     kind("data", 1_000_000, r#"(core module (memory 1000) (data (i32.const 0) "{a}"))"#),
     kind("data, far apart", 2, r#"{(core module (memory 256) (data (i32.const 0) "a") (data (i32.const 16000000) "a"))}"#),
     kind("data segments", 90_000, r#"(core module (memory 1) {(data (i32.const 0) "a")})"#),
+    kind("data segments, in a sparse memory", 2_500, r#"(core module (memory 32) (data (i32.const 1048576) "a")
+        {(data (i32.const 0) "a")})"#),
     kind("data segments, placed by a global", 2_500, r#"(core module (import "" "" (global $g i32)) (memory 1)
         {(data (global.get $g) "a")})"#),
     kind("element segments, placed by a global", 5_000, r#"(core module (import "" "" (global $g i32)) (func $f) (table 1 funcref)

@@ -5,16 +5,14 @@ use std::collections::BTreeMap;
 use wasmparser::types::{EntityType, TypesRef};
 use wasmparser::{ConstExpr, DataKind, DataSectionReader, Operator};
 
+use crate::engine::MAXIMUM_SPARSE_IMAGE;
+
 /// The cost of a segment that generated code copies at instantiation.
 const COPIED_SEGMENT: u64 = 36 << 10;
 
 /// How many copies of a memory image exist: one each in the compiler, in its output and in the
 /// loaded program.
 const COPIES: u64 = 3;
-
-/// The size in bytes below which wasmtime, by default, builds a memory image even if it is mostly
-/// empty.
-const SPARSE_IMAGE: u64 = 16 << 20;
 
 /// The address range of a memory's initial data, and the number of data bytes in it.
 struct Image {
@@ -62,7 +60,7 @@ pub(super) fn estimate(
         let size = image.end - image.start;
         *memory < types.memory_count()
             && image.end <= types.memory_at(*memory).initial << 16
-            && (size < SPARSE_IMAGE || size < 2 * image.content)
+            && (size < MAXIMUM_SPARSE_IMAGE || size < 2 * image.content)
     });
     if uses_images {
         let sizes = images.values().map(|image| image.end - image.start);
