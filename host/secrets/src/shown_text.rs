@@ -7,8 +7,6 @@ mod search;
 
 use std::path::Path;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD_NO_PAD;
 use memchr::memmem;
 use zeroize::Zeroizing;
 
@@ -160,7 +158,7 @@ impl Redactions {
     /// The byte ranges of secrets in `text`, sorted.
     fn secret_ranges(&self, text: &str) -> Vec<(usize, usize)> {
         let mut ranges = Vec::new();
-        for encoded in self.secrets.iter().flat_map(encodings) {
+        for encoded in self.secrets.iter().flat_map(patterns) {
             for start in memmem::find_iter(text.as_bytes(), &*encoded) {
                 let end = match encoded.len() {
                     ..MAXIMUM_PATTERN_LENGTH => start + encoded.len(),
@@ -193,21 +191,14 @@ pub fn cut(text: &str) -> String {
     }
 }
 
-/// A secret as raw bytes, in lowercase and uppercase hexadecimal, and in base64.
-fn encodings(secret: &Secret) -> [Zeroizing<Vec<u8>>; 4] {
+/// The beginning of each encoding of a secret, up to [`MAXIMUM_PATTERN_LENGTH`].
+fn patterns(secret: &Secret) -> Vec<Zeroizing<Vec<u8>>> {
     let bytes = secret.expose();
-    let start = &bytes[..bytes.len().min(MAXIMUM_PATTERN_LENGTH)];
-    [
-        start.to_vec(),
-        hex::encode(start).into_bytes(),
-        hex::encode_upper(start).into_bytes(),
-        STANDARD_NO_PAD.encode(start).into_bytes(),
-    ]
-    .map(|encoded| {
-        let mut encoded = Zeroizing::new(encoded);
-        encoded.truncate(MAXIMUM_PATTERN_LENGTH);
-        encoded
-    })
+    let mut patterns = search::encodings(&bytes[..bytes.len().min(MAXIMUM_PATTERN_LENGTH)]);
+    for pattern in &mut patterns {
+        pattern.truncate(MAXIMUM_PATTERN_LENGTH);
+    }
+    patterns
 }
 
 /// Decodes backslash, URL and numeric HTML escapes. Extra backslashes from repeated escaping are
@@ -336,6 +327,9 @@ pub fn is_harmless(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+
     use super::{Redactions, sanitize};
     use crate::secret::Secret;
 
@@ -358,6 +352,21 @@ mod tests {
         ] {
             let text = redactions.sanitize(&format!("it is {encoded}!"));
             assert!(text.starts_with("it is [redacted]"), "{text}");
+        }
+    }
+
+    #[test]
+    fn redacts_a_secret_at_any_offset_of_a_base64_string() {
+        // The question marks and tildes encode as the characters in which the alphabets differ.
+        let secret = "???~~~correct horse battery";
+        let redactions = redactions(&[secret]);
+        for engine in [STANDARD, URL_SAFE] {
+            for user in ["", "a:", "ab:", "abc:"] {
+                let encoded = engine.encode(format!("{user}{secret}!"));
+                let text = redactions.sanitize(&encoded);
+                let (before, after) = text.split_once("[redacted]").expect(&text);
+                assert!(before.len() <= 8 && after.len() <= 4, "{text}");
+            }
         }
     }
 

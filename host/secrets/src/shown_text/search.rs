@@ -48,7 +48,8 @@ fn jwt_signature(secret: &[u8]) -> Option<&[u8]> {
     (signature.len() >= FRAGMENT).then_some(signature)
 }
 
-fn encodings(secret: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
+/// A secret as raw bytes, in hexadecimal, in both base64 alphabets and as a list of decimal bytes.
+pub(super) fn encodings(secret: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
     let mut all = vec![
         secret.to_vec(),
         hex::encode(secret).into_bytes(),
@@ -60,9 +61,11 @@ fn encodings(secret: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
         // Inside a longer base64 string, the secret starts at any of three alignments, and its
         // last character depends on what follows.
         for rest in (0..3).map(|skipped| &secret[skipped..]) {
-            let mut encoded = STANDARD_NO_PAD.encode(rest).into_bytes();
-            encoded.truncate(rest.len() * 4 / 3);
-            all.push(encoded);
+            for alphabet in [&STANDARD_NO_PAD, &URL_SAFE_NO_PAD] {
+                let mut encoded = alphabet.encode(rest).into_bytes();
+                encoded.truncate(rest.len() * 4 / 3);
+                all.push(encoded);
+            }
         }
         let mut decimal = Vec::with_capacity(secret.len() * "255, ".len());
         // Writing to a vector cannot fail.
