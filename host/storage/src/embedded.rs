@@ -219,6 +219,7 @@ impl Storage for EmbeddedStorage {
     }
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
+        check_length(&self.location(), value)?;
         // Check with a read first, which is cheaper and does not block other readers.
         if self.exists(bucket, key)? {
             return Ok(false);

@@ -187,6 +187,7 @@ impl Storage for RedisStorage {
     }
 
     fn set_if_absent(&self, bucket: &str, key: &str, value: &[u8]) -> Result<bool, StorageError> {
+        check_length(&self.place, value)?;
         let name = name::encode(bucket, key);
         let reply: Option<String> = self.execute(cmd("SET").arg(name).arg(value).arg("NX"))?;
         Ok(reply.is_some())

@@ -61,6 +61,9 @@ fn a_value_over_the_limit_is_refused(storage: &dyn Storage) {
     assert!(matches!(refused, StorageError::TooLong { .. }), "{refused}");
     assert!(get(storage, "long", "key") == Some(longest), "unchanged");
     storage.delete("long", "key").expect("the storage deletes");
+    let refused = storage.set_if_absent("long", "key", &longer);
+    assert!(matches!(refused, Err(StorageError::TooLong { .. })));
+    assert!(!exists(storage, "long", "key"));
 }
 
 fn missing_keys_read_as_absent(storage: &dyn Storage) {
