@@ -1,8 +1,10 @@
-//! Escapes `${` and `%{`, which start template sequences in both of HCL's syntaxes.
+//! Writes strings into HCL so that they stay text.
 
+use keyhost_secrets::shown_text::is_invisible;
 use serde_json::Value;
 
-/// Returns a template that evaluates to `text`.
+/// Returns a template that evaluates to `text`. In both of HCL's syntaxes, `${` and `%{` start a
+/// template sequence.
 pub fn escape(text: &str) -> String {
     text.replace("${", "$${").replace("%{", "%%{")
 }
@@ -18,4 +20,26 @@ pub fn escape_value(value: &Value) -> Value {
             .collect(),
         _ => value.clone(),
     }
+}
+
+/// Quotes a string for HCL's native syntax.
+pub fn quote(text: &str) -> String {
+    quote_literal(&escape(text))
+}
+
+/// Quotes a string for a file that has no templates, such as OpenTofu's CLI configuration.
+///
+/// Invisible characters are escaped, so that a reviewer sees them. JSON's quoting would not do:
+/// HCL has no `\b`, `\f` or surrogate pairs.
+pub fn quote_literal(text: &str) -> String {
+    let mut quoted = String::from('"');
+    for character in text.chars() {
+        match (character, u32::from(character)) {
+            ('"' | '\\' | '\n' | '\r' | '\t', _) => quoted.extend(character.escape_default()),
+            _ if !is_invisible(character) => quoted.push(character),
+            (_, code @ ..=0xffff) => quoted += &format!("\\u{code:04x}"),
+            (_, code) => quoted += &format!("\\U{code:08x}"),
+        }
+    }
+    quoted + "\""
 }

@@ -134,6 +134,17 @@ fn template_and_escape_characters_in_strings_round_trip() {
     }
 }
 
+/// keyhost reads an object key in a JSON file literally, unlike a value.
+#[test]
+fn template_sequences_are_not_escaped_in_json_object_keys() {
+    let mut editor = ComponentEditor::new("", Path::new("f.json"), "a");
+    let value = json!({ "${key}": "${value}" });
+    editor.set(None, "object", &value).expect("set");
+    let edited: serde_json::Value = serde_json::from_str(&editor.finish()).expect("JSON");
+    let object = &edited["component"]["a"]["object"];
+    assert_eq!(*object, json!({ "${key}": "$${value}" }));
+}
+
 #[test]
 fn invisible_characters_are_escaped() {
     let hidden =

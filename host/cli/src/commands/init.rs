@@ -10,8 +10,7 @@ use keyhost::defaults;
 use keyhost::tofu::{self, Form};
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
-use keyhost_config::template;
-use keyhost_secrets::shown_text::is_harmless;
+use keyhost_config::template::quote;
 
 use crate::cli::{Global, Init, Kdf};
 use crate::error::UsageError;
@@ -98,16 +97,16 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         let (text, source, passphrase_report) = match (&recipients, command.command.is_empty()) {
             (Some(recipients), _) => (
                 include_str!("init/people.hcl"),
-                quoted(recipients),
+                quote(recipients),
                 String::new(),
             ),
             (None, true) => (
                 template,
-                format!("file = {}", quoted(passphrase::FILE)),
+                format!("file = {}", quote(passphrase::FILE)),
                 passphrase::create(&config, &keyhost)?,
             ),
             (None, false) => {
-                let words: Vec<_> = command.command.iter().map(|word| quoted(word)).collect();
+                let words: Vec<_> = command.command.iter().map(|word| quote(word)).collect();
                 let source = format!("command = [{}]", words.join(", "));
                 // The command may read an existing passphrase file, so keep that file out of Git.
                 (template, source, passphrase::ignore_if_present(&config)?)
@@ -198,22 +197,4 @@ fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
         ..Default::default()
     })?;
     Ok(())
-}
-
-/// Quotes a string for HCL, escaping template sequences.
-pub(super) fn quoted(text: &str) -> String {
-    quoted_literal(&template::escape(text))
-}
-
-/// Quotes a string for the CLI configuration of OpenTofu and Terraform, which has no templates.
-pub(crate) fn quoted_literal(text: &str) -> String {
-    let escaped = text.replace('\\', "\\\\").replace('"', "\\\"");
-    let mut quoted = String::from("\"");
-    for character in escaped.chars() {
-        match is_harmless(character) {
-            true => quoted.push(character),
-            false => quoted += &format!("\\U{:08x}", u32::from(character)),
-        }
-    }
-    quoted + "\""
 }

@@ -1,7 +1,6 @@
 //! Edits a `component` block in HCL or JSON and preserves the rest of the file.
 
 mod hcl;
-mod invisible;
 mod json;
 
 use std::path::Path;
@@ -12,7 +11,6 @@ use serde_json::Value;
 
 use crate::source::{BYTE_ORDER_MARK, ConfigError};
 use crate::syntax::Syntax;
-use crate::template;
 
 /// The text of a configuration file in which one `component` block is being edited.
 ///
@@ -59,13 +57,7 @@ impl ComponentEditor {
             Syntax::Hcl => hcl::set,
             Syntax::Json => json::set,
         };
-        self.update(set(
-            &self.text,
-            &self.name,
-            block,
-            attribute,
-            &template::escape_value(value),
-        ))
+        self.update(set(&self.text, &self.name, block, attribute, value))
     }
 
     /// Removes an attribute or a nested block from the component, if it has one of that name.

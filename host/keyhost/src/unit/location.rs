@@ -250,11 +250,8 @@ impl Evidence<'_> {
             None => (Path::new(FILE_NAME), shown(self.module.source).into()),
         };
         let escape = |text: &str| {
-            sanitize(
-                &template::escape(text)
-                    .replace('\\', "\\\\")
-                    .replace('"', "\\\""),
-            )
+            let quoted = template::quote(text);
+            sanitize(&quoted[1..quoted.len() - 1])
         };
         let label = escape(if path.is_empty() { "." } else { &path });
         let variables = self.module.backend(&Declaration::default());

@@ -6,11 +6,11 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use keyhost_config::template::quote_literal;
 use keyhost_policy::kind::PluginKind;
 
 use super::client_files;
 use crate::cli::{Global, Install};
-use crate::commands::init::quoted_literal;
 use crate::error::text;
 use crate::files;
 use crate::invocation::HELPER_PROGRAM;
@@ -35,9 +35,9 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     let path = config
         .to_str()
         .context("the configuration's path is not UTF-8")?;
-    let mut arguments = vec![quoted_literal(&format!("--config={path}"))];
+    let mut arguments = vec![quote_literal(&format!("--config={path}"))];
     if let Some(helper) = helper {
-        arguments.push(quoted_literal(&format!("--helper={helper}")));
+        arguments.push(quote_literal(&format!("--helper={helper}")));
     }
     files::print(format!(
         "{outcome}: {} -> {}\n\nAdd this to {}:\n\ncredentials_helper \"keyhost\" {{\n  args = [{}]\n}}\n",

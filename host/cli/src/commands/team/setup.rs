@@ -14,12 +14,13 @@ use keyhost_config::outline::Outline;
 use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
+use keyhost_config::template::quote;
 
 use super::editable::Editable;
 use super::{changes, members, providers, rekey_command};
 use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
-use crate::commands::init::{command_prefix, guard, next_steps, own_config, quoted};
+use crate::commands::init::{command_prefix, guard, next_steps, own_config};
 use crate::files;
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
@@ -175,7 +176,7 @@ Until you then remove the fallback, it still accepts states from outside the tea
 /// two configurations in one directory do not share a key file by accident.
 fn key_file(config: &Path) -> String {
     let stem = config.file_stem().unwrap_or_default().to_string_lossy();
-    quoted(&format!("{stem}.team"))
+    quote(&format!("{stem}.team"))
 }
 
 /// Creates the key file for a configuration that is about to be written to `path`.

@@ -5,8 +5,8 @@ use hcl_edit::{Ident, Span as _};
 use keyhost_secrets::shown_text::is_invisible;
 use serde_json::Value;
 
-use super::invisible::quote_hcl;
 use crate::spans::{append, delete, indentation, replace};
+use crate::template::quote;
 
 /// Sets an attribute, or returns `None` if `text` is invalid. Adding a missing block makes the
 /// parsed spans stale, so the function then calls itself on the new text.
@@ -96,7 +96,7 @@ fn literal(value: &Value, indent: &str) -> String {
             });
             format!("{{\n{}{indent}}}", lines.collect::<String>())
         }
-        Value::String(text) => quote_hcl(text),
+        Value::String(text) => quote(text),
         _ => value.to_string(),
     }
 }
@@ -105,6 +105,6 @@ fn object_key(key: &str) -> String {
     let is_keyword = matches!(key, "for" | "true" | "false" | "null");
     match Ident::try_new(key).is_ok() && !is_keyword && !key.contains(is_invisible) {
         true => key.to_owned(),
-        false => quote_hcl(key),
+        false => quote(key),
     }
 }

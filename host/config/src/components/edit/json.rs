@@ -1,10 +1,11 @@
 //! Edits HCL's JSON syntax through a concrete syntax tree, which keeps the formatting.
 
 use jsonc_parser::cst::{CstInputValue, CstNode, CstObject, CstRootNode};
+use keyhost_secrets::shown_text::is_invisible;
 use serde_json::Value;
 
-use super::invisible::escape_json;
 use crate::json::STRICT;
+use crate::template;
 
 pub(super) fn set(
     text: &str,
@@ -34,12 +35,28 @@ pub(super) fn set(
     Some(root.to_string())
 }
 
-/// Applies `escape_json` to every string, because the syntax tree escapes only what JSON requires.
+/// Escapes the invisible characters in every string, so that a reviewer sees them. The syntax tree
+/// escapes only what JSON requires.
 fn escape_strings(node: &CstNode) {
     match node.as_string_lit() {
-        Some(string) => string.set_raw_value(escape_json(&string.raw_value())),
+        Some(string) => string.set_raw_value(escape_invisible(&string.raw_value())),
         None => node.children().iter().for_each(escape_strings),
     }
+}
+
+/// Rewrites a JSON string literal without changing its value.
+fn escape_invisible(literal: &str) -> String {
+    let mut escaped = String::new();
+    for character in literal.chars() {
+        if !is_invisible(character) {
+            escaped.push(character);
+            continue;
+        }
+        for unit in character.encode_utf16(&mut [0; 2]) {
+            escaped += &format!("\\u{unit:04x}");
+        }
+    }
+    escaped
 }
 
 pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
@@ -76,12 +93,14 @@ fn children(parents: &[CstObject], key: &str) -> Vec<CstObject> {
         .collect()
 }
 
+/// Converts a literal value. Object keys are not escaped, because keyhost does not read them as
+/// templates.
 fn input(value: &Value) -> CstInputValue {
     match value {
         Value::Null => CstInputValue::Null,
         Value::Bool(value) => CstInputValue::Bool(*value),
         Value::Number(number) => CstInputValue::Number(number.to_string()),
-        Value::String(text) => CstInputValue::String(text.clone()),
+        Value::String(text) => CstInputValue::String(template::escape(text)),
         Value::Array(items) => CstInputValue::Array(items.iter().map(input).collect()),
         Value::Object(map) => {
             let entries = map.iter().map(|(key, item)| (key.clone(), input(item)));
