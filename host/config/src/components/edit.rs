@@ -6,6 +6,7 @@ mod json;
 use std::path::Path;
 
 use keyhost_policy::descriptor::is_name;
+use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
 
@@ -58,6 +59,21 @@ impl ComponentEditor {
             Syntax::Json => json::set,
         };
         self.update(set(&self.text, &self.name, block, attribute, value))
+    }
+
+    /// Sets `sha256` in an existing block. A new attribute is placed after `path`.
+    pub(crate) fn pin(&mut self, digest: Digest) -> Result<(), ConfigError> {
+        let pin = match self.syntax {
+            Syntax::Hcl => hcl::pin,
+            Syntax::Json => json::pin,
+        };
+        self.text = pin(&self.text, &self.name, &digest.to_string().into()).ok_or_else(|| {
+            let name = &self.name;
+            ConfigError::new(format!(
+                "there is no component \"{name}\" block with a path to pin"
+            ))
+        })?;
+        Ok(())
     }
 
     /// Removes an attribute or a nested block from the component, if it has one of that name.

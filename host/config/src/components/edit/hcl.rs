@@ -43,6 +43,23 @@ pub(super) fn set(
     }
 }
 
+/// Sets `sha256`, or returns `None` if there is no block with that attribute or a `path`.
+pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
+    let body: Body = text.parse().ok()?;
+    let block = &component(&body, name)?.body;
+    if !block.has_attribute("sha256") {
+        let path = block.get_attribute("path")?.span()?;
+        let rest_of_line = text[path.end..].split_inclusive('\n').next()?;
+        // After a `/*`, the next line may be inside the comment.
+        if !block.prefer_oneline() && !rest_of_line.contains("/*") {
+            let line = format!("{}sha256 = {digest}\n", indentation(text, path.start));
+            let end = path.end + rest_of_line.len();
+            return Some(replace(text, end..end, &line));
+        }
+    }
+    set(text, name, None, "sha256", digest)
+}
+
 pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
     let body: Body = text.parse().ok()?;
     let span = component(&body, name).and_then(|block| match block.body.get_attribute(item) {

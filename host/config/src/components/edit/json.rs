@@ -35,6 +35,21 @@ pub(super) fn set(
     Some(root.to_string())
 }
 
+/// Sets `sha256`, or returns `None` if there is no block with that attribute or a `path`.
+pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
+    let root = CstRootNode::parse(text, &STRICT).ok()?;
+    let components = children(&objects(root.value()), "component");
+    let block = children(&components, name).into_iter().next()?;
+    match block.get("sha256") {
+        Some(property) => property.set_value(input(digest)),
+        None => {
+            let index = block.get("path")?.property_index() + 1;
+            block.insert(index, "sha256", input(digest));
+        }
+    }
+    Some(root.to_string())
+}
+
 /// Escapes the invisible characters in every string, so that a reviewer sees them. The syntax tree
 /// escapes only what JSON requires.
 fn escape_strings(node: &CstNode) {
