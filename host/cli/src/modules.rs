@@ -5,7 +5,6 @@ use std::ffi::OsStr;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::ensure;
 use keyhost::inventory::{Entry, Inventory, Schedule, Verdict};
@@ -134,11 +133,11 @@ pub(crate) fn visit<T: Send>(
         migration,
         arguments.tofu.as_deref(),
     )?;
-    let interrupt = Interrupt::defer()?;
+    defer_interrupts()?;
     let schedule = Schedule {
         jobs: arguments.jobs,
         lock_timeout: arguments.lock_timeout,
-        is_interrupted: &interrupt.0,
+        is_interrupted: &terminal::INTERRUPTED,
     };
     let labels = Label::of(&entries);
     let (progress, mut previous, mut outcome) = (Progress::new(labels.len()), None, Ok(()));
@@ -166,7 +165,7 @@ pub(crate) fn visit<T: Send>(
             }
         }
     });
-    outcome.and_then(|()| interrupt.check())
+    outcome.and_then(|()| check_interrupt())
 }
 
 impl Modules {
@@ -177,28 +176,23 @@ impl Modules {
     }
 }
 
-/// Whether the command received SIGINT or SIGTERM.
-pub(crate) struct Interrupt(Arc<AtomicBool>);
-
-impl Interrupt {
-    /// Installs handlers, so that the first signal lets the states in progress finish. A second one
-    /// ends the process.
-    pub(crate) fn defer() -> anyhow::Result<Self> {
-        let is_set = Arc::clone(&terminal::INTERRUPTED);
-        for signal in [SIGINT, SIGTERM] {
-            flag::register_conditional_default(signal, Arc::clone(&is_set))?;
-            flag::register(signal, Arc::clone(&is_set))?;
-        }
-        Ok(Self(is_set))
+/// Installs handlers for SIGINT and SIGTERM, so that the first signal lets the states in progress
+/// finish. A second one ends the process.
+pub(crate) fn defer_interrupts() -> anyhow::Result<()> {
+    for signal in [SIGINT, SIGTERM] {
+        flag::register_conditional_default(signal, Arc::clone(&terminal::INTERRUPTED))?;
+        flag::register(signal, Arc::clone(&terminal::INTERRUPTED))?;
     }
+    Ok(())
+}
 
-    pub(crate) fn check(&self) -> anyhow::Result<()> {
-        ensure!(
-            !self.0.load(Ordering::SeqCst),
-            "interrupted\nhelp: it is safe to run the command again"
-        );
-        Ok(())
-    }
+/// Fails if a signal arrived after [`defer_interrupts`].
+pub(crate) fn check_interrupt() -> anyhow::Result<()> {
+    ensure!(
+        !terminal::is_interrupted(),
+        "interrupted\nhelp: it is safe to run the command again"
+    );
+    Ok(())
 }
 
 /// Formats a number of states, as in `1 state` or `2 states`.

@@ -20,9 +20,7 @@ pub(super) fn convert(value: &Value, target: AttributeType) -> Result<Json, &'st
         }
         AttributeType::Bool => match value {
             Value::Bool(flag) => Ok(Json::Bool(*flag)),
-            Value::String(text) if text == "1" => Ok(Json::Bool(true)),
-            Value::String(text) if text == "0" => Ok(Json::Bool(false)),
-            Value::String(text) => text.parse().map(Json::Bool).map_err(|_| "a string"),
+            Value::String(text) => parse_bool(text).map(Json::Bool).ok_or("a string"),
             _ => Err(mismatch),
         },
         AttributeType::ListOfString => match value {
@@ -54,6 +52,15 @@ pub(super) fn convert(value: &Value, target: AttributeType) -> Result<Json, &'st
             _ => Err(mismatch),
         },
         AttributeType::KeyProvider => Err(mismatch),
+    }
+}
+
+/// Converts a string to a boolean. HCL accepts only these four spellings.
+pub(super) fn parse_bool(text: &str) -> Option<bool> {
+    match text {
+        "true" | "1" => Some(true),
+        "false" | "0" => Some(false),
+        _ => None,
     }
 }
 

@@ -103,14 +103,23 @@ fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, Config
 /// common ancestor is `/`.
 pub fn relative(path: &Path) -> PathBuf {
     let here = env::current_dir().unwrap_or_default();
-    let mut up = PathBuf::new();
-    for parent in here.ancestors().filter(|parent| parent.parent().is_some()) {
-        if let Ok(rest) = path.strip_prefix(parent) {
-            return up.join(rest);
-        }
-        up.push("..");
+    match here
+        .iter()
+        .nth(1)
+        .is_some_and(|top| Some(top) == path.iter().nth(1))
+    {
+        true if path.is_absolute() => relative_to(&here, path),
+        _ => path.to_owned(),
     }
-    path.to_owned()
+}
+
+/// Makes `path` relative to `directory`. Both must be absolute.
+#[doc(hidden)]
+pub fn relative_to(directory: &Path, path: &Path) -> PathBuf {
+    let pairs = directory.iter().zip(path);
+    let common = pairs.take_while(|(a, b)| a == b).count();
+    let up = directory.iter().skip(common).map(|_| "..".as_ref());
+    up.chain(path.iter().skip(common)).collect()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 use hcl_edit::expr::Expression;
 
+use super::convert::parse_bool;
 use super::document::{Attribute, Block, Body};
 
 /// The attributes that supply a variable's value.
@@ -63,9 +64,7 @@ fn override_attribute(base: &mut Vec<Attribute>, over: Attribute) {
 fn is_literal(attribute: &Attribute, expected: bool) -> bool {
     match &attribute.value.expression {
         Expression::Bool(value) => **value == expected,
-        Expression::String(text) => {
-            [expected.to_string(), u8::from(expected).to_string()].contains(text.value())
-        }
+        Expression::String(text) => parse_bool(text.value()) == Some(expected),
         _ => false,
     }
 }

@@ -33,14 +33,14 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     let encryption = global.tofu_encryption()?;
     let (mut inventory, entries) =
         modules::scan(global, &directories, encryption, Migration::None, None)?;
-    let interrupt = modules::Interrupt::defer()?;
+    modules::defer_interrupts()?;
     for directory in &directories {
         retirement.require_complete(directory);
     }
     for entry in entries {
         let warning = retirement.examine(&mut inventory, entry);
         warning.iter().for_each(|text| stderr::warning(text));
-        interrupt.check()?;
+        modules::check_interrupt()?;
     }
     let states = modules::count(retirement.check()?);
     files::print(format!("{states} on the current generation\n"))?;

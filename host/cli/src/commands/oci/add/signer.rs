@@ -1,11 +1,10 @@
 //! Chooses the signer that `keyhost add` requires.
 
-use std::ffi::OsStr;
-use std::iter;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
 use keyhost_config::components::{ComponentSource, Signer};
+use keyhost_config::lookup;
 use keyhost_oci::{Artifact, ErrorKind, Policy};
 
 use crate::cli::oci::Add;
@@ -28,7 +27,7 @@ pub(super) fn policy(
         &command.certificate_oidc_issuer,
     ) {
         let trusted_root = match (&command.trusted_root, recorded) {
-            (Some(path), _) => Some(relative_to(directory, path)?),
+            (Some(path), _) => Some(portable_path(directory, path)?),
             (None, Some(Signer::Keyless { trusted_root, .. })) => trusted_root.clone(),
             (None, _) => None,
         };
@@ -65,19 +64,15 @@ pub(super) fn verify(artifact: &mut Artifact, policy: &Policy) -> keyhost_oci::R
 
 /// Makes `path` relative to `directory`, so that it keeps working in other checkouts of the
 /// configuration. An absolute path outside `directory` stays absolute.
-fn relative_to(directory: &Path, path: &Path) -> anyhow::Result<String> {
+fn portable_path(directory: &Path, path: &Path) -> anyhow::Result<String> {
     let resolve = |path: &Path| {
         path.canonicalize()
             .with_context(|| format!("cannot find {}", files::shown(path)))
     };
     let (directory, file) = (resolve(&directory.join("."))?, resolve(path)?);
-    let common = iter::zip(&directory, &file)
-        .take_while(|(a, b)| a == b)
-        .count();
-    let up = directory.iter().skip(common).map(|_| OsStr::new(".."));
-    let path: PathBuf = match path.is_absolute() && !file.starts_with(&directory) {
+    let path = match path.is_absolute() && !file.starts_with(&directory) {
         true => path.to_owned(),
-        false => up.chain(file.iter().skip(common)).collect(),
+        false => lookup::relative_to(&directory, &file),
     };
     Ok(path
         .to_str()
