@@ -26,7 +26,8 @@ mod host;
 mod proxy;
 mod request;
 mod response;
-mod retry;
+#[doc(hidden)]
+pub mod retry;
 mod tls;
 mod transport;
 

@@ -1,7 +1,10 @@
-//! Which failures are retried, and after what delay.
+//! Which failures are retried, and after what delay. Code that cannot use [`Client`](crate::Client)
+//! applies the same rules through the public functions.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, SystemTime};
+
+use http::StatusCode;
 
 use crate::error::{ErrorKind, Result};
 use crate::response::Response;
@@ -19,19 +22,29 @@ pub(crate) struct Retry {
 impl Retry {
     /// The delay before the next attempt, or `None` if `outcome` is final.
     pub(crate) fn delay(&self, attempts: u32, outcome: &Result<Response>) -> Option<Duration> {
-        let is_transient = match outcome {
-            Ok(response) => {
-                matches!(response.status.as_u16(), 408 | 429 | 500 | 502..=599)
-                    || (self.also)(response)
-            }
+        let may_succeed_later = match outcome {
+            Ok(response) => is_transient(response.status) || (self.also)(response),
             Err(error) => matches!(error.kind(), ErrorKind::Connection | ErrorKind::Timeout),
         };
-        if !is_transient || attempts >= self.max_attempts {
+        if !may_succeed_later || attempts >= self.max_attempts {
             return None;
         }
-        let requested = outcome.as_ref().ok().and_then(retry_after);
-        Some(backoff(attempts).max(requested.unwrap_or_default()))
+        let response = outcome.as_ref().ok();
+        let header = response.and_then(|response| response.header("retry-after"));
+        Some(delay(attempts, header))
     }
+}
+
+/// Whether a request that got this status may succeed if it is sent again.
+pub fn is_transient(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 408 | 429 | 500 | 502..=599)
+}
+
+/// The delay after `attempts` failed attempts, counting from 1. A `Retry-After` header can only
+/// lengthen it.
+pub fn delay(attempts: u32, retry_after: Option<&str>) -> Duration {
+    let requested = retry_after.and_then(parse_retry_after);
+    backoff(attempts).max(requested.unwrap_or_default())
 }
 
 /// Exponential backoff, with jitter so that parallel jobs do not all retry at the same moment.
@@ -42,8 +55,7 @@ fn backoff(attempts: u32) -> Duration {
 }
 
 /// The delay that the `Retry-After` header requests (RFC 9110, section 10.2.3).
-fn retry_after(response: &Response) -> Option<Duration> {
-    let value = response.header("retry-after")?;
+pub fn parse_retry_after(value: &str) -> Option<Duration> {
     if let Ok(seconds) = value.parse() {
         return Some(Duration::from_secs(seconds));
     }

@@ -9,7 +9,7 @@ use std::io::{self, Read};
 use std::time::{Duration, Instant};
 use std::{iter, thread};
 
-use keyhost_http::{host_and_port, is_loopback};
+use keyhost_http::{host_and_port, is_loopback, retry};
 use reqwest::Method;
 use reqwest::blocking::{Client, Response};
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderValue, LOCATION};
@@ -20,10 +20,9 @@ use crate::error::{Error, ErrorKind, Result};
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 const MAX_REDIRECTS: usize = 10;
-const RETRIES: usize = 2;
-/// The longest `Retry-After` delay to wait for, in seconds. If a server asks for more, the request
-/// is not retried.
-const MAX_RETRY_AFTER: u64 = 10;
+const MAX_ATTEMPTS: u32 = 3;
+/// The longest delay before a retry. If a server asks for more, the request is not retried.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
 pub(crate) struct Request<'a> {
@@ -126,13 +125,13 @@ impl Transport {
         request: &Request<'_>,
         authorization: Option<&HeaderValue>,
     ) -> Result<Response> {
-        for _ in 0..RETRIES {
+        for attempts in 1..MAX_ATTEMPTS {
             let response = self.send_once(request, authorization)?;
-            let seconds = retry_after(&response).unwrap_or(1);
-            if !matches!(response.status().as_u16(), 429 | 502..=504) || seconds > MAX_RETRY_AFTER {
+            let delay = retry::delay(attempts, header(&response, "retry-after"));
+            if !retry::is_transient(response.status()) || delay > MAX_RETRY_DELAY {
                 return Ok(response);
             }
-            thread::sleep(Duration::from_secs(seconds));
+            thread::sleep(delay);
         }
         self.send_once(request, authorization)
     }
@@ -216,8 +215,9 @@ pub(crate) fn header<'a>(response: &'a Response, name: &str) -> Option<&'a str> 
     response.headers().get(name)?.to_str().ok()
 }
 
+/// The delay that the `Retry-After` header requests, in seconds.
 pub(crate) fn retry_after(response: &Response) -> Option<u64> {
-    header(response, "retry-after")?.parse().ok()
+    retry::parse_retry_after(header(response, "retry-after")?).map(|delay| delay.as_secs())
 }
 
 pub(crate) fn location(response: &Response) -> Result<Url> {

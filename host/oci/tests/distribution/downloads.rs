@@ -146,6 +146,15 @@ fn retries_a_short_rate_limit_and_reports_a_persistent_one() {
 }
 
 #[test]
+fn retries_a_server_error() {
+    let registry = Registry::with_component();
+    let mut failures = vec![response(500, "", "")];
+    registry.intercept(move |request| failures.pop_if(|_| request.path.contains("/blobs/")));
+    let downloaded = registry.download(&Credentials::default());
+    downloaded.expect("second attempt");
+}
+
+#[test]
 fn stops_following_a_redirect_loop() {
     let registry = Registry::with_component();
     registry.on("/blobs/", response(302, "Location: /blobs/again", ""));

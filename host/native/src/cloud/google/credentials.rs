@@ -1,12 +1,12 @@
 //! Tokens from `google-cloud-auth`, which caches and refreshes them.
 
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use google_cloud_auth::credentials::{
     AccessTokenCredentials, external_account, external_account_authorized_user, impersonated, mds,
     service_account, user_account,
 };
+use keyhost_http::retry;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
@@ -16,7 +16,7 @@ use crate::cloud::token_source::TokenSource;
 use crate::cloud::worker::Worker;
 use crate::provider::{Error, Result};
 
-const BACKOFF: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(1)];
+const MAX_ATTEMPTS: u32 = 3;
 const LOG_IN: &str = "run `gcloud auth application-default login`, or set GOOGLE_CREDENTIALS";
 
 type Build =
@@ -127,7 +127,7 @@ async fn fetch(
     file: Value,
     mut current: Option<AccessTokenCredentials>,
 ) -> Result<(AccessTokenCredentials, Secret)> {
-    let mut backoff = BACKOFF.into_iter();
+    let mut attempts = 0;
     loop {
         let credentials = match current.take() {
             Some(credentials) => credentials,
@@ -136,10 +136,13 @@ async fn fetch(
                 build(file.clone()).map_err(|error| failure::explain(&error, &file))?
             }
         };
-        match (credentials.access_token().await, backoff.next()) {
-            (Ok(token), _) => return Ok((credentials, token.token.into())),
-            (Err(error), Some(delay)) if error.is_transient() => tokio::time::sleep(delay).await,
-            (Err(error), _) => return Err(failure::explain(&error, &file)),
+        attempts += 1;
+        match credentials.access_token().await {
+            Ok(token) => return Ok((credentials, token.token.into())),
+            Err(error) if error.is_transient() && attempts < MAX_ATTEMPTS => {
+                tokio::time::sleep(retry::delay(attempts, None)).await;
+            }
+            Err(error) => return Err(failure::explain(&error, &file)),
         }
     }
 }
