@@ -35,6 +35,7 @@ pub(crate) struct ProviderBlocks<'a> {
     pub(crate) components: Components<'a>,
     pub(super) registry: Registry,
     natives: Cache<Address, Arc<NativeProvider>>,
+    kms_types: Cache<Address, ProviderType>,
     checked: Arc<CheckedBlocks>,
 }
 
@@ -45,6 +46,7 @@ impl<'a> ProviderBlocks<'a> {
             components,
             registry: Registry::default(),
             natives: Cache::default(),
+            kms_types: Cache::default(),
             checked: Arc::default(),
         }
     }
@@ -65,15 +67,21 @@ impl<'a> ProviderBlocks<'a> {
             return Ok(Implementation::Component(loaded));
         }
         // The host handles all secrets for a KMS component, so the provider counts as native.
+        let validate = || self.kms_type(address, &loaded);
+        let provider = self.kms_types.get_or_try_insert(address, validate)?;
+        Ok(Implementation::Native(provider))
+    }
+
+    /// Validates a KMS component, and binds it to the grants of a block.
+    fn kms_type(&self, address: &Address, loaded: &Loaded) -> Result<ProviderType> {
         let component = KmsComponent::new(&loaded.component, &loaded.descriptor);
         let component = component.map_err(|error| kms::provider::block_error(address, error))?;
         let grants = &self.config.component(address)?.kms_grants;
         let grants = BlockGrants::new(self.config, address, &component, grants);
         let descriptor = component.descriptor();
-        let provider = ProviderType::new(descriptor, move |settings, _| {
+        Ok(ProviderType::new(descriptor, move |settings, _| {
             kms::provider::configure(&component, &grants, &settings)
-        });
-        Ok(Implementation::Native(provider))
+        }))
     }
 
     /// The registered type of a block, unless the operator's own component replaces it.
