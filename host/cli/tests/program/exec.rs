@@ -541,11 +541,18 @@ fn exec_takes_over_the_leases_of_a_killed_supervisor() {
     let mut command = fixture.command(&[SESSION, ENV, "--", "sleep", "6"]);
     let child = command.stderr(Stdio::piped()).spawn().expect("starts");
     let lease = fixture.wait_for(1).remove(0);
-    let before = fixture.lease(&lease);
     // Wait until the command runs. By then the supervisor has reported all leases to `exec`.
     thread::sleep(Duration::from_millis(500));
     let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
     kill_process(supervisor, Signal::KILL).expect("kill");
+    let before = fixture.lease(&lease).expect("the lease is open");
+    while fixture
+        .lease(&lease)
+        .expect("the lease is renewed before it is closed")
+        == before
+    {
+        thread::sleep(Duration::from_millis(50));
+    }
     let output = child.wait_with_output().expect("ends");
     let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(0), "{stderr}");
@@ -553,7 +560,6 @@ fn exec_takes_over_the_leases_of_a_killed_supervisor() {
         stderr.contains("taking over the leases of ephemeral_resource.session.ci"),
         "{stderr}"
     );
-    assert_ne!(before, None);
     assert_eq!(fixture.leases(), [""; 0], "{stderr}");
 }
 

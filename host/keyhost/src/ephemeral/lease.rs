@@ -107,8 +107,12 @@ impl OpenResource {
             // Sending fails after a timeout, when the receiver is gone and nobody needs the result.
             let _ = sender.send(closed);
         });
+        started.map_err(|error| {
+            Error::Lease(format!(
+                "{user} failed to close\n  cannot start a thread: {error}"
+            ))
+        })?;
         let timed_out = || Error::Lease(format!("{user} failed to close within {CLOSE_SECONDS} s"));
-        started.map_err(|_| timed_out())?;
         receiver
             .recv_timeout(Duration::from_secs(CLOSE_SECONDS))
             .unwrap_or_else(|_| Err(timed_out()))

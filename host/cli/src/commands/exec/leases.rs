@@ -158,6 +158,8 @@ impl<'a> LeaseManager<'a> {
                         Some(all) => return all,
                         None => break,
                     },
+                    // If the supervisor then dies, the takeover needs the renewed lease.
+                    Ok(Event::LeaseUpdate(update)) => self.record(update),
                     Ok(_) => {}
                     Err(_) => {
                         supervisor.kill();
