@@ -18,7 +18,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "parsing/references",
-        "A reference in JSON decodes the same with and without \"${…}\".",
+        "A reference in JSON decodes both with and without \"${…}\".",
         references,
     ),
 ];

@@ -362,7 +362,7 @@ mod tests {
             ("passphrase", AttributeType::String, false),
             ("api_token", AttributeType::ListOfString, false),
             ("key", AttributeType::String, false),
-            ("encryption-key", AttributeType::String, false),
+            ("encryption_key", AttributeType::String, false),
             ("passphrase2", AttributeType::String, false),
             ("token_url", AttributeType::String, true),
             ("kms_key_id", AttributeType::String, true),

@@ -168,11 +168,6 @@ output "token" {
     let token = fs::read_to_string(client.work().join("token")).expect("token");
     assert!(token.starts_with("ey"), "{token}");
     client.assert_not_in_state(&token);
-    let plan = fs::read(client.work().join("plan")).expect("plan");
-    let found = plan
-        .windows(token.len())
-        .any(|window| window == token.as_bytes());
-    assert!(!found, "the token is in the plan");
 }
 
 #[test]

@@ -74,11 +74,12 @@ fn a_token_that_no_client_can_send_is_refused() {
 
 #[test]
 fn an_object_with_many_properties_does_not_time_out() {
-    // Comparing each name with all earlier ones would take quadratic time.
+    // Comparing each name with all earlier ones would take quadratic time. The object is just
+    // below the size limit.
     let fixture = Fixture::with_storage();
-    let properties: String = (0..80_000).map(|n| format!(",\"{n:06x}\":1")).collect();
+    let properties: String = (0..23_000).map(|n| format!(",\"{n:06x}\":1")).collect();
     let object = format!("{{\"token\":\"abc\"{properties}}}");
     let mut command = fixture.command(&["--time-limit", "5s", "store", "example.com"]);
     let output = crate::support::run(&mut command, object.as_bytes());
-    assert!(!output.stderr.contains("timed out"), "{}", output.stderr);
+    assert_success(&output, "");
 }
