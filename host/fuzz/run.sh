@@ -7,7 +7,7 @@ cd "$(dirname "$0")"
 seconds=$1
 shift
 python3 seeds.py seeds
-# Without a sanitizer a stable compiler will do: the product's own code has no `unsafe` to look into.
+# A sanitizer would need a nightly compiler. The parsers have no `unsafe` code for it to check.
 cargo fuzz build --fuzz-dir . --sanitizer none
 [ $# -gt 0 ] || set -- $(cargo fuzz list --fuzz-dir .)
 for target; do mkdir -p artifacts "corpus/$target"; done

@@ -5,7 +5,7 @@ use std::process;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use rustix::process::getpgrp;
+use keyhost_secrets::process_group;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
 
 use crate::{background, stderr};
@@ -57,7 +57,7 @@ impl Terminal {
             tcgetattr(&self.device).is_ok_and(|now| now.local_modes != self.settings.local_modes);
         // Restore only in the foreground, because the kernel stops a background process that
         // changes the settings.
-        if is_changed && tcgetpgrp(&self.device) == Ok(getpgrp()) {
+        if is_changed && tcgetpgrp(&self.device).ok() == process_group::current() {
             let _ = tcsetattr(&self.device, OptionalActions::Flush, &self.settings);
         }
     }

@@ -11,10 +11,11 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use keyhost_secrets::process_group;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, getpgid, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process_group};
 use zeroize::Zeroizing;
 
 /// The size of the read buffer, in bytes.
@@ -87,7 +88,7 @@ struct KillOnDrop(Child);
 impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let process = Pid::from_child(&self.0);
-        if getpgid(Some(process)) == Ok(process) {
+        if process_group::of(process) == Some(process) {
             let _ = kill_process_group(process, Signal::KILL);
         }
         // Ignore errors, because the child may have exited already.

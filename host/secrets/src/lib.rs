@@ -7,6 +7,8 @@ pub mod file;
 #[doc(hidden)]
 pub mod message;
 pub mod process;
+#[doc(hidden)]
+pub mod process_group;
 pub mod secret;
 pub mod sha256;
 pub mod shown_text;

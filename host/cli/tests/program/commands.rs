@@ -2,7 +2,9 @@
 
 use std::fs;
 use std::io::Read;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
+
+use keyhost_test_support::skipped;
 
 use crate::support::{component, guest, program, run};
 
@@ -47,6 +49,34 @@ fn the_process_leaves_no_core_file() {
     );
     child.kill().expect("kill");
     child.wait().expect("wait");
+}
+
+/// keyhost looks up a program's process group to kill it. Here the group's leader is outside the
+/// namespace, so Linux reports the group as 0.
+#[test]
+fn a_misbehaving_program_is_stopped_in_a_pid_namespace() {
+    let in_namespace = |program: &str| {
+        let mut command = Command::new("unshare");
+        command.args(["--map-root-user", "--pid", "--fork", program]);
+        command
+    };
+    let probe = in_namespace("true").output();
+    if !probe.is_ok_and(|output| output.status.success()) {
+        return skipped("`unshare` cannot create a PID namespace");
+    }
+    let directory = tempfile::tempdir().expect("directory");
+    let text = "encryption {\n key_provider \"external\" \"e\" { command = [\"yes\"] }\n}";
+    fs::write(directory.path().join("keyhost.hcl"), text).expect("write");
+    let mut command = in_namespace(env!("CARGO_BIN_EXE_keyhost"));
+    command.env_clear().env("PATH", "/usr/bin:/bin");
+    command.current_dir(directory.path());
+    let output = run(command.args(["provide", "key_provider.external.e"]), b"");
+    assert_eq!(output.code, Some(1), "{}", output.stderr);
+    assert!(
+        output.stderr.contains("does not follow"),
+        "{}",
+        output.stderr
+    );
 }
 
 #[test]

@@ -10,8 +10,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::sync::Mutex;
 
-use keyhost_secrets::terminal;
-use rustix::process::{getpgrp, getpid, getsid};
+use keyhost_secrets::{process_group, terminal};
 use rustix::termios::tcgetpgrp;
 
 use crate::error::{Result, failure};
@@ -25,13 +24,13 @@ pub(super) fn release_if_in_background() -> Result<()> {
     let Ok(device) = File::open("/dev/tty") else {
         return Ok(());
     };
-    if !tcgetpgrp(&device).is_ok_and(|foreground| foreground != getpgrp()) {
+    if !tcgetpgrp(&device).is_ok_and(|foreground| Some(foreground) != process_group::current()) {
         return Ok(());
     }
     // A session leader must not detach, because that would send `SIGHUP` to the shell. It also does
     // not need to: its process group is orphaned, so the kernel fails its reads instead of stopping
     // it.
-    if getsid(None) != Ok(getpid()) {
+    if !process_group::is_session_leader() {
         detach(&device).map_err(|error| {
             failure(format!(
                 "`keyhost exec` is in the background, and failed to release the terminal\n  {error}\n\

@@ -12,7 +12,8 @@ use std::process::{self, Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, getpgid, getpgrp};
+use keyhost_secrets::process_group;
+use rustix::process::{Pid, Signal};
 
 use super::signals;
 use crate::background;
@@ -62,8 +63,7 @@ impl SignalProbe {
         *self = Self::start(self.socket.take());
         // A signal to this process group reached the command only if the command is still in the
         // group. An interactive shell, for example, moves to a group of its own.
-        seen == Some(signal.as_raw())
-            && getpgid(Some(command)).is_ok_and(|group| group == getpgrp())
+        seen == Some(signal.as_raw()) && process_group::of(command) == process_group::current()
     }
 }
 
