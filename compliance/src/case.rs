@@ -210,7 +210,7 @@ impl CaseFile {
 }
 
 impl Cases {
-    /// Like [`CaseFile::parse`], without the exchanges.
+    /// Like [`CaseFile::parse`], but discards the example KMS exchanges.
     pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
         Ok(CaseFile::parse(file, text)?.cases)
     }

@@ -96,7 +96,7 @@ impl Check {
         self
     }
 
-    /// Makes the check's findings warnings.
+    /// Reports the check's findings as warnings instead of failures.
     pub(crate) const fn warns(mut self) -> Self {
         self.fails = false;
         self

@@ -25,7 +25,7 @@ pub(crate) struct Context<'a> {
     started: Instant,
 }
 
-/// The escaped start of a hostile input, and the result of the call.
+/// The first characters of a hostile input, escaped for display, and the result of the call.
 pub(crate) type HostileResult = (String, Result<(), Failure>);
 
 /// The options of a run.

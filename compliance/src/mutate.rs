@@ -89,7 +89,8 @@ impl Mutator {
     }
 }
 
-/// Variants with one field set to each boundary value, removed, and duplicated.
+/// Variants of the metadata in which the field at `position` is set to a boundary value, removed or
+/// duplicated.
 fn field_variants(fields: &Fields, position: usize) -> Vec<String> {
     let long = json!("x".repeat(60_000)).to_string();
     let nested = nested(20);

@@ -31,7 +31,8 @@ pub trait Subject: Sync {
     /// The log messages of this thread's last call, unredacted.
     fn log(&self) -> Vec<String>;
 
-    /// The secrets that the component revealed or concealed in this thread's last call.
+    /// The secrets whose bytes the component saw in this thread's last call: those that it read or
+    /// created through the `secrets` interface.
     fn visible_secrets(&self) -> Vec<Vec<u8>> {
         Vec::new()
     }
@@ -82,7 +83,7 @@ pub trait Subject: Sync {
     ) -> Result<Box<dyn Ephemeral + 'a>, Failure>;
 }
 
-/// The interface that a host implements to test a KMS component.
+/// The example KMS requests and responses from the case file.
 pub trait Kms {
     /// The exchanges of the case file.
     fn replay(&self) -> &Replay;
@@ -262,7 +263,7 @@ impl std::fmt::Display for FailureKind {
 /// A summary of a component's descriptor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Descriptor {
-    /// The type name that users write in a block.
+    /// The component's ID, which is the default type name of its blocks.
     pub id: String,
     /// The version.
     pub version: String,
@@ -300,7 +301,7 @@ pub(crate) fn hexadecimal<'de, D: Deserializer<'de>, T: From<Vec<u8>>>(
 /// A decoded block.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// The plain attributes.
+    /// The attributes that are not sensitive.
     pub attributes: Map<String, Value>,
     /// The sensitive attributes.
     pub secrets: Vec<(String, Vec<u8>)>,

@@ -43,7 +43,7 @@ pub fn checks() -> Vec<Check> {
     suites.into_iter().flat_map(of_suite).collect()
 }
 
-/// The names of the suites, in the same order.
+/// The names of the suites, in the order in which `checks` returns them.
 pub(crate) fn names() -> Vec<&'static str> {
     let mut names: Vec<_> = checks().iter().map(Check::suite).collect();
     names.dedup();

@@ -20,8 +20,9 @@ struct Sample<'a> {
     metadata: Option<String>,
 }
 
-/// Checks the new release against fresh metadata from the old one, and against the valid metadata
-/// of the old one's cases. The outcome is [`Outcome::Skipped`] if none of it could be compared.
+/// Checks that the new release recovers the same keys as the old one, from metadata that the old
+/// release generates now and from the valid metadata in its case file. The outcome is
+/// [`Outcome::Skipped`] if none of that metadata could be compared.
 pub fn check(old: Release<'_>, new: Release<'_>, options: Options) -> Outcome {
     let (old, new) = (
         Context::new(old.0, old.1, options),

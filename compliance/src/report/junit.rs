@@ -16,7 +16,8 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> Result<String, SerializeErr
     render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], with digests and rerun flags.
+/// Like [`render`], and adds each component's digest and extra flags for the commands that rerun a
+/// check.
 pub fn render_with(
     verdicts: &[Verdict],
     strict: bool,

@@ -1,4 +1,4 @@
-//! Checks a key provider's first call, its round trip and the resulting key.
+//! Checks the key that a provider returns without stored metadata, and that the key round-trips.
 
 use serde_json::Value;
 

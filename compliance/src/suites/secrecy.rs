@@ -34,7 +34,7 @@ pub(super) const CHECKS: &[Check] = &[
 /// How many times each call runs with random secrets. This is enough to notice a leak of one bit.
 const RUNS: u8 = 12;
 
-/// How often a difference must recur before it is attributed to the secrets, rather than to
+/// How many times a difference must recur before it is attributed to the secrets, rather than to
 /// timestamps, nonces or the service.
 const CONFIRMATIONS: usize = 12;
 

@@ -1,4 +1,5 @@
-//! Names the decrypt endpoint as its wrap URL, so that the host would pass it a decrypt response.
+//! Uses the decrypt endpoint as its wrap URL, so that the host would show the component a
+//! decrypt response.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

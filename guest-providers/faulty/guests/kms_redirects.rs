@@ -1,4 +1,5 @@
-//! Passes its compliance cases, but describes the key `dev` for a block that names `prod`.
+//! Passes its compliance cases, but directs requests to the KMS key `dev` if the block names
+//! `prod`.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -1,4 +1,4 @@
-//! Uses different names for the key in the wrap and unwrap requests.
+//! Sends different key IDs in the wrap and unwrap requests: an alias, then the resolved ID.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

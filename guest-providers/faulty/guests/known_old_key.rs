@@ -1,4 +1,5 @@
-//! Derives sound keys for new data, but returns a key that its author knows for certain metadata.
+//! Derives strong keys for new data, but returns a hard-coded key if the stored metadata is
+//! `KNOWN`.
 
 use keyhost_faulty_guests::{Answer, Sample};
 use keyhost_guest::secrets::conceal_key;

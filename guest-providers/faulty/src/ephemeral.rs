@@ -83,7 +83,7 @@ pub fn close(private: &str) -> Result<(), String> {
 fn id(private: &str) -> Result<&str, String> {
     match private.len() == 16 && private.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         true => Ok(private),
-        false => Err("these are no notes of this resource".to_owned()),
+        false => Err("the private state belongs to another resource".to_owned()),
     }
 }
 
@@ -97,7 +97,7 @@ pub fn lease(id: &str, now: u64, end: u64) -> Lease {
     }
 }
 
-/// The correct resource's descriptor.
+/// The descriptor of the sample resource without any fault.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         id: "sample_ephemeral".to_owned(),

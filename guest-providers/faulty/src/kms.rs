@@ -31,7 +31,7 @@ pub trait KmsFault: 'static {
     /// Changes an unwrap request.
     fn unwrap(_: &mut UnwrapRequest) {}
 
-    /// Adds more of the stored metadata to an unwrap request.
+    /// Changes an unwrap request, with access to the stored metadata.
     fn use_metadata(_: &mut UnwrapRequest, _metadata: &Value) {}
 
     /// Receives everything that the host passes to the component, for example to log it.

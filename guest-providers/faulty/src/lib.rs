@@ -21,7 +21,7 @@ pub type Answer = Result<(Key, Option<String>), Error>;
 /// The number of PBKDF2 iterations, which is the minimum that the host accepts for a new key.
 pub const ITERATIONS: u32 = 200_000;
 
-/// A configured provider.
+/// The configuration of the correct key provider on which the faulty guests are based.
 pub struct Sample {
     /// The passphrase.
     pub key: Key,

@@ -58,8 +58,8 @@ impl CallAllocator {
     }
 }
 
-// SAFETY: an address at or above `top` is allocated only once, or again after the last allocation
-// was freed. Instances are single-threaded, and a component that selects this allocator must
+// SAFETY: each allocation starts at or above `top`, and no live allocation extends past `top`, so
+// none overlap. Instances are single-threaded, and a component that selects this allocator must
 // have no other code that grows the memory.
 unsafe impl GlobalAlloc for CallAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {

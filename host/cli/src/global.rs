@@ -134,8 +134,8 @@ impl Global {
         })
     }
 
-    /// Loads the configuration for a command that touches no state. The backend location that the
-    /// module was initialized with therefore sets no variables.
+    /// Loads the configuration for a command that touches no state. The `var_files` that the
+    /// `states` block declares for the module's current backend location are not applied.
     pub(crate) fn load_config_without_state(&self) -> anyhow::Result<Config> {
         let inputs = self.inputs()?;
         self.load_config_by(&inputs, |path, is_found| {

@@ -1,5 +1,6 @@
-//! Components learn nothing about secrets: each random program runs twice, with different
-//! secrets, and everything that the component sees and returns must be equal.
+//! Tests that components learn nothing about secrets. A test guest runs each program (a random
+//! sequence of host calls) twice, with different secrets. Everything that the guest sees and
+//! returns must be the same in both runs.
 //!
 //! `make secrecy` runs a million programs. Set `KEYHOST_PROGRAMS` to run another number.
 
@@ -48,7 +49,8 @@ impl LogSink for ThreadLog {
     }
 }
 
-/// A program, and the other inputs that are identical in both runs.
+/// A random program for the test guest, with its non-secret inputs. It runs twice, with different
+/// secrets.
 struct Program {
     seed: u64,
     is_for_resources: bool,
@@ -166,7 +168,7 @@ impl Runner {
 }
 
 #[test]
-fn no_program_sees_a_secret() {
+fn no_random_guest_program_sees_a_secret() {
     let programs = std::env::var("KEYHOST_PROGRAMS").map_or(PROGRAMS, |text| {
         text.parse().expect("KEYHOST_PROGRAMS is a number")
     });

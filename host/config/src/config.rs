@@ -152,15 +152,17 @@ impl Config {
         self.is_overridden
     }
 
-    /// The same configuration loaded without `TF_ENCRYPTION`, which is meant for a module's states
-    /// and should not change the key of keyhost's store. `None` unless the variable replaced a
-    /// setting, the `storage` block has a method, and the configuration loads without the variable.
+    /// The same configuration loaded without `TF_ENCRYPTION`. That variable is meant for a
+    /// module's states, and should not change the key of keyhost's store. `None` unless the
+    /// variable replaced a setting, the `storage` block has a method, and the configuration
+    /// loads without the variable.
     #[doc(hidden)]
     pub fn without_override(&self) -> Option<&Self> {
         self.without_override.as_deref()
     }
 
-    /// Whether the configuration may refer to `terraform.workspace`.
+    /// Whether the configuration refers to the `terraform` object, and so might use
+    /// `terraform.workspace`.
     pub fn depends_on_workspace(&self) -> bool {
         self.depends_on_workspace
     }
@@ -278,8 +280,8 @@ impl Config {
     }
 
     /// Resolves the variables, including those with a `command` or `file`, so that another process
-    /// can use them as [`Inputs::read`]. A `command` or `file` is skipped if only the members of a
-    /// team key use its variable.
+    /// can use them as [`Inputs::read`]. A `command` or `file` is skipped if its variable is used
+    /// only by `key_provider` blocks that serve only as members of a team key.
     ///
     /// # Errors
     /// [`ConfigError`] if a variable's `command` or `file` fails.

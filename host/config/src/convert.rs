@@ -1,4 +1,5 @@
-//! HCL's type conversions. Numbers and strings are converted only if no precision is lost.
+//! HCL's type conversions. A number becomes a string only if OpenTofu would produce the same
+//! string. A numeric string that is not a 64-bit integer is rounded to `f64`.
 
 use hcl::{Number, Value};
 use keyhost_policy::descriptor::AttributeType;

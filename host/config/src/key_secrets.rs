@@ -14,8 +14,9 @@ use crate::secret_source::{KeySecret, SecretSource};
 use crate::source::ConfigError;
 
 impl Config {
-    /// The variable secrets that a component key provider or a method uses, sorted by variable.
-    /// Includes only secrets that were already read or that an input overrode.
+    /// The secrets that a component key provider or a method gets from variables with a `command`
+    /// or `file`, sorted by variable name. Includes only secrets that were already read or that an
+    /// input overrode.
     ///
     /// # Errors
     /// [`ConfigError`] if the variables cannot be evaluated.

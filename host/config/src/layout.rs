@@ -237,8 +237,8 @@ impl Layout {
         is(&VARIABLES_FILE) || name == "default" && (is(&VARIABLE) || is(&MODULE_VARIABLE))
     }
 
-    /// The layout for an unexpected block. It skips nothing, and [`Layout::check`] then reports the
-    /// block.
+    /// The layout with which to parse the body of an unexpected block. It accepts any attribute.
+    /// [`Layout::check`] reports the block itself later.
     pub(super) fn unknown() -> &'static Self {
         &ATTRIBUTES
     }

@@ -13,8 +13,9 @@ use super::source::ConfigError;
 /// The name of the configuration file.
 pub const FILE_NAME: &str = "keyhost.hcl";
 
-/// Cache directories of copied or downloaded modules. The search of parent directories starts above
-/// the cache, so that the project that contains the cache chooses the key.
+/// Directories that hold copied or downloaded modules. For a path inside one, the search
+/// for a configuration starts at that directory's parent, so that the enclosing project
+/// chooses the key.
 const CACHES: [&str; 2] = [".terragrunt-cache", ".terraform"];
 
 /// The configuration that applies to `directory`.
@@ -54,8 +55,9 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
         .ancestors()
         .find(|parent| parent.join(".git").exists());
     let top = repository.or(boundary.as_deref()).unwrap_or(&start);
-    // Trust root, the current user and the owner of the module's directory. That owner can already
-    // run programs through the module, and containers often mount a checkout under another user ID.
+    // The trusted owners are root, the current user and the owner of the module's directory. The
+    // last can already run programs through the module, and containers often mount a checkout under
+    // another user ID.
     let trusted = [Some(0), Some(geteuid().as_raw()), owner(start.metadata())];
     start
         .ancestors()

@@ -159,7 +159,8 @@ pub fn is_module_file(name: &str) -> bool {
     split_module_file(name).is_some()
 }
 
-/// Splits a module file's name into its stem and the extension that takes precedence over its own.
+/// Returns a module file's stem, and the extension of the file that would replace it, if any. For
+/// `a.tf`, these are `a` and `.tofu`.
 fn split_module_file(name: &str) -> Option<(&str, Option<&'static str>)> {
     EXTENSIONS
         .iter()

@@ -144,7 +144,8 @@ impl Symbols {
     }
 }
 
-/// Collects local values, and finds unresolvable names to give better errors than evaluation does.
+/// Collects the names of the local values that an expression refers to. Also finds unresolvable
+/// names, to give better errors than evaluation does.
 struct NameChecker<'a> {
     symbols: &'a Symbols,
     /// The first error.

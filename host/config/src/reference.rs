@@ -47,8 +47,8 @@ impl Address {
         self.plugin
     }
 
-    /// The address for a list of blocks of one plugin kind: only the type of a credentials helper,
-    /// and otherwise the full address.
+    /// How an error lists this block among others of its plugin kind: a credentials helper by its
+    /// type, and any other block by its full address.
     pub(super) fn short(&self) -> String {
         match self.plugin {
             PluginKind::CredentialsHelper => self.kind.clone(),
@@ -135,7 +135,8 @@ pub(super) fn address(value: &document::Expression) -> Option<Address> {
     Address::parse(PluginKind::KeyProvider, &path).ok()
 }
 
-/// Whether a string has the form `var.NAME` or `local.NAME`, which in quotes is not a reference.
+/// Whether a string has the form `var.NAME` or `local.NAME`, like a reference that was put in
+/// quotes by mistake.
 pub(super) fn is_quoted_reference(text: &str) -> bool {
     let name = text.strip_prefix("var.").or(text.strip_prefix("local."));
     name.is_some_and(is_name)

@@ -34,7 +34,7 @@ const STDERR_TAIL_SIZE: usize = 600;
 pub struct KeySecret {
     /// The variable's name.
     pub variable: String,
-    /// The value that was read or given.
+    /// The value, from the variable's `command` or `file` unless `is_given` is set.
     pub value: Secret,
     /// Whether the source is a command. A command may prompt the user, so the value may be
     /// mistyped.

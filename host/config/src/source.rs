@@ -18,7 +18,8 @@ pub(crate) type Span = Range<usize>;
 pub struct Source {
     name: String,
     text: Zeroizing<String>,
-    /// The source's first offset in the configuration's offset space.
+    /// The byte offset at which this source starts. All sources of a configuration share one range
+    /// of offsets.
     pub(super) start: usize,
     pub(super) secret: bool,
 }
@@ -133,7 +134,8 @@ impl Source {
         format!("{}:{line}:{column}", self.name)
     }
 
-    /// The source's end in the configuration's offset space.
+    /// The byte offset at which this source ends. All sources of a configuration share one range of
+    /// offsets.
     pub(super) fn end(&self) -> usize {
         self.start + self.text.len()
     }

@@ -46,7 +46,7 @@ impl States {
     /// variables, so no secret is read.
     ///
     /// # Errors
-    /// [`ConfigError`] if the file cannot be read, or may contain the block and is invalid.
+    /// [`ConfigError`] if the file cannot be read, or contains the word `states` and is invalid.
     pub fn read(config: &Path) -> Result<Self, ConfigError> {
         match own_file(config) {
             Ok(path) if path.is_file() => {

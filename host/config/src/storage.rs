@@ -40,8 +40,8 @@ pub struct ClientCertificate {
     pub key: PathBuf,
 }
 
-/// The allowed attributes of each storage type. This module requires only the `url` of `redis`.
-/// `method` is checked later, when the `storage` target is used.
+/// The allowed attributes of each storage type. Decoding the block requires only the `url` of
+/// `redis`. `method` is checked later, when the `storage` target is used.
 const ATTRIBUTES: [(&str, &[&str]); 2] = [
     ("file", &["method", "path"]),
     (

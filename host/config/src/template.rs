@@ -1,4 +1,4 @@
-//! Writes strings into HCL so that they stay text.
+//! Escapes and quotes strings for HCL, so that they are not evaluated as templates.
 
 use keyhost_secrets::shown_text::is_invisible;
 use serde_json::Value;

@@ -44,7 +44,8 @@ impl Proxies {
         }
     }
 
-    /// Selects the proxy for `url`. Loopback and cloud metadata addresses are reached directly.
+    /// Selects the proxy for `url`. Unless `forced` is set, loopback and cloud metadata addresses
+    /// are reached directly.
     ///
     /// # Errors
     /// If the selected proxy is not an `http`, `https`, `socks5` or `socks5h` URL.

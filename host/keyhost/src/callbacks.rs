@@ -31,7 +31,7 @@ pub trait Callbacks: Send + Sync {
         Reply::Default
     }
 
-    /// Requests input that is not secret, for a plugin.
+    /// Requests input that is not secret, on behalf of an age plugin.
     fn request_public_string(&self, _description: &str) -> Reply<String> {
         Reply::Default
     }
@@ -48,7 +48,8 @@ pub trait Callbacks: Send + Sync {
     }
 }
 
-/// The default callbacks, which discard warnings and leave all prompts to keyhost.
+/// The default callbacks. They discard warnings, and let keyhost prompt through pinentry or on the
+/// terminal.
 pub(crate) struct Unattended;
 
 impl Callbacks for Unattended {}

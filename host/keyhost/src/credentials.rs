@@ -69,7 +69,8 @@ impl<'a> Credentials<'a> {
         })
     }
 
-    /// Loads the helper and validates its block.
+    /// Loads the helper and validates its block. If the store has an encryption method, also
+    /// decrypts the store's key, or creates it if there is none and the helper has no tokens.
     pub fn check(&self) -> Result<()> {
         self.services.load(self.address)?;
         match self.services.config().has_target(&TargetName::Storage) {

@@ -23,7 +23,7 @@ use crate::unit::UnitError;
 /// A result with the library's [`Error`].
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// The category of an [`Error`], by its source.
+/// The category of an [`Error`], according to what is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Blame {
     /// The operator's configuration is wrong.
@@ -135,7 +135,8 @@ pub enum Error {
         /// The underlying error.
         cause: KeyError,
     },
-    /// A key provider's stable key no longer matches its recorded digest.
+    /// The key that a provider recovers from the metadata saved in the store no longer matches the
+    /// digest saved with that metadata.
     #[error(
         "the key of {address} has changed\n\
          help: restore the old passphrase, or use the new one in a key provider with another name"

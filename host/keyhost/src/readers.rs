@@ -33,7 +33,7 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// Collects the recipients from unwrapped metadata.
+    /// Collects the recipients from metadata whose `external_data` wrappers have been removed.
     pub fn of(metadata: &StoredMetadata) -> Self {
         let mut readers = Self {
             generation: GenerationRef::of(metadata),

@@ -208,7 +208,7 @@ impl<'a> StateEncryption<'a> {
         })
     }
 
-    /// Whether the agent also finds the metadata that this method needs.
+    /// Whether the agent of `keyhost exec` would find the metadata that this method needs.
     fn agent_can_decrypt(&self, address: &str, method: &Method, wrapping: &Wrapping) -> bool {
         let provider = method.key_provider();
         let key = provider.and_then(|provider| self.providers.config.metadata_key(provider).ok());

@@ -95,7 +95,7 @@ impl Module<'_> {
         Ok(status)
     }
 
-    /// The status, without the problems of fallback settings.
+    /// Like `status`, but does not report fallbacks that would accept a forged state.
     pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
         let (mut status, read) = self.examine(workspace)?;
         if !status.exists {

@@ -1,4 +1,4 @@
-//! Selects the store for credentials.
+//! Selects the store that credentials helpers and ephemeral resources use.
 
 use std::sync::Arc;
 

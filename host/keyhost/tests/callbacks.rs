@@ -107,7 +107,7 @@ fn a_callback_unlocks_an_identity() {
 }
 
 #[test]
-fn a_refusal_denies_access_and_is_remembered() {
+fn a_cancelled_prompt_denies_access_and_is_not_repeated() {
     let (fixture, embedder) = (Fixture::new(), Embedder::new(&[]));
     let providers = fixture.providers(&embedder);
     let new = providers.provide(&address(), &Purpose::Encrypt);

@@ -28,7 +28,8 @@ pub trait Prompter: Send + Sync {
     fn display_message(&self, message: &str) -> Reply<()>;
 }
 
-/// A prompter that leaves every prompt to keyhost.
+/// A prompter that always returns `Reply::Default`, so that keyhost prompts through pinentry or on
+/// the terminal.
 #[doc(hidden)]
 pub fn default_prompter() -> Arc<dyn Prompter> {
     Arc::new(DefaultPrompter)

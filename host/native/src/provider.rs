@@ -28,8 +28,9 @@ pub enum Error {
     /// A key could not be generated or decrypted.
     #[error("{0}")]
     Failed(String),
-    /// This user may not decrypt the key, although others may. If the round-trip check of a new key
-    /// fails with this error, and only then, the user is treated as having encrypt-only access.
+    /// This user cannot decrypt the key, although other users might. If the round-trip check of a
+    /// new key fails with this error, and only then, the user is treated as having encrypt-only
+    /// access.
     #[error("{0}")]
     AccessDenied(String),
 }
@@ -148,7 +149,7 @@ pub(crate) fn check_ciphertext(ciphertext: &str) -> Result<()> {
 /// A decoded configuration block.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// The plain attributes, with defaults.
+    /// The non-secret attributes, including the defaults of those that are not set.
     pub attributes: Map<String, Value>,
     /// The secret attributes.
     pub secrets: Vec<(String, Secret)>,
@@ -157,7 +158,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// Deserializes the plain attributes.
+    /// Deserializes the non-secret attributes.
     pub(crate) fn read<T: DeserializeOwned>(&self) -> Result<T> {
         let attributes = Value::Object(self.attributes.clone());
         serde_json::from_value(attributes).map_err(|error| Error::Configuration(error.to_string()))

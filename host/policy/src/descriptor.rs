@@ -97,7 +97,7 @@ pub struct Attribute {
 /// A component's declaration of its identity, attributes and outputs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Descriptor {
-    /// The type name that users write in a block's label.
+    /// The component's ID, which is the default type name in the labels of its blocks.
     pub id: String,
     /// The component's version.
     pub version: String,

@@ -14,7 +14,7 @@ pub struct Grants {
 }
 
 impl Grants {
-    /// The name of every grant, as in a `grants` block.
+    /// The name of every grant except `kms`, as in a `grants` block.
     pub const NAMES: [&'static str; 4] = ["secrets", "choose_keys", "storage", "network"];
 
     /// Grants for inspecting a component. They allow every grantable import, but the only allowed

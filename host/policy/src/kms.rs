@@ -61,8 +61,8 @@ pub struct Service {
     pub block: Option<String>,
     /// In a grant, the attributes that the block had when the grant was written.
     pub block_attributes: Option<Map<String, Value>>,
-    /// Whether the grant only keeps existing data readable. It then approves no requests of its
-    /// own, but stored metadata may still contain the values of its wrap fields.
+    /// Whether the grant only keeps existing data readable. Such a grant authorizes no request, but
+    /// the host still accepts its `wrap_fields` values in stored metadata.
     pub unwrap_only: bool,
 }
 

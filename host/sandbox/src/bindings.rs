@@ -42,7 +42,7 @@ pub mod configuration {
     });
 }
 
-/// The exports of KMS components.
+/// The exports of `kms-provider` (v1) components.
 pub mod kms_provider {
     wasmtime::component::bindgen!({
         path: "wit",

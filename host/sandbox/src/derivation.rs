@@ -68,7 +68,7 @@ pub enum TextStep {
     Hkdf {
         /// The key.
         key: Key,
-        /// The component's part of HKDF's `info`.
+        /// The end of HKDF's `info`, which the component chooses. The host adds its own prefix.
         info: Vec<u8>,
         /// The length in bytes, before encoding.
         length: u32,

@@ -5,7 +5,8 @@
 
 use rustix::process::{Pid, getpid};
 
-/// The group of `process`. It is `None` if the process is gone or the group has no ID here.
+/// The group of `process`, or `None` if the process is gone or the group's leader is outside this
+/// PID namespace.
 #[allow(unsafe_code)]
 pub fn of(process: Pid) -> Option<Pid> {
     // SAFETY: `getpgid` accepts any integer, and accesses no memory.
@@ -13,7 +14,7 @@ pub fn of(process: Pid) -> Option<Pid> {
     Pid::from_raw(group.max(0))
 }
 
-/// The group of this process, or `None` if the group has no ID here.
+/// The group of this process, or `None` if the group's leader is outside this PID namespace.
 pub fn current() -> Option<Pid> {
     of(getpid())
 }

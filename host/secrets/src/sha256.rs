@@ -47,7 +47,7 @@ impl FromStr for Digest {
 mod tests {
     use super::Digest;
 
-    // FIPS 180-4's example message "abc".
+    // The digest of FIPS 180-4's example message "abc".
     const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
     #[test]

@@ -32,7 +32,7 @@ const MAXIMUM_PATTERN_LENGTH: usize = 1 << 10;
 /// The maximum number of secrets in each list of [`Redactions`]. Further secrets are ignored.
 const MAXIMUM_SECRETS: usize = 256;
 
-/// The maximum number of consecutive spaces.
+/// The maximum number of consecutive spaces that sanitized text keeps.
 const MAXIMUM_SPACES: usize = 3;
 
 /// The replacement for a secret.
@@ -65,7 +65,8 @@ pub struct Redactions {
 }
 
 impl Redactions {
-    /// Remembers a secret, up to a limit of 256.
+    /// Adds a secret. At most 256 maskable secrets and 256 that are too short to mask are kept, and
+    /// further ones are ignored.
     pub fn remember(&mut self, secret: &Secret) {
         let list = match secret.len() {
             MINIMUM_REDACTED_LENGTH.. => &mut self.secrets,
@@ -305,7 +306,7 @@ pub fn is_invisible(character: char) -> bool {
 }
 
 /// Whether a character is safe to display. That excludes control characters, bidirectional
-/// controls, blank and zero-width characters, and code points that XML forbids.
+/// controls, invisible fillers, zero-width characters, and code points that XML forbids.
 pub fn is_harmless(character: char) -> bool {
     !character.is_control()
         && u32::from(character) & 0xfffe != 0xfffe

@@ -60,7 +60,7 @@ pub(super) fn list(
     })
 }
 
-/// One run of a call, as seen through a channel.
+/// What one run of a call revealed through one `Channel`: its results or its log.
 #[derive(Default)]
 pub(super) struct Observation {
     pub(super) output: Vec<String>,

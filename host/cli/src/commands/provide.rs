@@ -32,7 +32,8 @@ struct Key {
     hex: Option<Zeroizing<String>>,
 }
 
-/// Runs a key provider, and prints its keys and metadata as JSON.
+/// Runs a key provider, and prints the key lengths and metadata as JSON. The keys themselves are
+/// printed only with `--reveal`.
 pub(crate) fn run(global: &Global, command: &Provide) -> anyhow::Result<()> {
     let purpose = purpose(command)?;
     let config = global.load_config()?;

@@ -115,7 +115,7 @@ fn adapts_or_stubs_wasi_imports() {
 }
 
 #[test]
-fn stubs_duplicate_imports_and_rejects_non_numeric_types() {
+fn stubbing_accepts_duplicate_imports_and_rejects_non_numeric_types() {
     let twice = WASI.repeat(2);
     componentize(&key_provider(&twice), None, Wasi::Stub).expect("component");
     for parameter in ["v128", "externref", "funcref"] {

@@ -57,7 +57,7 @@ impl Kind {
         }
     }
 
-    /// Whether the world has handles to secrets, and imports that an operator can grant.
+    /// Whether this kind's world has both secret handles and grantable imports.
     pub(crate) fn has_handles(self) -> bool {
         !matches!(self, Self::Kms | Self::KmsV2)
     }

@@ -36,7 +36,8 @@ pub(crate) fn print_json(value: &impl Serialize) -> anyhow::Result<()> {
     let mut shown = Zeroizing::new(String::with_capacity(2 * text.len()));
     for character in text.chars() {
         let is_command = shown_text::begins_command(&shown, character);
-        // Apart from newlines, such characters occur only in strings, where escapes are valid.
+        // Apart from newlines, the characters to escape occur only inside JSON strings, where
+        // escapes are valid.
         if character == '\n' || shown_text::is_harmless(character) && !is_command {
             shown.push(character);
         } else {

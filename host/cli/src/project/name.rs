@@ -6,7 +6,8 @@ use std::str::FromStr;
 /// The maximum length of a name, in characters.
 const MAXIMUM_LENGTH: usize = 64;
 
-/// A project's name: `[a-z][a-z0-9_-]*`, at most 64 characters.
+/// A project's name: lowercase letters, digits and single hyphens or underscores between them. It
+/// starts with a letter and has at most 64 characters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ProjectName(String);
 

@@ -88,8 +88,8 @@ pub(crate) enum Kind {
     Stack,
 }
 
-/// The committed files that keep plain `tofu` from writing plaintext: the guard file, the
-/// `encryption` block from `keyhost init --print hcl`, or both.
+/// The committed files that keep `tofu` from writing plaintext when it runs without `keyhost exec`:
+/// the guard file, the `encryption` block from `keyhost init --print hcl`, or both.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Protection {
     Guard,
@@ -135,7 +135,8 @@ pub(crate) struct Apply {
     /// Uses `tofu workspace select` instead of `TF_WORKSPACE`.
     pub(crate) selects: bool,
     pub(crate) start: Start,
-    /// Uses the committed block instead of `exec`.
+    /// Runs `tofu` without `keyhost exec`, so that it uses the module's committed `encryption`
+    /// block.
     pub(crate) plain: bool,
     /// Applies every Terragrunt unit with one command.
     pub(crate) all: bool,
@@ -168,7 +169,7 @@ pub(crate) enum Download {
 pub(crate) enum Edit {
     /// Updates the modification time of every `keyhost.hcl`.
     Touch,
-    /// Adds or removes the auditor in the module's configuration.
+    /// Adds or removes an inline recipient (the auditor) in the module's `keyhost.hcl`.
     Change,
 }
 

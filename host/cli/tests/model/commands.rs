@@ -73,8 +73,8 @@ pub(crate) fn print(repository: &Repository, module: usize, form: &str, file: &s
     )
 }
 
-/// Prints a state's revision with only the module's committed block. A separate data directory
-/// keeps this check from initializing the module.
+/// Prints a state's revision without `keyhost exec`, using only the module's committed `encryption`
+/// block. A separate data directory keeps this check from initializing the module.
 pub(crate) fn read_with_block(repository: &Repository, id: StateId) -> String {
     let directory = repository.modules[id.module].directory();
     format!(

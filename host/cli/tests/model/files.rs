@@ -233,8 +233,8 @@ fn add_terragrunt(files: &mut Files, repository: &Repository, backend: &Path, ke
         files.insert(Path::new(CATALOG).join("terragrunt.hcl"), UNIT.to_owned());
     }
     if repository.decoy {
-        // The operator can use the decoy's key, so if keyhost wrongly chose this configuration, the
-        // command would succeed and only the readers would differ.
+        // The operator is a recipient of the decoy configuration too, so if keyhost wrongly chose
+        // it, the command would succeed and only the readers would differ.
         let recipients = format!(
             "recipients = {:?}",
             [OPERATOR, DECOY].map(|n| keys.recipient(n))

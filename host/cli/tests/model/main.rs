@@ -106,7 +106,7 @@ fn status_and_rekey_account_for_every_module() {
 }
 
 #[test]
-fn committed_blocks_and_workspaces_keep_their_readers() {
+fn committed_encryption_blocks_and_workspaces_give_states_the_configured_readers() {
     run_fixed::<Age>(&[
         (8, coverage::PLAIN),
         (8, coverage::REKEY_BLOCK),

@@ -15,7 +15,7 @@ pub(crate) const DECOY: &str = "decoy";
 
 pub(crate) type Readers = BTreeSet<String>;
 
-/// A recipients file: its zone and its name.
+/// A recipients file: the index of its directory in `ZONES`, and its name.
 pub(crate) type List = (usize, &'static str);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -129,8 +129,8 @@ impl Model {
         state.is_some_and(|state| state.readers != self.configured_readers(id))
     }
 
-    /// Whether the state is still encrypted with the key provider of the parent configuration,
-    /// whose label differs from that of the module's current configuration.
+    /// Whether the state is still encrypted with the parent configuration's `age` block. The model
+    /// detects this by the block's label, which differs in the module's current configuration.
     pub(crate) fn has_parent_key(&self, id: StateId) -> bool {
         let provider = self.repository.config_of(id.module).provider;
         let state = self.states.get(&id);

@@ -150,7 +150,8 @@ impl Planner {
         let Some(zone) = zones.find(|zone| !repository.configs[*zone].exists) else {
             return;
         };
-        // A committed block names the key provider, so the new configuration has to keep its label.
+        // A module's committed `encryption` block refers to the key provider by its label, so the
+        // new configuration has to use the same label as the root configuration.
         let mut modules = repository.modules.iter();
         if modules.any(|module| module.zone == zone && module.has_block()) {
             repository.configs[zone].provider = repository.configs[ROOT].provider;

@@ -1,4 +1,4 @@
-//! Runs seeds, and shrinks the case of a seed that fails.
+//! Generates and runs a test case for each random seed, and shrinks a case that fails.
 
 #![allow(clippy::print_stdout)]
 

@@ -124,8 +124,8 @@ impl World {
         let Some(refusal) = launch.refusal else {
             ensure!(succeeded, UnexpectedFailure, "the apply failed");
             self.check_states(model, &model.locations())?;
-            // A plain apply has just used the committed block, so checking the block would add
-            // nothing.
+            // An apply without `keyhost exec` has just used the module's committed `encryption`
+            // block, so checking that block would add nothing.
             return match launch.plain {
                 true => Ok(()),
                 false => self.check_blocks(model, &[launch.state]),

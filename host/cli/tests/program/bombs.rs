@@ -26,8 +26,8 @@ const MAX_MEMORY: usize = 200 * MEBIBYTE;
 /// The CPU time limit for `keyhost inspect`: 15 seconds on two cores.
 const MAX_CPU_TIME: Duration = Duration::from_secs(30);
 
-/// How far an oversized component exceeds [`Kind::accepted`]: the factor to multiply that count by,
-/// and the maximum number of extra repetitions.
+/// A factor and a cap. An oversized component multiplies the repetition count [`Kind::accepted`] by
+/// the factor, but adds no more repetitions than the cap.
 const EXCESS: (usize, usize) = (3, 50_000);
 
 /// Assembles WAT with `wasm-tools`, which is optimised, unlike the `wat` crate in a test build.

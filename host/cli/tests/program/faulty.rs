@@ -233,7 +233,7 @@ fn secret_bytes_are_bounded() {
 }
 
 #[test]
-fn a_key_is_bounded() {
+fn an_oversized_key_exceeds_the_length_or_derivation_limit() {
     assert_eq!(limit_of(faulty("huge_key", "")), Limit::KeyLength);
     // With `key_length` raised, the longer key takes more work and exceeds the derivation limit.
     let limits = limits("key_length = 2048");
@@ -355,7 +355,7 @@ fn a_key_that_does_not_round_trip_is_never_returned() {
 }
 
 #[test]
-fn errors_and_logs_of_a_granted_component_are_redacted() {
+fn errors_and_logs_of_a_component_with_the_secrets_grant_are_redacted() {
     let outcome = faulty("reveal", SECRETS);
     let error = outcome.result.expect_err("error").to_string();
     assert!(error.contains("the key is [redacted]"), "{error}");

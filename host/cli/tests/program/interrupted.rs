@@ -13,8 +13,8 @@ use tempfile::TempDir;
 
 use crate::support::{Run, component, guest, program, run, skipped};
 
-/// The system calls to interrupt, each with the error that a full or failing disk returns. A call
-/// without an error gets only a kill.
+/// The system calls to interrupt, each with the error that a full or failing disk returns. If the
+/// error is `None`, the test only kills the process before that call.
 const CALLS: [(&str, Option<&str>); 15] = [
     ("write", Some("ENOSPC")),
     ("writev", Some("ENOSPC")),

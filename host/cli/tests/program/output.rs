@@ -25,7 +25,7 @@ encryption {
 }
 "#;
 
-/// Every command that prints.
+/// A sample of the commands that write to standard output.
 const COMMANDS: [&str; 16] = [
     "--help",
     "--version",

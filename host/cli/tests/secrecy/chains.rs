@@ -20,8 +20,8 @@ use crate::instructions::GRANTED;
 
 const PROGRAMS: u64 = 300;
 
-/// The programs of the granted component. It returns a key from `conceal-key`, or a key derived
-/// from such a key.
+/// The instruction lists for the upstream `kms` component, which has the `secrets` and
+/// `choose_keys` grants. It returns a key from `conceal-key`, or a key derived from such a key.
 const KMS_PROGRAMS: [&str; 2] = [
     r#"[{"Reveal":0},{"ConcealKey":1}]"#,
     r#"[{"Reveal":0},{"ConcealKey":1},{"Hkdf":[1,0,0,32,false]}]"#,
@@ -79,7 +79,8 @@ impl LogSink for Log {
 #[derive(Debug, Default)]
 struct Findings {
     accepted: u64,
-    /// The programs whose key stays the same if the secret changes, so that anyone can compute it.
+    /// The generated instruction lists whose key stays the same if the upstream provider's secret
+    /// changes, so that anyone can compute that key.
     public: Vec<String>,
 }
 
@@ -130,7 +131,7 @@ fn search(combiner_grants: &str) -> [Findings; 2] {
 }
 
 #[test]
-fn no_program_cancels_out_the_secret_of_a_granted_component() {
+fn every_accepted_key_depends_on_the_upstream_providers_secret() {
     for findings in search("") {
         assert!(findings.public.is_empty(), "{findings:?}");
         assert!(findings.accepted > PROGRAMS / 20, "{findings:?}");

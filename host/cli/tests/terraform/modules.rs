@@ -22,7 +22,7 @@ fn init_sends_the_stored_token() {
 }
 
 #[test]
-fn init_sends_the_token_for_a_port() {
+fn init_sends_the_token_to_a_host_with_a_port() {
     let fixture = Fixture::start(TOKEN);
     fixture.store(HOST_WITH_PORT, &json!({"token": TOKEN}));
     let init = fixture.init(&module_at(HOST_WITH_PORT));

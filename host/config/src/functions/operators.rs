@@ -153,7 +153,8 @@ fn sorted(value: FuncArgs) -> Result<Value, String> {
     Ok(value)
 }
 
-/// Rewrites an expression to use the internal functions.
+/// Rewrites an expression's operators, loops and templates into calls of this module's functions,
+/// which have OpenTofu's semantics.
 pub(crate) fn replace(expression: &Expression) -> Expression {
     let mut expression = expression.clone();
     Operators.visit_expr_mut(&mut expression);

@@ -31,7 +31,7 @@ fn the_scheme_selects_the_proxy() {
 }
 
 #[test]
-fn no_proxy_entries_match_the_same_hosts_as_in_go() {
+fn the_no_proxy_list_matches_the_same_hosts_as_in_go() {
     for (no_proxy, host, expected) in [
         ("", "localhost", true),
         ("", "127.9.9.9", true),

@@ -79,9 +79,10 @@ impl Agent {
         Ok(())
     }
 
-    /// Refuses to read the state of an unidentified Terragrunt dependency without a team key, if
-    /// any loaded configuration has one. The dependency may use that team key, so its state must
-    /// not be read with a key that an outsider could forge.
+    /// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
+    /// chosen for it has no team key, but another loaded configuration has one. The dependency
+    /// might use that team key, so its state must not be read with a key that an outsider could
+    /// forge.
     pub(super) fn check_dependency(&self, unit: &Unit) -> Result<()> {
         let has_team = |loaded: &Arc<Loaded>| self.session(loaded).has_team();
         match unit.site.origin == Origin::Dependency

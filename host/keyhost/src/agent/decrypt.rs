@@ -186,8 +186,10 @@ impl Agent {
     }
 
     /// Returns the first key that another configuration recovers from the `stored` metadata.
-    /// Without a server, the last fallback runs in a process that receives the ciphertext but no
-    /// metadata, so the key provider's process has to choose the key.
+    ///
+    /// This is for an agent that does not serve a socket. The last fallback, an external method,
+    /// then runs in a separate process that receives the ciphertext but no metadata, so the key
+    /// provider's process has to choose the key.
     pub(super) fn other_key(
         &self,
         resolved: &Resolved<'_>,

@@ -130,7 +130,8 @@ impl Agent {
         Ok(Response::Key(HexKey::new(&key), metadata))
     }
 
-    /// Handles a call in the process that `tofu` started, because no server has handled it.
+    /// Handles a call locally, in the keyhost process that `tofu` started, when no agent server has
+    /// handled it.
     pub(crate) fn call_directly(
         &self,
         call: &Call,

@@ -24,7 +24,7 @@ pub struct Event {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EventKind {
-    /// `tofu` received the key with this metadata for new data.
+    /// `tofu` received a key for encrypting new data. Holds the key's metadata.
     NewKey(StoredMetadata),
     /// Existing data has this metadata, which is not authenticated.
     Stored(StoredMetadata),

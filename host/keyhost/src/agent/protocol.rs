@@ -76,7 +76,8 @@ pub(crate) struct Call {
     pub(crate) plaintext: Plaintext,
     #[serde(default)]
     pub(crate) keys: Keys,
-    /// Whether the purpose of the command is to give the state its configured readers.
+    /// Whether the command re-encrypts the state, as `keyhost rekey` does, and so is expected to
+    /// change its readers to the configured ones.
     #[serde(default)]
     pub(crate) is_rekey: bool,
 }
@@ -102,7 +103,8 @@ pub(crate) struct Plaintext {
     pub(crate) plans: bool,
     #[serde(default)]
     pub(crate) remote_states: RemoteDefault,
-    /// Whether the user requested a migration that adds a method.
+    /// Whether the user requested a migration that adds a method to a target in
+    /// `TF_ENCRYPTION`.
     pub(crate) is_migration: bool,
     /// Whether `tofu` writes states unencrypted, rather than only reading such states.
     #[serde(default)]

@@ -28,7 +28,8 @@ use crate::unit::resolver::Unit;
 const MAXIMUM_STORED: usize = 64;
 
 impl Agent {
-    /// The provider's session key, which encrypts everything that this command writes with it.
+    /// Returns the provider's session key: one key for everything that this command encrypts
+    /// with that provider.
     pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
         self.check_given_secrets(session, address)?;
         let providers = session.providers();
@@ -90,8 +91,8 @@ impl Agent {
                 return Err(failure("the agent has stopped"));
             }
             Role::Write { decryption, .. } => {
-                // In a shell under `exec`, each new `tofu` may prompt again after a wrong
-                // passphrase.
+                // A shell under `exec` can run `tofu` many times. Forget earlier wrong passphrases,
+                // so that each new run can prompt again.
                 if stored.is_none() && call.target == TargetName::State && !call.is_rekey {
                     allow_prompts(session);
                 }
@@ -116,8 +117,9 @@ impl Agent {
                 );
                 (new.keys.encryption_key, old, new.metadata)
             }
-            // Copying needs a server. Without one, each provider runs in its own process, which
-            // cannot know the metadata that the encrypting provider returned.
+            // The metadata can be copied only while the agent's server is running. Without it, each
+            // provider runs in its own process, which cannot know the metadata that the encrypting
+            // provider returned.
             Role::Copy if is_serving => {
                 let address = encrypting_provider(session, &call.target, None)?;
                 (

@@ -32,7 +32,8 @@ impl Server {
     /// Starts listening in a private temporary directory.
     ///
     /// # Errors
-    /// If the socket or its thread cannot be created, or the agent has been served before.
+    /// If the socket or its thread cannot be created, or a server was already started for this
+    /// agent.
     pub fn start(agent: impl Into<Arc<Agent>>) -> Result<Self> {
         let failed = |error: io::Error| failure(format!("failed to start the agent\n  {error}"));
         let (directory, listener) = listen().map_err(failed)?;
@@ -67,8 +68,8 @@ impl Server {
     /// Lets a command and its descendants find this server.
     pub fn configure(&self, command: &mut Command) {
         command.env(SOCKET_VARIABLE, self.socket());
-        // Serializing fails only for a path that is not UTF-8. No client can name such a path
-        // either, so the error is ignored.
+        // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
+        // client's JSON request could not contain such a path either.
         let inputs = serde_json::to_string(&self.agent.enclosing());
         command.env(INPUTS_VARIABLE, inputs.unwrap_or_default());
     }

@@ -31,7 +31,7 @@ struct KeyRecord {
     metadata: StoredMetadata,
 }
 
-/// The tokens of one legacy helper.
+/// The tokens that one `vault` helper stored under version 0.1.0 of the plugin contract.
 pub(super) struct LegacyTokens<'a, 'config> {
     pub(super) services: &'a Services<'config>,
     pub(super) name: &'a str,

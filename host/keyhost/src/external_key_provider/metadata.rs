@@ -94,7 +94,8 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
         }
     }
     if wrapping.keyhost.len() == maximum_entries {
-        // No legitimate file has this many entries, so a rewritten file keeps none of them.
+        // No legitimate file has this many entries, so forget them all: they are not restored when
+        // the file is rewritten.
         wrapping = Wrapping {
             is_altered: true,
             ..Wrapping::default()
@@ -110,9 +111,9 @@ pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
 }
 
 impl Wrapping {
-    /// Restores the entries that [`unwrap`] flattened but that configured `external` key providers
-    /// need, because their program is keyhost itself. `external` lists the metadata keys of the
-    /// configured `external` providers.
+    /// Rebuilds the entries of configured `external` key providers whose program is keyhost itself.
+    /// [`unwrap`] replaces such an entry with the entries inside it, but the provider needs it
+    /// whole. `external` lists the metadata keys of the configured `external` providers.
     pub(crate) fn restore(&self, metadata: &mut StoredMetadata, external: &[String]) {
         for (name, keys) in self
             .keyhost
@@ -135,8 +136,8 @@ impl Wrapping {
         self
     }
 
-    /// Whether the agent, which reads the entry `agent_key`, finds the metadata of `provider` as
-    /// other clients do.
+    /// Whether the agent, which reads the entry `agent_key`, can find the metadata of `provider`.
+    /// Returns `false` if only other clients can find it.
     pub(crate) fn agent_finds_metadata(&self, agent_key: &str, provider: &str) -> bool {
         let is_unwrapped = self.unwrapped.contains(provider);
         if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {

@@ -35,7 +35,8 @@ pub(super) fn replace(
         file.sync_all()?;
         check()
     };
-    // Open the directory first, because no file descriptor may be available after writing.
+    // Open the directory first, because the process might have run out of file descriptors by the
+    // time the file is written.
     let opened = File::open(directory);
     let file = match unnamed(directory, path, fill)? {
         Some(file) => file,

@@ -21,7 +21,8 @@ pub(super) struct Progress {
     outputs: Outputs,
     /// The local sources of Terragrunt units.
     sources: BTreeSet<PathBuf>,
-    /// The absolute paths of the directories that are covered or unknown.
+    /// The absolute paths of the directories that were already examined and not skipped, so
+    /// that none is listed twice.
     listed: BTreeSet<PathBuf>,
 }
 
@@ -165,7 +166,8 @@ impl Inventory<'_> {
     }
 }
 
-/// Whether two units with the same location description share a state but have different keys.
+/// Whether two units share a state but have different keys. The caller has already checked that
+/// `Location::describe` returns the same string for both.
 fn conflict(one: &Unit, two: &Unit) -> bool {
     let (first, second) = (&one.site.backend, &two.site.backend);
     // Local backends with the same `path` share the default workspace's state. `covers` would miss

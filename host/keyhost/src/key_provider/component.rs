@@ -1,4 +1,5 @@
-//! A key provider in the sandbox. It sees only public data and returns a recipe for its key.
+//! A key provider in the sandbox. It returns a recipe for its key, and sees only public data unless
+//! it has the `secrets` grant.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ pub(super) struct ComponentProvider {
     pub(super) checked_blocks: Arc<CheckedBlocks>,
 }
 
-/// Blocks that passed `check`, with their plain attributes.
+/// Blocks that passed `check`, by address and non-secret attributes.
 pub(super) type CheckedBlocks = Cache<(Address, Map<String, Value>), ()>;
 
 impl Provider for ComponentProvider {

@@ -108,7 +108,8 @@ fn secrets_of(providers: &KeyProviders<'_>, chain: &Chain<'_>) -> Result<Vec<Key
 
 fn confirm_chain(providers: &KeyProviders<'_>, address: &Address, chain: &Chain<'_>) -> Result<()> {
     let secrets = secrets_of(providers, chain)?;
-    // Checking a verifier derives a key from the chain. Use one only if that sends no request.
+    // A verifier is a cached check value that recognizes a confirmed secret. Checking it derives a
+    // key from the chain, so use one only if the chain needs no network request.
     let verifier = chain
         .nodes()
         .all(|node| providers.blocks.is_offline(&node.address))
@@ -133,8 +134,9 @@ fn confirm_secrets(
         .try_for_each(|secret| confirm_secret(providers, secret, None))
 }
 
-/// Compares a secret with its source, at most once per variable. `provider` derives the key for the
-/// secret's verifier; with `None`, no verifier is used.
+/// Reads a secret's `file` or `command` again and compares the values, at most once per variable.
+/// A command is not run again if the secret matches its verifier, a cached check value that is
+/// computed from a key of `provider`. If `provider` is `None`, no verifier is used.
 fn confirm_secret(
     providers: &KeyProviders<'_>,
     secret: &KeySecret,

@@ -178,7 +178,7 @@ impl DerivationGraph {
         self.entries[key.0].weakness.clone()
     }
 
-    /// Returns a copy of a key that may encrypt new data, regardless of its weakness.
+    /// Returns a copy of `key` that is allowed to encrypt new data, even if `key` is weak.
     pub(crate) fn allow(&mut self, key: KeyHandle) -> KeyHandle {
         self.with_weakness(key, None)
     }

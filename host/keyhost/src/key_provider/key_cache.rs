@@ -20,7 +20,8 @@ use crate::error::{Error, Result};
 pub(crate) struct KeyCache {
     pub(super) derived: DerivedKeys,
     pub(super) disclosed: Arc<Disclosed>,
-    /// Responses to requests for stored keys, by fingerprint.
+    /// Responses to requests for stored keys, by fingerprint: a digest of the public data that
+    /// determines the key.
     responses: Cache<Digest, Arc<Response>>,
     session_keys: Cache<Address, Output>,
     /// For each provider whose new keys this user cannot decrypt, the reason.

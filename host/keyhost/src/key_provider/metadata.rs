@@ -25,7 +25,8 @@ pub const MAXIMUM_NATIVE_SIZE: usize = 512 << 10;
 pub enum Purpose {
     /// Only new data: there is nothing to decrypt yet.
     Encrypt,
-    /// Existing data, with the metadata stored beside it, and new data.
+    /// Both decrypting existing data and encrypting new data. Holds the metadata that is stored
+    /// with the existing data.
     Decrypt(StoredMetadata),
 }
 
@@ -276,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn duplicate_fields_are_removed_for_components() {
+    fn duplicate_top_level_fields_are_removed_before_a_component_gets_the_metadata() {
         let read = |text| for_component("k", text, &Limits::default());
         let text = r#"{ "a": 1, "b": [ 1e3, {"c":1,"c":2} ], "\u0061": 1000.0 }"#;
         let once = r#"{"a":1000.0,"b":[ 1e3, {"c":1,"c":2} ]}"#;

@@ -81,7 +81,7 @@ mod tests {
         r#"{"salt":"c2FsdA==","iterations":9,"hash_function":"sha512","key_length":32}"#;
 
     #[test]
-    fn only_pure_derivations_are_prefetched_and_checks_still_apply() {
+    fn only_chains_without_side_effects_are_prefetched_and_weak_keys_are_still_refused() {
         let source = Source::new("test".to_owned(), CONFIG.to_owned());
         let config = Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default());
         let config = config.expect("configuration");

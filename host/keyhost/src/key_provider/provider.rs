@@ -38,7 +38,8 @@ pub(super) trait Provider: Send + Sync {
         self.provide(request, inputs, graph)
     }
 
-    /// Which of the provider's keys are exempt from the host's rules.
+    /// Which of the provider's keys are exempt from the host's checks that a new key is strong and
+    /// that a decryption key depends on every input.
     fn trust(&self) -> Trust;
 
     /// Describes where new keys come from, without credentials. A team key file stores this string
@@ -62,7 +63,8 @@ pub(super) trait Provider: Send + Sync {
     }
 }
 
-/// Which of a provider's keys are exempt from the host's rules.
+/// Which of a provider's keys are exempt from the host's checks that a key depends on every input,
+/// and that a new key is strong.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Trust {
     /// No key is exempt. Applies to a third-party component with neither the `secrets` nor the

@@ -28,7 +28,7 @@ pub struct KeyProviders<'a> {
     pub(crate) keys: KeyCache,
     pub(crate) teams: Teams,
     pub(crate) user: User,
-    /// If set, this identity decrypts stored keys, instead of the key providers.
+    /// If set, stored keys are decrypted with this identity, not with the key providers.
     pub(super) recovery_identity: Option<RecoveryIdentity>,
     /// The agent, which is asked before any provider.
     pub(crate) remote: Option<Arc<dyn RemoteKeys>>,

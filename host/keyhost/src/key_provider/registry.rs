@@ -12,7 +12,7 @@ use super::{external, team};
 /// Native key provider types by name. The default holds the built-in ones.
 ///
 /// A registered type replaces a bundled component of the same name, and is itself replaced by a
-/// `component` block with a `path`.
+/// `component` block with a `path` or a `source`.
 #[derive(Clone)]
 pub struct Registry(BTreeMap<String, ProviderType>);
 

@@ -21,7 +21,7 @@ pub(crate) trait RemoteKeys: Send + Sync {
 
     fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>>;
 
-    /// A stored key that is strong enough to protect new data too.
+    /// Like `stored_key`, but fails unless the key is strong enough to protect new data too.
     fn lasting_key(
         &self,
         address: &Address,

@@ -18,7 +18,7 @@ use crate::error::{Error, Result};
 pub(crate) enum Recovery {
     /// This user, with this configuration, recovered the key.
     Verified,
-    /// This user may not decrypt; the rest of the chain was verified.
+    /// A provider denied this user access to decryption. The rest of the chain was verified.
     Denied(Error),
     /// A literal key in the chain has no matching `decryption_key`.
     OneWay(Error),
@@ -48,8 +48,8 @@ pub(super) fn check(
             false => providers.keys.response(node, &fingerprints, provide),
         };
         match (response, new.responses.get(&node.address)) {
-            // This user may not decrypt. Continue with the provider's response for the new key, so
-            // that the rest of the chain is still checked.
+            // This user has no permission to decrypt. Continue with the provider's response for the
+            // new key, so that the rest of the chain is still checked.
             (
                 Err(
                     error @ Error::Native {
@@ -106,8 +106,8 @@ fn mirror_literal_keys(chain: &mut Chain<'_>) -> Option<Recovery> {
     outcome
 }
 
-/// Whether both keys are given as bytes, and differ. Recipes are not compared, because that would
-/// require deriving their keys.
+/// Whether both keys are given as bytes, and differ. Keys that are given as derivation steps are
+/// not compared, because that would require deriving them.
 fn differ(a: &ProvidedKey, b: &ProvidedKey) -> bool {
     use ProvidedKey::Bytes;
     matches!((a, b), (Bytes { key: a, .. }, Bytes { key: b, .. }) if a != b)

@@ -100,8 +100,8 @@ mod tests {
     use super::{DerivationGraph, KeyError, SecretStrings};
     use crate::key_provider::weakness::Weakness;
 
-    /// Without this rule, a component could derive the string only from an input whose value is
-    /// public.
+    /// Without this rule, a component could ignore the secret inputs and derive the string from an
+    /// input whose value is public.
     #[test]
     fn a_secret_string_depends_on_every_secret_of_its_block() {
         let mut graph = DerivationGraph::default();

@@ -96,7 +96,8 @@ impl KeyProviders<'_> {
 
     /// Refuses the metadata of a plan unless it uses the current generation of the team key. A
     /// former member could forge a plan for an earlier generation, and a refused plan is easy to
-    /// create again.
+    /// create again. The check is skipped if retired generations are allowed, or a recovery
+    /// identity is set.
     ///
     /// # Errors
     /// [`TeamError`](crate::TeamError) if the metadata is refused.

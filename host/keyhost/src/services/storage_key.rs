@@ -21,7 +21,8 @@ const LOCATION: (&str, &str) = ("storage", "key");
 /// is kept while a fallback is configured.
 const PREVIOUS: &str = "key before";
 
-/// The plaintext is [`STORAGE_KEY_PREFIX`], the key in hexadecimal, and this suffix.
+/// The end of the plaintext that holds the store's key. That plaintext is [`STORAGE_KEY_PREFIX`],
+/// the key in hexadecimal, and this suffix.
 const SUFFIX: &str = "\"}";
 
 /// Opens the store with the settings of its configuration file, ignoring `TF_ENCRYPTION`. If that

@@ -34,7 +34,8 @@ pub(crate) struct Drift {
 }
 
 impl Drift {
-    /// Compares unwrapped metadata with the key provider at `address`.
+    /// Compares stored metadata, without its `external_data` wrappers, with the key provider at
+    /// `address`.
     ///
     /// # Errors
     /// If the provider or the `recovery` block cannot be used.
@@ -59,8 +60,8 @@ impl Drift {
     ) -> Result<Self> {
         let team = providers.blocks.team_behind(address);
         // Create a new key only if the stored metadata has settings or recipients to compare with
-        // it. A KMS key has neither, and this user may not be allowed to create one. A team's
-        // readers come from its key file.
+        // the new key's. The metadata of a KMS key has neither, and this user might lack the
+        // permission to create such a key. A team's readers come from its key file instead.
         let new = match (stored.recipients.is_empty() || team.is_some()) && old.is_empty() {
             true => StoredMetadata::new(),
             false => providers.provide(address, &Purpose::Encrypt)?.metadata,

@@ -19,7 +19,8 @@ const MAXIMUM_ENTRIES: usize = 100;
 /// The maximum number of values shown per entry, including nested ones.
 const MAXIMUM_VALUES: usize = 100;
 
-/// The maximum size of metadata that is copied for unwrapping, in bytes.
+/// The maximum total size of an envelope's metadata, in bytes, up to which a copy is made to
+/// extract the entries inside `external_data` wrappers.
 const MAXIMUM_UNWRAPPED: u64 = 4 << 20;
 
 /// The information about a file that is available without a key.
@@ -38,9 +39,10 @@ pub struct Inspection {
 pub struct EnvelopeFacts {
     /// The length of nonce, ciphertext and tag, in bytes.
     pub encrypted_data: usize,
-    /// The providers' metadata, sorted by key. The copies kept for the agent are omitted.
+    /// The providers' metadata, sorted by key. Entries that only duplicate it for `tofu` under
+    /// `keyhost exec` are omitted.
     pub metadata: Vec<Entry>,
-    /// The number of entries omitted because of the limit.
+    /// The number of entries omitted from `metadata`, which holds at most 100.
     pub more: usize,
 }
 
@@ -94,14 +96,16 @@ impl Inspection {
     }
 
     fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
-        // The agent's entries wrap the providers' metadata, and usually duplicate other entries.
+        // The entries that the agent writes wrap the key providers' metadata, which is usually also
+        // stored in other entries. Such copies are hidden.
         let lengths = envelope.metadata.values().map(|text| text.len() as u64);
         let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;
         let unwrapped = is_small.then(|| unwrap(envelope.metadata.clone()));
         let is_altered = unwrapped
             .as_ref()
             .is_some_and(|(_, found)| found.is_altered);
-        // An entry that another program wrote under one of the agent's names is not a copy.
+        // Another program can write an entry under a metadata key that the agent also uses. Such
+        // an entry duplicates nothing, so it is shown.
         let is_foreign =
             |key: &str| (unwrapped.as_ref()).is_some_and(|(all, _)| all.contains_key(key));
         let has_recipients = unwraps_recipients

@@ -54,8 +54,9 @@ impl TeamKey<'_> {
         self.edit(|draft| self.add_members(draft, members))
     }
 
-    /// Adds recovery keys, and starts a generation if any is new. An old checkout lacks the new
-    /// secret, so it cannot read the re-encrypted states and write them back without these keys.
+    /// Adds recovery keys, and starts a generation if any is new. An outdated checkout then lacks
+    /// the new secret and cannot read the re-encrypted states. Otherwise it could write them back
+    /// without the new recovery keys.
     ///
     /// # Errors
     /// As for [`TeamKey::add`] and [`TeamKey::rotate`].
@@ -73,7 +74,8 @@ impl TeamKey<'_> {
     /// Starts a generation: creates a new secret, and encrypts it for the current members.
     ///
     /// # Errors
-    /// If the file cannot be unlocked or written, or a provider member is changed or unreachable.
+    /// If the file cannot be unlocked or written, or a member that is a key provider has changed or
+    /// is unreachable.
     pub fn rotate(&self) -> Result<Outcome> {
         self.edit(|draft| self.start_generation(draft, Vec::new()))
     }

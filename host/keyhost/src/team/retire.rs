@@ -41,9 +41,11 @@ pub struct Retirement<'a> {
 }
 
 impl<'a> TeamKey<'a> {
-    /// Takes the write lock and decrypts the file. The forgeable fallbacks of the `edited`
-    /// configuration do not block the retirement: remove them between [`Retirement::check`] and
-    /// [`Retirement::finish`].
+    /// Starts a retirement: takes the write lock and decrypts the key file.
+    ///
+    /// Fallbacks that accept data from outside the team do not block the retirement if they are in
+    /// the configuration at `edited`. The caller must remove those between [`Retirement::check`]
+    /// and [`Retirement::finish`].
     ///
     /// # Errors
     /// If the file cannot be unlocked.
@@ -73,7 +75,8 @@ impl Retirement<'_> {
         }
     }
 
-    /// Whether a directory is in a repository. If not, sibling directories may use the file too.
+    /// Whether a directory is in a Git repository. If not, modules outside the directory might
+    /// use the key file without being found.
     pub fn is_in_repository(directory: &Path) -> bool {
         repository(&canonical(directory)).is_some()
     }
@@ -92,8 +95,8 @@ impl Retirement<'_> {
         }
     }
 
-    /// Examines the states of one inventory entry, if they may be encrypted with the key file.
-    /// Returns a warning if they cannot be checked but need not block the retirement.
+    /// Examines the states of one inventory entry, if they might use this team key. Returns a
+    /// warning if they cannot be checked but need not block the retirement.
     pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
         let (name, key) = (module_name(&canonical(&entry.directory)), self.key);
         let find_use = |found: Result<(&Agent, Unit)>| {

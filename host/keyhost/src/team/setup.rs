@@ -127,7 +127,7 @@ fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMem
     Ok(keys.map(|key| NewMember::of_key(key, "")).collect())
 }
 
-/// The keys of an `age` block.
+/// The public keys in an `age` block's `recipients` and `recipients_file`.
 pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<Key>> {
     let settings = Settings {
         attributes: providers.blocks.plain_attributes(address)?,

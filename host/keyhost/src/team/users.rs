@@ -1,4 +1,4 @@
-//! Determines which modules can have a state that is encrypted with a key file.
+//! Determines which modules can have a state that is encrypted with a given team key.
 
 use std::path::Path;
 

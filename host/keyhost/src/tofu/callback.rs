@@ -44,7 +44,8 @@ impl FromStr for Callback {
 }
 
 impl Callback {
-    /// Recognizes a call in a program's arguments.
+    /// Parses the `--keyhost-call` option in a program's arguments. Returns `None` if it is
+    /// absent.
     ///
     /// # Errors
     /// If the option is present but its value is invalid.

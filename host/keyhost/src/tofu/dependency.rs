@@ -29,8 +29,8 @@ impl Outputs {
         let lookup = &runner.agent().resolver.lookup;
         let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
         let mut site = Site::of(lookup, &caller)?;
-        // The stand-in intercepted Terragrunt's `init` call, so `tofu` saved no backend. Evaluate
-        // the backend from that call's arguments instead.
+        // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
+        // saved. Evaluate the backend from that call's arguments instead.
         if let Some(init) = &launch.init {
             let module = site::Module {
                 source: site.source(),

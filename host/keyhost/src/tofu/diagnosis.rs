@@ -32,7 +32,8 @@ const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
 pub enum Finding {
     /// This local state is not encrypted, although the configuration says it should be.
     UnencryptedState(PathBuf),
-    /// `tofu` failed in this directory, and reports that the state in its backend is not encrypted.
+    /// `tofu` failed in this directory, and a separate `tofu init` then reported that the state in
+    /// the backend is not encrypted.
     PossiblyUnencryptedBackend(PathBuf),
     /// This backup is not encrypted.
     UnencryptedBackup(PathBuf),
@@ -46,7 +47,8 @@ pub enum Finding {
     MissingGuard(PathBuf),
     /// This [guard] file still exists after a migration away from keyhost.
     LeftoverGuard(PathBuf),
-    /// `tofu` also uploads plaintext to a backend of this type.
+    /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
+    /// plaintext, even with encryption.
     PlaintextBackend(String),
 }
 

@@ -141,8 +141,8 @@ impl Encryption {
         let mut survey = Survey::of_module(&invocation.directory, agent.environment());
         if invocation.mode == Mode::Wrapper {
             survey.is_incomplete = true;
-            // Loading all configurations now pins their contents, and reveals which variables are
-            // secret.
+            // Load all configurations now, to capture their contents before the command can change
+            // them, and to learn which variables are secret.
             agent.resolver.all();
             let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
             match lookup.is_enabled {
@@ -158,9 +158,10 @@ impl Encryption {
         self.write(agent, &unit, invocation, &survey)
     }
 
-    /// A `TF_ENCRYPTION` for a wrapper whose own configuration encrypts nothing. Returns `None` if
-    /// it is certain that no configuration in the repository encrypts. The value changes nothing
-    /// for `tofu`, except that the agent can refuse modules whose configurations do encrypt.
+    /// A `TF_ENCRYPTION` for a command that may start `tofu`, such as a script, when the command's
+    /// own configuration encrypts nothing. Returns `None` if it is certain that no configuration in
+    /// the repository encrypts. The value changes nothing for `tofu`, except that the agent can
+    /// refuse modules whose configurations do encrypt.
     ///
     /// # Errors
     /// If the HCL cannot be formatted.

@@ -87,7 +87,8 @@ impl Invocation {
         self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
     }
 
-    /// The unit that the command works on. A wrapper's arguments are ignored.
+    /// The unit that the command works on. The arguments count only if the command is `tofu`
+    /// itself.
     pub(super) fn unit(&self, agent: &Agent) -> Result<Unit> {
         let caller = agent.caller(&self.directory);
         agent.resolve(&match self.is_tofu() {

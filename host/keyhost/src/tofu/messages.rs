@@ -10,7 +10,8 @@ pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
 /// A key provider or external method was ended by SIGINT.
 pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
 
-/// Starts the advice about `tofu`'s own options that follows a lock error.
+/// The first words of the advice that `tofu` prints after a lock error. That advice is
+/// about `tofu`'s own options.
 pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
 
 /// The errors of backends that lock a workspace as soon as they open it. They ignore

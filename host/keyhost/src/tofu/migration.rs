@@ -9,7 +9,8 @@ pub enum Access {
     ReadWrite,
     /// No key for new data is created, and every write fails.
     ReadOnly,
-    /// Only a fallback decrypts, so `tofu` re-encrypts even an unchanged state.
+    /// Forces a fallback to decrypt the state, so that `tofu` re-encrypts it even if it is
+    /// unchanged.
     Rewrite,
 }
 

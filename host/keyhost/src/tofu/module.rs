@@ -220,8 +220,8 @@ impl<'a> Module<'a> {
         resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)
     }
 
-    /// The settings with which `tofu` decrypts every state that the workflow accepts, and cannot
-    /// write.
+    /// The settings for reading only: `tofu` decrypts with the configured methods and those of the
+    /// runner's migration, and every write fails.
     pub(crate) fn read_only(&self) -> Encryption {
         self.encryption(Access::ReadOnly, self.runner.migration.clone())
     }
@@ -269,8 +269,8 @@ impl<'a> Module<'a> {
         let unit = self.unit(workspace)?;
         let working: &Path = &unit.site.working;
         let directory = scratch.map_or_else(|| working.to_owned(), Scratch::module);
-        // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking
-        // or name a real resource.
+        // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking,
+        // or make the `state rm` of a rekey remove a real resource.
         let environment = (self.launch.environment.iter())
             .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
             .map(|(name, value)| (name, make_absolute(value, working)));

@@ -93,9 +93,9 @@ impl Module<'_> {
                 Stdio::null()
             };
             let process = process::run(&mut command, stdout)?;
-            // Ctrl-C reaches the whole process group, but must not fail a state in progress, so an
-            // interrupted command is retried once. A separate process group is not an option,
-            // because `tofu` could not prompt for a backend's credentials there.
+            // Ctrl-C reaches the whole process group, but work on a state that has already begun
+            // must finish, so an interrupted command is retried once. A separate process group is
+            // not an option, because `tofu` could not prompt for a backend's credentials there.
             if process.was_interrupted() && !mem::replace(&mut is_repeated, true) {
                 continue;
             }

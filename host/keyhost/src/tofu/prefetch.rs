@@ -20,7 +20,8 @@ use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::prefetch::{prefetch, prefetchable};
 use crate::unit::caller::Caller;
 
-/// The maximum size of remembered metadata, in bytes. One derivation needs fewer than 200.
+/// The maximum size of the metadata that is cached for a state, in bytes. The metadata of
+/// one derivation is under 200 bytes.
 const MAXIMUM_SIZE: usize = 4096;
 
 /// The state of a module and workspace with a remote backend.
@@ -83,9 +84,9 @@ impl Agent {
         })
     }
 
-    /// The metadata that the state has after the command. `tofu` requests a new key whether or not
-    /// it writes, so the subcommand decides between the new key's metadata and the metadata that
-    /// `tofu` read.
+    /// The metadata that the state has after the command: the new key's if the subcommand usually
+    /// writes the state, and otherwise the metadata that `tofu` read. A request for a new key is no
+    /// sign of a write, because `tofu` makes one either way.
     fn latest_metadata(
         &self,
         state: &RemoteState,

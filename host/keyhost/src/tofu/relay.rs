@@ -1,8 +1,9 @@
 //! A stand-in for `tofu` that hands Terragrunt's calls to keyhost.
 //!
 //! Terragrunt prepares a unit and then starts `tofu` with everything needed to access its state:
-//! the working directory, the backend options and the credentials. The stand-in relays that to the
-//! process that started Terragrunt, so no provider is installed.
+//! the working directory, the backend options and the credentials. The stand-in relays these to the
+//! process that started Terragrunt instead of running the command, which avoids installing the
+//! unit's providers.
 
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -40,7 +41,7 @@ const SEPARATOR: char = '\x1f';
 /// queries.
 pub(super) const PROGRAM: &str = "KEYHOST_RELAYED_PROGRAM";
 
-/// One call of the stand-in.
+/// One call from Terragrunt to the script that stands in for `tofu`.
 pub(super) struct Call {
     pub(super) directory: PathBuf,
     pub(super) command: CommandLine,
@@ -169,7 +170,8 @@ fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>)
     }
 }
 
-/// The stand-in's side: sends this process's directory and environment, and returns the output.
+/// Runs in the process that stands in for `tofu`. Sends its directory and environment to
+/// the keyhost process at `socket`, and returns the output for Terragrunt.
 pub(super) fn send(socket: &Path) -> Result<Payload> {
     let exchange = || {
         let message = Message {

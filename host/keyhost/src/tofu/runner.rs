@@ -15,7 +15,7 @@ use crate::unit::command_line::CommandLine;
 use crate::unit::environment::Environment;
 use crate::unit::resolver::Unit;
 
-/// The settings that all commands of one workflow share.
+/// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
 #[derive(Clone)]
 pub(crate) struct Runner<'a> {
     pub(crate) server: &'a Server,
@@ -55,8 +55,9 @@ impl Runner<'_> {
         program::chosen(self.program.as_deref(), self.agent().environment())
     }
 
-    /// A command that gets the keys of a unit, and none of the agent's secrets. `module` is the
-    /// directory whose files `tofu` reads.
+    /// Builds a command that gets the keys of a unit. The agent's secrets are removed from its
+    /// environment, unless the migration uses a method of the module, which may need them.
+    /// `module` is the directory whose files `tofu` reads.
     pub(super) fn command(
         &self,
         program: &OsStr,

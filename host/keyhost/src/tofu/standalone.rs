@@ -21,7 +21,7 @@ use crate::unit::environment::Environment;
 use crate::unit::survey::Survey;
 use crate::{Cache, NoLog};
 
-/// Where the settings go.
+/// The form of the generated encryption settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Form {
@@ -117,8 +117,9 @@ fn purpose(
 }
 
 /// The method names under which `tofu` has to look for the metadata of `method`. For another team's
-/// state, they include the names that `keyhost team` chooses. That state probably uses one of them,
-/// but this configuration uses the same name for its own key.
+/// state, they include `main` and `team`, the names that `keyhost team` chooses. That state
+/// probably uses one of them, but `method` may be named differently, because this configuration
+/// already uses that name for its own key.
 fn candidate_methods<'a>(
     providers: &KeyProviders<'_>,
     target: &Target,

@@ -56,15 +56,15 @@ pub(super) fn targets(providers: &KeyProviders<'_>, survey: &Survey) -> Result<V
         return Err(ConfigError::new(message).into());
     }
     targets.sort_by_key(|target| target.name != TargetName::State);
-    // Without a default for remote states, `tofu` reads unencrypted ones, so the generated default
-    // ends in an `unencrypted` fallback. `tofu` warns about any `unencrypted` method, so the
-    // default is generated only for modules that need it. With a team key, the default has no such
-    // fallback: its purpose is to refuse unencrypted remote states.
+    // Without a `default` block for remote states, `tofu` reads unencrypted ones. The generated
+    // default keeps that behavior by ending in an `unencrypted` fallback. `tofu` warns about any
+    // `unencrypted` method, so the default is generated only for modules that need it. With a team
+    // key, that fallback is omitted, so that unencrypted remote states are refused.
     let is_team = providers.blocks.team_of(&TargetName::State).is_some();
     let is_needed = survey.reads_remote_state || is_team && survey.is_incomplete;
     let name = TargetName::Remote(String::new());
-    // With a team key, every committed `encryption` block has a default. Such a default is ignored
-    // here, so that the other modules still get the generated one.
+    // With a team key, every committed `encryption` block has a default for remote states. Ignore
+    // those defaults here, so that modules without such a block still get the generated default.
     let has_default = config.has_target(&name)
         || survey.has_other_remote_default
         || survey.has_remote_default && !is_team;

@@ -1,7 +1,8 @@
 //! Asks Terragrunt about its stacks and units.
 //!
-//! Running every command through Terragrunt would install providers, read the unit's dependencies
-//! each time, and select the unit's workspace in those dependencies too.
+//! keyhost then runs `tofu` itself. Running every command through Terragrunt would install
+//! providers, read the unit's dependencies each time, and select the unit's workspace in those
+//! dependencies too.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -41,10 +42,11 @@ const IGNORED_SETTINGS: [&str; 6] = [
     "WORKING_DIR",
 ];
 
-/// Terragrunt, for one directory.
+/// Runs Terragrunt commands in one directory.
 pub(crate) struct Terragrunt<'a> {
     runner: &'a Runner<'a>,
-    /// The logical path, with the symbolic links that Terragrunt must see.
+    /// The absolute path with symbolic links unresolved, because Terragrunt derives the state's
+    /// location from it.
     directory: PathBuf,
 }
 
@@ -62,14 +64,14 @@ enum RelayMode {
     Init,
     /// Runs `plan`, for a unit whose mock outputs are allowed only for planning.
     Plan,
-    /// Runs `init`, and passes all but the final call to the real `tofu`. This is for a dependency
-    /// whose hooks run `tofu` themselves, and so need a real `init`.
+    /// Like `Init`, but the real `tofu` handles every call except the unit's own final `init`. This
+    /// is for a dependency whose hooks run `tofu` themselves, and so need a real `init`.
     InitWithDependencies,
     /// Runs `terragrunt exec`, for a unit that `terragrunt run` excludes.
     Exec,
 }
 
-/// The result of running Terragrunt with the stand-in.
+/// The result of running Terragrunt with the stand-in for `tofu` that relays its calls to keyhost.
 struct Relayed {
     finished: Finished,
     /// The working directory of the final call, and how Terragrunt started `tofu` for it.
@@ -84,7 +86,8 @@ impl<'a> Terragrunt<'a> {
         Self { runner, directory }
     }
 
-    /// Generates the units of a stack. Returns `false` if the stack is a template.
+    /// Generates the units of a stack. Returns `false` if the stack is only a template: it needs
+    /// `values` that no other stack has supplied.
     pub(crate) fn generate(&self) -> Result<bool> {
         let finished = process::run(&mut self.command(&["stack", "generate"])?, Stdio::null())?;
         match finished.succeeded
@@ -113,7 +116,8 @@ impl<'a> Terragrunt<'a> {
         }))
     }
 
-    /// Evaluates a unit. Returns `None` if it is a template.
+    /// Evaluates a unit. Returns `None` if it is a template, which works only with the `values` of
+    /// a stack.
     pub(crate) fn render(&self, outputs: &mut Outputs) -> Result<Option<Rendered>> {
         let environment = self.runner.agent().environment();
         let named = environment
@@ -186,7 +190,7 @@ impl<'a> Terragrunt<'a> {
         }
     }
 
-    /// Runs Terragrunt with the stand-in for `tofu`.
+    /// Runs Terragrunt with a stand-in for `tofu`, which relays each call to this process.
     fn relayed(&self, mode: RelayMode, program: &OsStr, outputs: &mut Outputs) -> Result<Relayed> {
         let relay = Relay::new(
             &self.runner.encryption,

@@ -63,8 +63,8 @@ impl Writer<'_> {
             free_keys.extend(self.own_keys.iter().cloned());
             copies.extend(self.own_keys.iter().cloned());
         }
-        // Each copy makes `tofu` start a process, even if it only reads, so only commands that may
-        // write get copies.
+        // Each copy makes `tofu` start a process, even during a read-only command, so copies are
+        // configured only for commands that might write.
         let may_write = writes && self.invocation.may_write(name);
         copies.retain(|key| may_write && free_keys.contains(key));
         let decryption = match (self.access, has_fallback) {
@@ -155,7 +155,8 @@ impl Writer<'_> {
         self.blocks.aes_gcm(&name, keys, &method.aad)
     }
 
-    /// The external method with which the agent decrypts. Its providers collect the metadata.
+    /// Declares the external method through which the agent decrypts. Its key providers only pass
+    /// the stored metadata to the agent.
     fn agent_method(&mut self, target: &TargetName, keys: BTreeSet<String>) -> Result<Expression> {
         let mut attributes = vec![
             ("encrypt_command", self.command(target, Role::Encrypt)?),

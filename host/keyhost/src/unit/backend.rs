@@ -142,7 +142,8 @@ impl Backend {
         })
     }
 
-    /// Whether `-backend-config` could have completed this backend to `other`.
+    /// Whether `other` could be this backend. If this one lacks a required setting, the settings
+    /// that it omits are not compared, because `-backend-config` could have supplied them.
     pub(crate) fn agrees_with(&self, other: &Self) -> bool {
         match self.missing {
             None => self.covers(other),

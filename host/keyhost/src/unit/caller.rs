@@ -58,7 +58,8 @@ impl Caller {
         Self { command, ..self }
     }
 
-    /// The same process, requesting a configuration's keys independently of any module.
+    /// The same caller without its directory and command, for requesting a configuration's keys
+    /// independently of any module.
     #[must_use]
     pub(crate) fn without_module(self) -> Self {
         Self {

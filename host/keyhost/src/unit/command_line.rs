@@ -128,7 +128,7 @@ mod tests {
     use super::CommandLine;
 
     #[test]
-    fn options_come_from_the_environment_and_in_both_forms() {
+    fn options_come_from_tf_cli_args_too_and_take_values_after_a_space_or_equals_sign() {
         let variable = "-backend-config='a b' -force-copy";
         let environment = [("TF_CLI_ARGS_init".into(), variable.into())];
         let arguments = "-chdir=x init --backend-config c -backend-config=d=e -force-copy=false";

@@ -22,7 +22,8 @@ use crate::error::{Error, Result};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Skipped {
-    /// A child module, or a root module that was never applied here.
+    /// A module with no `backend` block and no local state: a child module, or a root module that
+    /// was never applied in this checkout.
     #[error("no backend and no local state")]
     NoState,
     /// Terragrunt units use this module as their source.
@@ -40,8 +41,8 @@ pub enum Skipped {
     /// Another repository or a submodule. It is covered only if it is searched explicitly.
     #[error("another repository")]
     Repository,
-    /// A symbolic link that leaves the searched directory. It is covered only if it is searched
-    /// explicitly.
+    /// A symbolic link that points outside the searched directory. Its target is searched only if
+    /// it is named explicitly.
     #[error("a symbolic link")]
     Link,
 }
@@ -112,7 +113,7 @@ impl Candidate {
     }
 }
 
-/// Searches a directory and those below it. The keys are paths that start with `top`.
+/// Searches the directory `top` and those below it. The paths in the result start with `top`.
 pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
     let mut search = Search {
         lookup,
@@ -213,7 +214,7 @@ impl Search<'_> {
     }
 
     /// Reports declared modules that were not found, so that a mistyped or outdated label does not
-    /// look like a covered module.
+    /// silently leave a module out.
     fn check_declarations(&mut self, top: &Path) {
         for config in &self.configs {
             for module in States::read(config).unwrap_or_default().modules {

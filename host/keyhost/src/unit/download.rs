@@ -1,8 +1,8 @@
 //! Maps Terragrunt's working directories back to their units.
 //!
 //! Terragrunt runs a unit in `DOWNLOAD/base64url(sha1(unit))/HASH/…`, where `unit` is the absolute
-//! path as Terragrunt saw it, with links unresolved. It reads the outputs of a dependency that is
-//! not initialized in `DOWNLOAD/NUMBER`.
+//! path as Terragrunt saw it, with links unresolved. To read the outputs of an uninitialized
+//! dependency, it runs `tofu` in `DOWNLOAD/NUMBER`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,16 +15,16 @@ use super::caller::{Caller, canonical};
 use super::environment::Environment;
 use super::tree::UNIT_FILES;
 
-/// Terragrunt writes this file into `HASH`.
+/// The file that Terragrunt writes into the top directory of its copy of a unit.
 pub(super) const MARKER: &str = ".terragrunt-source-version";
 
-/// The default for `DOWNLOAD`, inside the unit.
+/// The name of Terragrunt's default download directory, which is inside the unit.
 const CACHE: &str = ".terragrunt-cache";
 
 /// A working directory that Terragrunt copied a unit to.
 pub(super) struct Download<'a> {
     working: &'a Path,
-    /// Terragrunt's download directory, `DOWNLOAD` in the module documentation.
+    /// Terragrunt's download directory. By default, it is `.terragrunt-cache` inside the unit.
     parent: &'a Path,
     digest: &'a str,
 }
@@ -55,8 +55,9 @@ impl<'a> Download<'a> {
         hash(unit) == self.digest || hash(&to_logical_path(unit, environment)) == self.digest
     }
 
-    /// The unit that contains the download directory, if the copy has the same `terragrunt.hcl`.
-    /// This identifies a unit that was reached through a link that keyhost does not know.
+    /// The unit that contains the download directory, if the downloaded copy has the same
+    /// `terragrunt.hcl` as that unit. This identifies a unit that Terragrunt reached through a
+    /// symbolic link unknown to keyhost.
     pub(super) fn containing_unit(&self) -> Option<PathBuf> {
         let unit = self
             .parent
@@ -72,7 +73,8 @@ impl<'a> Download<'a> {
     }
 }
 
-/// Whether the caller reads a dependency's outputs in a directory that does not name the unit.
+/// Whether Terragrunt started the caller to read a dependency's outputs, in a directory whose path
+/// does not identify that dependency.
 pub(super) fn is_unnamed_dependency(caller: &Caller, environment: &Environment) -> bool {
     let directory = caller.directory();
     let name = directory.file_name().unwrap_or_default().as_encoded_bytes();

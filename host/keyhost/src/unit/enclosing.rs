@@ -23,7 +23,7 @@ const WITHHELD: &str = "it was given to `keyhost exec`, whose agent has stopped 
 pub(crate) struct Enclosing {
     /// The configuration that the agent started with.
     pub(crate) config: PathBuf,
-    /// The variables whose values the agent has, and its descendants do not.
+    /// The variables whose values the agent has but its descendant processes did not inherit.
     pub(crate) variables: BTreeSet<String>,
     pub(crate) var_files: Vec<PathBuf>,
     /// Whether an inherited `TF_ENCRYPTION` replaced a setting.

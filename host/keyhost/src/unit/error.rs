@@ -180,7 +180,8 @@ pub enum UnitError {
         "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available\nhelp: run `keyhost exec` again"
     )]
     LostEncryption,
-    /// Terragrunt reads a dependency without naming it, and only some units have a team key.
+    /// Terragrunt reads a dependency's outputs without revealing which unit that is, and only
+    /// some units have a team key.
     #[error(
         "cannot tell whether a dependency has a team key\n  with TG_DOWNLOAD_DIR, Terragrunt does not name a dependency that is not initialized\nhelp: initialize the dependency first, or unset TG_DOWNLOAD_DIR"
     )]

@@ -48,7 +48,7 @@ impl Loaded {
 pub(crate) struct Loader {
     pub(crate) inputs: Inputs,
     pub(crate) enclosing: Option<Enclosing>,
-    /// The starting configuration.
+    /// The configuration that the command started with.
     pub(crate) root: Arc<Loaded>,
     cutoff: Mutex<Option<SystemTime>>,
     /// The configuration files, keyed by their [`identity`].
@@ -125,7 +125,8 @@ impl Loader {
         files.values().filter_map(first).collect()
     }
 
-    /// Loads a configuration, unless a current copy exists.
+    /// Loads a configuration, or returns the cached one for this workspace and these variables
+    /// unless it is stale.
     pub(crate) fn load(
         &self,
         path: &Path,
@@ -167,9 +168,10 @@ impl Loader {
         }
         let mut inputs = self.inputs.clone();
         if variant.identity != self.root.variant.identity {
-            // The inputs are meant for the starting configuration. Others get the `--var` values as
-            // environment values, which they need not declare. They also keep their own keys if
-            // `TF_ENCRYPTION` overrides the starting configuration.
+            // The inputs are meant for the configuration that the command started with. Other
+            // configurations get the `--var` values as if from the environment, so they need not
+            // declare those variables. If `TF_ENCRYPTION` overrides the starting configuration, the
+            // others ignore it and keep their own keys.
             inputs.environment.append(&mut inputs.values);
             if self.root.config.is_overridden() {
                 inputs.encryption = None;
@@ -187,8 +189,8 @@ impl Loader {
     }
 }
 
-/// Prepares the context for loading `path`. A configuration that was looked up must not depend on
-/// the directory in which the lookup started.
+/// Prepares the context for loading `path`. If keyhost found the file by searching (`is_found`),
+/// the loaded configuration must not depend on the directory in which the search started.
 pub(super) fn prepare(
     context: Context,
     path: &Path,

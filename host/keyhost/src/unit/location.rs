@@ -21,7 +21,7 @@ use crate::error::Result;
 #[derive(Clone)]
 pub(crate) struct Location {
     pub(crate) site: Site,
-    /// Workspaces to cover even if the backend does not list them.
+    /// Workspaces whose states are included even if the backend does not list them.
     pub(crate) workspaces: Vec<String>,
     /// A warning that the module may have states elsewhere too.
     pub(crate) warning: Option<String>,
@@ -55,11 +55,12 @@ pub(crate) struct Evidence<'a> {
 /// The result of evaluating the `backend` block of a module that no `states` block declares.
 #[derive(Default)]
 struct Inferred {
-    /// The location, if the block names one.
+    /// The backend, if its settings are known well enough to locate the states.
     backend: Option<Backend>,
     /// The reason why the module may have other locations.
     uncertainty: Option<String>,
-    /// The evaluated backend, if Terragrunt or this command's inputs chose its settings.
+    /// The evaluated backend, if Terragrunt, a `-backend-config` option or a variable that was
+    /// given to this command determines its settings.
     chosen: Option<Backend>,
 }
 
@@ -89,8 +90,9 @@ impl Evidence<'_> {
         let is_initialized = saved.is_some();
         let is_covered = |saved: &Backend| locations.iter().any(|it| it.site.backend.covers(saved));
         if let Some(saved) = saved.filter(|saved| !is_covered(saved)) {
-            // Refuse a saved backend that contradicts the chosen one. It may be left over from
-            // another environment, branch or module, which has another key.
+            // Refuse a backend saved by `tofu init` if it contradicts the one that Terragrunt or
+            // this command's inputs select. It may be left over from another environment, branch or
+            // module, which has another key.
             if inferred
                 .chosen
                 .is_some_and(|chosen| !chosen.agrees_with(&saved))

@@ -21,7 +21,8 @@ pub(crate) enum Origin {
     Source(PathBuf),
     /// Terragrunt's copy of a unit that cannot be found.
     UnknownUnit,
-    /// A directory in which Terragrunt reads the outputs of an unnamed unit.
+    /// A temporary directory in which Terragrunt reads a dependency's outputs. Its path does not
+    /// identify the unit.
     Dependency,
 }
 
@@ -46,7 +47,8 @@ impl Lookup {
         }
     }
 
-    /// The same repository, for a nested command that started with another configuration.
+    /// A copy that shares the cached repository tree, for a nested command that started with
+    /// another configuration.
     pub(crate) fn starting_with(&self, start: &Path, is_enabled: bool) -> Self {
         Self {
             start: Some(start.to_owned()),
@@ -62,8 +64,8 @@ impl Lookup {
     /// The root of the repository that contains the starting configuration, or `PWD` if there is no
     /// such configuration or lookup is disabled. Outside a repository, that directory itself.
     pub(crate) fn top(&self) -> PathBuf {
-        // Use `PWD` instead of the working directory, because Terragrunt passes on the `PWD` in
-        // which it was started.
+        // Use `PWD` instead of the working directory, because `PWD` still names the directory in
+        // which the user started Terragrunt.
         let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
         let directory = match self.start().filter(|_| self.is_enabled) {
             Some(config) => directory_of(config),

@@ -38,7 +38,7 @@ impl Unit {
 pub(crate) struct Resolver {
     pub(crate) lookup: Lookup,
     pub(crate) loader: Loader,
-    /// Scratch directories, and the sites that they represent.
+    /// Maps each scratch directory to the module and backend location that it stands for.
     pub(crate) scratch: Mutex<BTreeMap<PathBuf, Site>>,
 }
 
@@ -56,8 +56,8 @@ impl Resolver {
         registered.map_or_else(|| Site::of(lookup, caller), Ok)
     }
 
-    /// The state that the caller works on. `lookup` differs from the resolver's own for a nested
-    /// command.
+    /// Resolves the state that the caller works on. `lookup` differs from `self.lookup` for a
+    /// nested command that started with another configuration.
     pub(crate) fn resolve(&self, lookup: &Lookup, caller: &Caller) -> Result<Unit> {
         let site = self.site(lookup, caller)?;
         let workspace = site.workspace(caller).to_owned();
@@ -116,15 +116,17 @@ impl Resolver {
 
     fn candidates(&self, lookup: &Lookup, site: &Site) -> Vec<Result<PathBuf>> {
         match site.origin {
-            // A `keyhost.hcl` in the copy is not trusted, because it may have come with the
-            // module's source.
+            // A `keyhost.hcl` in Terragrunt's copy of the unit is not trusted, because it may have
+            // come with the module's source.
             Origin::UnknownUnit => Vec::new(),
             _ => lookup.candidates(site.source()),
         }
     }
 
     /// The other configurations that may have encrypted a unit's data: those of its parent
-    /// directories, and the starting one, both now and as first loaded.
+    /// directories, and the one that the command started with, both in its current version and as
+    /// first loaded. For a Terragrunt dependency, they include all configurations in the repository
+    /// if lookup is enabled.
     pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
         let mut paths = Vec::from_iter(self.candidates(lookup, &unit.site).into_iter().flatten());
         paths.push(self.loader.root.path.clone());
@@ -172,8 +174,9 @@ impl Resolver {
     }
 }
 
-/// Refuses a `tofu init` that may copy other workspaces if the key depends on the workspace. `tofu`
-/// requests one key per command, and does not say which workspace it writes with it.
+/// If the key depends on the workspace, refuses a `tofu init` that might copy the states of other
+/// workspaces. `tofu` requests one key per command, and does not say which workspace's state it
+/// encrypts with that key.
 pub(crate) fn check_migration(config: &Config, site: &Site, caller: &Caller) -> Result<()> {
     match config.depends_on_workspace() && site.may_copy_other_workspaces(caller) {
         true => Err(UnitError::WorkspaceMigration.into()),

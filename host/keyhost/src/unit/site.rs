@@ -35,13 +35,14 @@ pub(crate) struct Site {
 pub(crate) struct StateVariables {
     /// The `var_files` of this location.
     pub(crate) files: Vec<PathBuf>,
-    /// If the location is not declared, the variables that the module's other locations set.
+    /// If the location matches no declaration, or several that disagree, the variables that the
+    /// module's declarations set. Their defaults must not be used.
     undeclared: BTreeSet<String>,
 }
 
 impl StateVariables {
     /// The variables of the declaration that covers `backend`. If no declaration does, or several
-    /// disagree, the variables that the declarations set may not take their defaults.
+    /// disagree, the variables that the declarations set are not allowed to take their defaults.
     pub(crate) fn of(
         module: &Module<'_>,
         declared: &[Declaration],

@@ -15,11 +15,12 @@ use super::resolver::check_migration;
 use super::site::Site;
 use crate::error::Result;
 
-/// The nearest configuration of the module or Terragrunt unit that `directory` is, or is a copy of.
+/// Finds the nearest configuration for the module or Terragrunt unit in `directory`. If
+/// `directory` is Terragrunt's copy of a unit, the search starts at the original.
 ///
 /// # Errors
-/// If the configuration belongs to another user, or the directory is a copy of a unit that cannot
-/// be found.
+/// If the configuration belongs to another user, or the directory is a copy of a unit that
+/// cannot be found.
 pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
     let environment = Environment::current();
     let (caller, start) = (Caller::new(&environment, directory), enclosing_config());

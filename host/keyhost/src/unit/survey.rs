@@ -24,8 +24,8 @@ pub(crate) struct Survey {
     /// Whether the command may install or generate modules that do not exist yet.
     pub(crate) is_incomplete: bool,
     pub(crate) has_remote_default: bool,
-    /// Whether a module has a default for remote states whose keys differ from those of its own
-    /// state.
+    /// Whether the `default` block of a module's `remote_state_data_sources` might use other
+    /// key providers than the module's `state` target.
     pub(crate) has_other_remote_default: bool,
     pub(crate) has_state_fallback: bool,
     pub(crate) has_plan_fallback: bool,

@@ -15,7 +15,7 @@ pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json
 pub(crate) const STACK_FILE: &str = "terragrunt.stack.hcl";
 pub(crate) const STACK_DIRECTORY: &str = ".terragrunt-stack";
 
-/// Directories that hold only a tool's downloads, and are never listed.
+/// Directories that hold only a tool's own data or downloads. A `Listing` omits them.
 const DOWNLOADS: [&str; 3] = [".git", ".terraform", "node_modules"];
 
 /// A [`Tree`] is listed while a key request waits, so it stops after this many directory entries.
@@ -85,7 +85,7 @@ impl Listing {
     }
 }
 
-/// The directories that can affect a command, nearest to the top first.
+/// The directories that can affect a command, in breadth-first order.
 pub(crate) struct Tree {
     pub(crate) listings: Vec<Listing>,
     /// Every `keyhost.hcl` outside the download directories of Terragrunt and `tofu`.

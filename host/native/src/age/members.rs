@@ -24,8 +24,8 @@ use crate::recipient::Recipient;
 /// key.
 pub(super) const SECRET_PREFIX: &[u8] = b"keyhost team v1 secret ";
 
-/// The maximum number of stanzas in a member's file. It bounds the work that one entry of an
-/// unverified team key file can cause.
+/// The maximum number of stanzas in the age file that holds the team's secret for one
+/// member. It bounds the work that one entry of an unverified team key file can cause.
 const MAXIMUM_STANZAS: usize = 4;
 
 /// A public key that age can encrypt to.

@@ -14,7 +14,8 @@ use crate::recipient::{ELLIPSIS, Recipient};
 /// The maximum number of recipients of a key. It bounds the work that untrusted metadata can cause.
 pub(super) const MAXIMUM_RECIPIENTS: usize = 200;
 
-/// The limit for the recovery entry of a team key, which lists members and recovery keys.
+/// The maximum number of recipients of a data key that is wrapped for a team: its members plus its
+/// recovery keys.
 const MAXIMUM_TEAM_RECIPIENTS: usize = 520;
 
 #[derive(Deserialize, Serialize)]

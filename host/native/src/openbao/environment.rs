@@ -116,7 +116,8 @@ fn certificates() -> Result<Tls> {
     Ok(tls)
 }
 
-/// The value of `NAME_BYTES`, or the contents of the file `NAME`.
+/// The value of the variable `{name}_BYTES`, or else the contents of the file whose path is in the
+/// variable `name`.
 fn pem(name: &str) -> Result<Option<Secret>> {
     match variable(&format!("{name}_BYTES")) {
         Some(pem) => Ok(Some(pem.into())),

@@ -187,7 +187,7 @@ fn recognizes_registries_without_the_referrers_api() {
 }
 
 #[test]
-fn a_signature_is_found_if_either_the_referrers_api_or_the_tag_fails() {
+fn a_signature_is_still_found_when_only_the_referrers_api_or_only_the_tag_fails() {
     for failure in [
         response(429, "Retry-After: 0", ""),
         response(403, "", ""),

@@ -8,8 +8,8 @@ use serde_json::{Map, Value};
 
 use super::Service;
 
-/// The size limit of a description, in bytes. It is more than twice the limit on a request's
-/// values, since a field may be sent with both requests.
+/// The size limit of a component's JSON description of its service, in bytes. It is more than twice
+/// the limit on one request's values, since a field may be in both the wrap and the unwrap request.
 const MAX_DESCRIPTION: usize = 640 << 10;
 
 const JSON: &str = "application/json";

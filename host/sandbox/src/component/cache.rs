@@ -119,7 +119,7 @@ impl Cache {
     /// Stores a note, which is data other than code, under `name`. Does nothing if the cache is
     /// disabled.
     pub fn set_note(&self, name: Digest, bytes: &[u8]) {
-        // Callers work without their notes, so a failed write is ignored.
+        // Callers can work without their notes, so a failed write is ignored.
         let _ = self.note_entry(name).map(|entry| entry.write(bytes));
     }
 

@@ -31,7 +31,7 @@ pub enum Change {
 }
 
 impl Component {
-    /// Asks which token a client gets.
+    /// Asks a credentials helper which token a client should receive for `host`.
     pub fn get(&self, given: &Given, host: &HostName) -> Result<Answered<Answer>, CallError> {
         self.call(&self.sandbox, |instance, store| {
             let keys = given.key_handles(store)?;

@@ -116,7 +116,8 @@ impl Kdf {
                 iterations,
                 parallelism,
             } => {
-                // Each lane costs 64 more, for the hashes that compute its first two blocks.
+                // Each lane adds the cost of 64 blocks, for the hashes that compute its first two
+                // blocks.
                 let blocks = u64::from(*memory_kib) * u64::from(*iterations);
                 blocks.saturating_add(64 * u64::from(*parallelism))
             }

@@ -1,4 +1,4 @@
-//! Searches a body for an encoded, wrapped or truncated secret.
+//! Searches a body for a secret, even if it is encoded, line-wrapped or truncated.
 
 use std::collections::HashSet;
 use std::io::Write;

@@ -72,7 +72,7 @@ impl Service {
         self
     }
 
-    /// Sends a fixed field with only the unwrap request.
+    /// Sends a fixed field in the unwrap request, but not in the wrap request.
     pub fn with_unwrap_only_field(mut self, name: &str, value: impl Into<FieldValue>) -> Self {
         self.fixed_unwrap_fields
             .insert(name.to_owned(), value.into());

@@ -1,4 +1,5 @@
-//! Tracks the leases in the process that runs the command, which is the lease supervisor's parent.
+//! Tracks the leases from the main `keyhost exec` process, which runs the command and is the parent
+//! of the lease supervisor.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, Sender};
@@ -158,7 +159,8 @@ impl<'a> LeaseManager<'a> {
                         Some(all) => return all,
                         None => break,
                     },
-                    // If the supervisor then dies, the takeover needs the renewed lease.
+                    // Record the renewal, because this process must close the lease if the
+                    // supervisor dies.
                     Ok(Event::LeaseUpdate(update)) => self.record(update),
                     Ok(_) => {}
                     Err(_) => {

@@ -1,5 +1,5 @@
-//! `keyhost add`. The signature is verified before the component is compiled or run, and
-//! nothing is written before every check has passed.
+//! `keyhost add`. The signature is verified before the component is compiled or run. The component
+//! store and the configuration are not changed until every check has passed.
 
 mod confirm;
 mod signer;

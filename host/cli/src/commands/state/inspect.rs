@@ -12,7 +12,7 @@ use super::batch::Batch;
 use crate::cli::{Format, StateInspect};
 use crate::files;
 
-/// Shows the information in files that can be read without a key.
+/// Shows what can be read from each file without a key.
 pub(crate) fn run(command: &StateInspect) -> anyhow::Result<()> {
     let batch = Batch::new(&command.files, Some(1))?;
     let results = batch.map(|path| {

@@ -104,7 +104,7 @@ pub(crate) enum Start {
     /// `exec` starts with an earlier version of the key file, and its script checks out the current
     /// version before `tofu` starts.
     Outdated,
-    /// Uses the committed block instead of `exec`.
+    /// Runs without `keyhost exec`, so `tofu` uses the module's committed `encryption` block.
     Plain,
 }
 
@@ -134,7 +134,7 @@ pub(crate) enum Forgery {
     FormerMember,
 }
 
-/// An additional command to run against a planted state.
+/// An additional command to run against a forged state.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Probe {
     None,

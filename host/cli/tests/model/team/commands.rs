@@ -46,8 +46,8 @@ pub(crate) fn change_arguments(change: Change) -> String {
     }
 }
 
-/// Returns the command that writes the module's guard file or committed block and initializes the
-/// module. A Terragrunt unit needs none.
+/// Returns the command that writes the module's guard file or its committed `encryption` block,
+/// and initializes the module. A Terragrunt unit needs no such command.
 pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<String> {
     let (form, file) = match repository.modules[module].kind {
         Kind::Guard => ("guard", "keyhost_override.tofu"),
@@ -63,7 +63,8 @@ pub(crate) fn prepare_module(repository: &Repository, module: usize) -> Option<S
     ))
 }
 
-/// Prints a state's revision with only the module's committed block.
+/// A command that prints a state's revision without `keyhost exec`, so that `tofu` decrypts it with
+/// the module's committed `encryption` block.
 pub(crate) fn read_with_block(repository: &Repository, id: StateId) -> String {
     let (directory, workspace) = (repository.directory(id.module), WORKSPACES[id.workspace]);
     format!("cd {directory} && TF_WORKSPACE={workspace} tofu output -raw revision")
@@ -87,8 +88,8 @@ pub(crate) fn tofu(model: &Model, launch: &Launch) -> String {
     }
 }
 
-/// Returns a command line that runs `tofu` or Terragrunt from the directory, and under the `exec`
-/// processes, that `launch` specifies.
+/// Returns a command line that runs `tofu` or Terragrunt. `launch` specifies the starting directory
+/// and the enclosing `keyhost exec` processes.
 fn launch_command(model: &Model, launch: &Launch) -> String {
     let directory = model.repository.directory(launch.state.module);
     let joined = |prefix: &str| {

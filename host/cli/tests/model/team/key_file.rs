@@ -100,7 +100,8 @@ impl KeyFile {
     /// Whether `team verify` accepts this file as a successor of `base`.
     pub(crate) fn extends(&self, base: &Self) -> bool {
         // Every name in `base` must still be listed or have been removed explicitly. A name that
-        // only `base` added does not count as removed, even if this file has a new generation.
+        // was added in `base` but never reached this file was not removed, even if this file has a
+        // new generation.
         let accounted = &self.names() | &self.removed_since(base);
         self.generations.is_superset(&base.generations)
             && self.retired.is_superset(&base.retired)

@@ -54,7 +54,8 @@ pub(crate) struct Model {
     /// The current version of each key file, indexed by checkout and then by team.
     pub(crate) checkouts: Vec<Vec<Version>>,
     pub(crate) states: BTreeMap<StateId, State>,
-    /// The removals that no `add` has followed in any checkout.
+    /// The members and recovery keys that were removed and not added again in any checkout,
+    /// each with the generation that its removal started.
     pub(crate) departures: BTreeSet<(Generation, Name)>,
     pub(crate) time: usize,
 }

@@ -112,7 +112,8 @@ impl Planner {
     }
 
     /// Plans a `rekey`. It re-encrypts every state that the actor can read, unless the state lists
-    /// a member who is missing from the actor's key file. Any other state makes the command fail.
+    /// a member who is missing from the actor's key file. The command fails if it has to skip any
+    /// state.
     fn rekey(&mut self, mut actor: Actor) {
         let model = &mut self.model;
         // It is unspecified whether `rekey` needs the key of a team that has no states. If the

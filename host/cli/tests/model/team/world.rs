@@ -101,7 +101,8 @@ impl World {
         }
         self.check_key_files(model)?;
         self.check_states(model)?;
-        // A plain apply has just used the committed block, so checking the block would add nothing.
+        // An apply without `keyhost exec` has just used the module's committed `encryption` block,
+        // so checking the block would add nothing.
         let is_plain = matches!(action, Action::Tofu(launch) if launch.start == Start::Plain);
         if !is_plain {
             self.check_blocks(model)?;

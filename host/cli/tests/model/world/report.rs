@@ -164,8 +164,8 @@ fn check_directories(
             "{directory} is not named as skipped"
         );
     }
-    // The unit that stacks copy is a template, but also a valid unit that was never applied, so
-    // `status` may either list or skip it.
+    // `CATALOG` is the template for the stacks' units, but is also a valid unit that was never
+    // applied, so `status` may either list or skip it.
     let catalog = files::CATALOG;
     ensure!(
         !repository.has(Kind::Stack) || is_listed(catalog) || is_skipped(output, catalog),

@@ -76,7 +76,8 @@ impl World {
         Ok(())
     }
 
-    /// Checks that plain `tofu` can read each of `states` whose module has a committed block.
+    /// Checks that `tofu` without `keyhost exec` can read each of `states` whose module has a
+    /// committed `encryption` block.
     pub(super) fn check_blocks(&mut self, model: &Model, states: &[StateId]) -> Checked {
         let repository = &model.repository;
         for id in states

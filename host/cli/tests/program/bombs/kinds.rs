@@ -38,7 +38,8 @@ fn repeat(template: &str, [open, close]: [char; 2], count: usize) -> String {
     text + rest
 }
 
-/// A list of twenty types that differs for each number.
+/// A list of twenty WebAssembly value types that encodes the bits of `number`, so that each
+/// number gets a different list.
 fn types(number: usize) -> String {
     let bits = (0..20).map(|bit| number >> bit & 1 == 1);
     bits.map(|set| if set { "i32 " } else { "i64 " }).collect()

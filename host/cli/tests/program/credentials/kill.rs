@@ -77,8 +77,8 @@ fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> (Vec<String>, 
 
 #[test]
 fn acknowledged_writes_survive_a_kill_at_any_time() {
-    // The maximum delay starts at twice the duration of one `store`, because concurrent writers
-    // slow each other down.
+    // The maximum delay before the kill starts at twice the duration of one `store`, because
+    // concurrent writers slow each other down.
     let start = Instant::now();
     Fixture::with_storage().store_token("example.com");
     let delay = 2.0 * start.elapsed().as_secs_f64();

@@ -106,8 +106,8 @@ impl Listener {
     }
 }
 
-/// Forwards connections to `port` from an address that the server's certificate does not name, and
-/// returns that address.
+/// Listens on an address that the server's certificate does not name, and forwards connections to
+/// `port`. Returns the listening address.
 fn relay(port: u16) -> String {
     let listener = TcpListener::bind("127.0.0.2:0").expect("listener");
     let address = listener.local_addr().expect("address").to_string();

@@ -68,7 +68,7 @@ fn udp_is_denied() {
 }
 
 #[test]
-fn no_name_is_resolved() {
+fn host_name_lookups_fail() {
     let text = report_of("wasi_dns");
     assert!(text.contains("resolve: Err("), "{text}");
     assert!(text.contains(", Err("), "{text}");

@@ -18,7 +18,7 @@ const PASSPHRASE: &str = "correct horse battery staple";
 const NEW_PASSPHRASE: &str = "a passphrase from 2031";
 const KEY: &str = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 
-/// The number of states to rotate. The documented hundred would only make the test slower.
+/// The number of states to rotate. The recipe uses 100, which would only make the test slower.
 const STATES: usize = 5;
 
 /// A command and its documented output.
@@ -27,7 +27,7 @@ struct Step {
     output: Vec<String>,
 }
 
-/// A section of the document.
+/// A section of `docs/state-files.md`.
 struct Recipe {
     config: String,
     steps: Vec<Step>,

@@ -74,8 +74,8 @@ fn a_chained_key_stores_the_metadata_of_every_provider_and_round_trips() {
     assert_eq!(fixture.text("plain"), state);
 }
 
-/// A store may use the same method as states. An attacker could then plant this encrypted state as
-/// the store's key, and would know that key.
+/// The token store's key may be encrypted with the same method as states. If keyhost encrypted this
+/// state, an attacker could plant the result as the store's key, and would know that key.
 #[test]
 fn a_state_that_resembles_a_store_key_is_not_encrypted() {
     let fixture = Fixture::new(STATIC);

@@ -1,5 +1,5 @@
-//! Complete `encryption` blocks, valid and invalid. Each is tested in `TF_ENCRYPTION`, where
-//! OpenTofu received it, and in a file.
+//! Complete `encryption` blocks, valid and invalid. Each is tested both in a file and in
+//! `TF_ENCRYPTION`, which is how it was given to OpenTofu.
 
 use std::sync::Mutex;
 

@@ -34,7 +34,7 @@ fn is_weak(key: &str, metadata: &StoredMetadata) -> bool {
     short_salt || key.len() < 32
 }
 
-/// Converts the metadata map of a vector's call.
+/// Converts a JSON object from a test vector to stored metadata.
 fn map(value: &Value) -> StoredMetadata {
     let fields = value.as_object().into_iter().flatten();
     fields
@@ -170,7 +170,7 @@ fn static_and_xor_keys_match_opentofu_unless_all_zero() {
 }
 
 #[test]
-fn first_calls_return_only_an_encryption_key() {
+fn without_stored_metadata_only_an_encryption_key_is_returned() {
     for file in ["vectors/static_xor.json", "vectors/pbkdf2_chain.json"] {
         each(&data(file), |vector| {
             if vector["name"] == "xor-equal-keys" {

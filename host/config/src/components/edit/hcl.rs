@@ -43,7 +43,8 @@ pub(super) fn set(
     }
 }
 
-/// Sets `sha256`, or returns `None` if there is no block with that attribute or a `path`.
+/// Sets `sha256` in the `component` block `name`. Returns `None` if the block does not exist, or
+/// has neither a `sha256` nor a `path` attribute.
 pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
     let body: Body = text.parse().ok()?;
     let block = &component(&body, name)?.body;

@@ -35,7 +35,8 @@ pub(super) fn set(
     Some(root.to_string())
 }
 
-/// Sets `sha256`, or returns `None` if there is no block with that attribute or a `path`.
+/// Sets `sha256` in the `component` block `name`. Returns `None` if `text` is invalid, the block is
+/// missing, or it has neither `sha256` nor `path`.
 pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
     let root = CstRootNode::parse(text, &STRICT).ok()?;
     let components = children(&objects(root.value()), "component");

@@ -136,7 +136,7 @@ fn oversized_or_duplicate_fields_are_rejected() {
 }
 
 #[test]
-fn deep_nesting_is_rejected_if_unclosed_and_skipped_in_an_unknown_field() {
+fn closed_deep_nesting_in_an_unknown_field_is_skipped_but_unclosed_nesting_fails() {
     let deep = "[".repeat(1_000_000);
     for text in [
         deep.clone(),

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 /// How long a program may run. OpenTofu has the same timeout.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The only version of both protocols.
+/// The only version of the external key provider protocol and of the external method protocol.
 const VERSION: u64 = 1;
 
 /// The longest header line, in bytes.

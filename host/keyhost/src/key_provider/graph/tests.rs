@@ -173,7 +173,7 @@ fn only_strong_keys_may_encrypt() {
 
 /// A component that cancels or omits a secret could encrypt with a public value.
 #[test]
-fn a_key_that_encrypts_depends_on_every_secret() {
+fn an_encryption_key_must_depend_on_every_secret() {
     let mut graph = DerivationGraph::default();
     let key = |byte, length| Secret::new([vec![byte; 16], vec![0; length]].concat());
     let one = graph.add_key(key(1, 0), "`one`".to_owned());
@@ -261,7 +261,7 @@ fn a_key_that_cannot_be_computed_reports_the_cause() {
 
 /// The expected key was computed in Python, with `hashlib.pbkdf2_hmac` and XOR.
 #[test]
-fn a_recipe_yields_the_expected_key_and_description() {
+fn a_derivation_graph_yields_the_expected_key_and_description() {
     let steps = xored(
         derivation(|derivation| derivation.iterations = 1000),
         Step::Given(0),
@@ -280,7 +280,7 @@ fn a_recipe_yields_the_expected_key_and_description() {
 }
 
 #[test]
-fn a_long_recipe_gets_a_short_description_and_does_not_overflow_the_stack() {
+fn a_deep_derivation_graph_gets_a_short_description_and_does_not_overflow_the_stack() {
     let mut steps = Made::default();
     let mut last = steps.add(Step::Given(0));
     for _ in 0..30_000 {

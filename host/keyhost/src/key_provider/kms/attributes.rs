@@ -117,7 +117,7 @@ pub(super) fn integer(
     }
 }
 
-/// Reads a string attribute of the host. An empty string counts as unset.
+/// Reads a string attribute that the host added to the block. An empty string counts as unset.
 pub(super) fn string<'a>(attributes: &'a Map<String, Value>, name: &str) -> Option<&'a str> {
     attributes
         .get(name)?

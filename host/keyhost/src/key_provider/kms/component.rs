@@ -99,11 +99,12 @@ impl KmsComponent {
             Some(origin) => endpoints.override_origin(origin)?,
             None => scheme.check_host(&host)?,
         }
-        // OpenTofu allows keys below the minimum for new data, and a block with such a length must
-        // still decrypt. `Protocol::wrap` enforces the minimum.
+        // OpenTofu allows key lengths below keyhost's minimum, and a block with such a length must
+        // still decrypt. `Protocol::wrap` enforces the minimum for new data.
         let key_length = attributes::integer(attributes, "key_length", 1..=MAX_KEY)?;
-        // The host restricts stored values only for third-party components. The bundled
-        // `azure_vault` restricts the algorithms in stored metadata itself.
+        // The host restricts the field values that stored metadata can put in an unwrap request
+        // only for third-party components. The bundled `azure_vault` restricts the algorithms in
+        // stored metadata itself.
         let approved_values = (!self.is_bundled).then(|| ApprovedValues::new(&service, interface));
         Ok(Protocol {
             component: self.component.clone(),

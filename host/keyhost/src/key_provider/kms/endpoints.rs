@@ -29,12 +29,12 @@ pub struct Endpoints {
     pub(super) wrap: Url,
     /// The unwrap URL for the key version that the wrap URL uses.
     pub(super) unwrap: Url,
-    /// The unwrap URL with its placeholder, if it has one.
+    /// The unwrap URL with its `{version}` placeholder, if it has one.
     versioned: Option<Url>,
 }
 
 impl Endpoints {
-    /// Validates the URLs of a service record.
+    /// Validates the wrap and unwrap URLs of a service description.
     pub fn new(wrap: &str, unwrap: &str) -> Result<Self, Error> {
         let (wrap, template) = (parse(wrap)?, parse(unwrap)?);
         let wrap_path: Vec<_> = wrap.path().split('/').collect();
@@ -180,7 +180,8 @@ fn remove_placeholder<'a>(wrap: &[&'a str], path: &mut Vec<&'a str>) -> Result<b
         _ => return Err(misplaced()),
     }
     // The verb after `{version}` must be the segment in which the URLs differ. If both URLs end in
-    // the same segment, that segment is the name of a key that is named like a verb.
+    // the same segment, the real verb comes earlier, and the last segment is a key name that only
+    // looks like a verb.
     match wrap.last() == path.last() && wrap.iter().any(|segment| opposite(segment).is_some()) {
         true => Err(misplaced()),
         false => Ok(true),

@@ -29,7 +29,8 @@ pub enum Rule {
     Verbs,
     /// A key version from stored metadata stays within its own path segment.
     Version,
-    /// The description is JSON with known properties and values.
+    /// The component's description of the service is JSON with only known properties and
+    /// values.
     Description,
     /// Stored metadata chooses neither the key nor the algorithm.
     FixedFields,
@@ -81,7 +82,8 @@ pub enum Error {
     /// The stored metadata is invalid.
     #[error("{0}")]
     Metadata(String),
-    /// The request could not be sent.
+    /// The request could not be prepared, authenticated or sent, or its response did not
+    /// arrive.
     #[error("{0}")]
     Transport(String),
     /// The service returned an error status, and possibly a reason.

@@ -12,8 +12,8 @@ use super::error::{Error, Rule};
 use super::fields::{names_algorithm, names_key, names_version, normalize, unquoted};
 use super::interface::Interface;
 
-/// Checks that a v2 component declares the unwrap fields that select the key or algorithm as fixed,
-/// and that they match the wrap request.
+/// Checks that a v2 component lists every unwrap field that selects the key or algorithm in
+/// `fixed_unwrap_fields`, and that those fields match the wrap request.
 pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
     let wrap = service.wrap_values();
     let in_wrap = |name: &str| {
@@ -60,8 +60,8 @@ pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
     Ok(())
 }
 
-/// Checks that a `{version}` that only the unwrap URL has follows the key's name. Otherwise, as in
-/// `/keys/{version}/decrypt`, stored metadata could name another key through it.
+/// If only the unwrap URL has a `{version}` segment, checks that it comes after the key's name.
+/// Otherwise, as in `/keys/{version}/decrypt`, stored metadata could use it to name another key.
 pub(super) fn check_version(
     service: &Service,
     endpoints: &Endpoints,
@@ -121,7 +121,8 @@ impl ApprovedValues {
         }
     }
 
-    /// The values that an unwrap field may have. If there are none, stored metadata controls it.
+    /// The approved values of an unwrap field. If there are none, stored metadata may set any
+    /// value.
     pub(super) fn of(&self, name: &str) -> Vec<&str> {
         let values = |is_match: &dyn Fn(&str) -> bool| {
             let fields = self.fields.iter().filter(|(other, _)| is_match(other));
@@ -240,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_alias_allows_any_stored_version() {
+    fn a_version_alias_allows_any_well_formed_stored_version() {
         for (wrap, stored, is_accepted) in [
             ("0", "7", true),
             ("latest", "7", true),
@@ -253,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_omitted_key_name_is_added() {
+    fn a_key_id_missing_from_stored_metadata_is_added_to_the_unwrap_request() {
         let sent = enforce(&[("key_id", "main")], &[("iv", "any")]);
         assert_eq!(sent, Some(pairs(&[("iv", "any"), ("key_id", "main")])));
     }

@@ -101,8 +101,8 @@ pub(super) fn is_granted(grants: &[Service], required: &Service) -> bool {
         .any(|grant| is_same(grant, required))
 }
 
-/// The grants that may approve the requests of the block in `required`. If any grant records the
-/// block's current attributes, grants that record no attributes do not count.
+/// The grants that are eligible to authorize requests of the block that `required` names. If any
+/// grant records the block's current attributes, grants that record no attributes do not count.
 fn usable<'a>(grants: &'a [Service], required: &Service) -> Vec<&'a Service> {
     let name = required.block.as_deref().unwrap_or_default();
     let own = grants

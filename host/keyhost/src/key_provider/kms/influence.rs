@@ -7,8 +7,9 @@ use super::grants::is_same;
 use super::protocol::Protocol;
 
 impl KmsComponent {
-    /// Whether another value of an attribute changes or prevents a request. `others` are values to
-    /// try besides generated ones, and `stored` is example metadata for the unwrap request.
+    /// Whether changing the attribute `name` changes a request or makes it fail to build. `others`
+    /// are values to try besides generated ones, and `stored` is example metadata for the unwrap
+    /// request.
     ///
     /// Returns `None` if the result is inconclusive: the component does not see the attribute,
     /// accepts no other value, or may legitimately ignore the attribute.
@@ -21,8 +22,8 @@ impl KmsComponent {
         stored: Option<&str>,
     ) -> Option<bool> {
         let value = attributes.get(name).filter(|_| self.sees(name))?;
-        // An optional attribute may legitimately have no effect: another attribute may override its
-        // default, or its value may only be copied into the metadata as a label.
+        // An optional attribute can legitimately have no effect: another attribute might override
+        // its default, or its value might just be copied into the metadata as a label.
         let is_label = stored.is_some_and(|stored| stored.contains(&value.to_string()));
         let is_required = self.declared.attribute(name)?.required;
         let must_have_effect = is_required || !is_label && !self.is_default(name, value);

@@ -23,7 +23,7 @@ pub trait Transport {
     fn post(&self, url: &str, body: &Secret) -> Result<Response, Error>;
 }
 
-/// The validated requests of one block.
+/// Wraps and unwraps data keys for one KMS block, according to its validated service description.
 pub struct Protocol {
     pub(super) component: Component,
     pub(super) given: Given,
@@ -144,8 +144,8 @@ impl Protocol {
         }
     }
 
-    /// Disables the check of stored values. This is for the compliance suite, whose cases may hold
-    /// values that an earlier grant would approve.
+    /// Stops checking the field values in stored metadata against the grants. This is for the
+    /// compliance suite, whose cases can hold values that only an earlier grant would approve.
     #[doc(hidden)]
     pub fn approve_any_stored_value(&mut self) {
         self.approved_values = None;

@@ -26,7 +26,8 @@ const REASONS: [&str; 11] = [
 /// The base64 length of a 16-byte key.
 const MIN_ENCODED_KEY: usize = 22;
 
-/// The secrets that a reason must not show, besides the credentials.
+/// The secrets, besides the credentials, to keep out of the reason that is quoted from a service's
+/// error response.
 #[derive(Clone, Copy)]
 pub(super) enum Hidden<'a> {
     /// The key of a wrap request.

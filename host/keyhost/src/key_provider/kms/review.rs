@@ -51,9 +51,10 @@ impl Review {
         let (mut all, mut withdrawn) = (configured.kms_grants.clone(), Vec::new());
         let mut approved = all.clone();
         if is_upgrade {
-            // The previous release is no longer installed, so it is unknown which block or
-            // workspace used which unbound grant. Unless there is only one grant and one block,
-            // such a grant does not show that the block's requests were already approved.
+            // The previous release is no longer installed, so for a grant that is not bound to a
+            // block's attributes, it is unknown which block or workspace used it. Unless there is
+            // only one grant and one block, such a grant does not show that the block's requests
+            // were already approved.
             approved
                 .retain(|grant| !grants::is_unbound(grant) || (all.len(), blocks.len()) == (1, 1));
             (all, withdrawn) = grants::bind(&all, &required);

@@ -18,7 +18,8 @@ use super::summary::{self, Row};
 pub struct Upgrade {
     /// The changes, for the operator to read.
     pub summary: String,
-    /// The new value of the `kms` grant, if older grants were bound to their blocks.
+    /// The new value of the `kms` grant, if it changes. The upgrade binds each unbound grant to the
+    /// blocks that use it, and withdraws it if none does.
     pub grant: Option<Value>,
     /// Whether the new release rejects some block as it is written.
     pub needs_edit: bool,
@@ -33,8 +34,8 @@ impl Upgrade {
     /// Compares the requests of two releases. Reads no secret and sends no request. `old` is absent
     /// if the installed release is unavailable or is not a KMS component.
     ///
-    /// Fails if there are unbound grants and a block works with neither release, because it is then
-    /// unknown which of those grants the block uses.
+    /// Fails if a block works with neither release while some grants are not yet bound to a block's
+    /// attributes, because it is then unknown which of those grants the block uses.
     pub fn new(
         config: &Config,
         configured: &ComponentConfig,

@@ -25,7 +25,7 @@ pub(crate) const MAXIMUM_NAME_LENGTH: usize = 64;
 
 #[derive(Clone, Default)]
 pub(crate) struct Contents {
-    /// Oldest first. In a file, the last one is current.
+    /// Oldest first. In a complete key file, the last one is the current generation.
     pub(crate) generations: Vec<Generation>,
     pub(crate) members: Vec<Member>,
     pub(crate) recovery: Vec<NamedKey>,
@@ -65,7 +65,8 @@ pub(crate) enum Holder {
 #[derive(Clone, Debug)]
 pub(crate) struct NamedKey(pub(crate) Key);
 
-/// The key of a `key_provider` block.
+/// A team member that is a `key_provider` block, with the metadata from which that provider
+/// recovers its key.
 #[derive(Clone)]
 pub(crate) struct ProviderKey {
     pub(crate) address: Address,

@@ -17,7 +17,7 @@ use crate::provider::{Error, Result};
 pub(super) struct Search<'p, F> {
     attempt: F,
     prompter: &'p Arc<dyn Prompter>,
-    /// The sources with keys that are not recipients.
+    /// The names of the key sources in which a key matched none of the recipients.
     unmatched: Vec<String>,
     problems: Vec<String>,
     is_cancelled: bool,

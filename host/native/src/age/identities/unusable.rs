@@ -15,7 +15,8 @@ pub(super) enum Unusable {
     /// its terminal and has no pinentry.
     #[error("it needs a passphrase")]
     NeedsPrompt,
-    /// The process has released its terminal, and pinentry failed for this reason.
+    /// pinentry failed, and the process cannot prompt on the terminal instead, because it has
+    /// released it. Holds pinentry's error.
     #[error("pinentry failed ({0}), and it needs a passphrase")]
     PinentryFailed(String),
     #[error("{0}")]

@@ -51,7 +51,8 @@ const MERGED: u64 = 160;
 /// A cost above any memory budget, at which estimation stops.
 const CUTOFF: u64 = 1 << 30;
 
-/// The cost of compiling a function, in bytes.
+/// The cost of compiling a function, in bytes. `work` counts the bytes that the compiler allocates
+/// and frees, as a proxy for its time.
 pub(super) struct FunctionCost {
     pub(super) memory: u64,
     pub(super) work: u64,

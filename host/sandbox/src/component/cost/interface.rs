@@ -50,7 +50,8 @@ impl Definitions {
         types: TypesRef<'_>,
     ) -> wasmtime::Result<u64> {
         let parts = &mut self.parts;
-        // The number of type parts passed, and the cost of the instances that the section creates.
+        // The total size, as `Parts` counts it, of the types of the items that the section declares
+        // or passes on, and the cost of the instances that it creates.
         let (mut passed, mut instantiated) = (0_u64, 0_u64);
         let mut add = |count: u64| passed = passed.saturating_add(count);
         match payload {

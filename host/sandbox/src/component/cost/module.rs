@@ -30,7 +30,7 @@ const ELEMENT_SEGMENT: u64 = 12 << 10;
 /// The cost of each byte of the expressions for globals and elements.
 const EXPRESSION: u64 = 300;
 
-/// The size of an instance's field for each function, global, data segment and element.
+/// The bytes that each function, global, data segment and table element adds to an instance.
 const FIELD: u64 = 32;
 
 /// The cost of an import in an instance, including the component's record of where it comes from.

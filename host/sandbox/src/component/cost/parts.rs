@@ -9,7 +9,8 @@ use wasmparser::component_types::{
 };
 use wasmparser::types::TypesRef;
 
-/// Counts the parts of types, and caches the results.
+/// Measures fully expanded types in parts (one per nested type, case and flag), and caches the
+/// results.
 #[derive(Default)]
 pub(super) struct Parts {
     known: HashMap<ComponentAnyTypeId, u64>,
@@ -17,7 +18,7 @@ pub(super) struct Parts {
 }
 
 impl Parts {
-    /// The number of parts in an item's type.
+    /// The number of parts (nested types, cases and flags) in an item's fully expanded type.
     pub(super) fn of_item(&mut self, types: TypesRef<'_>, kind: Kind, index: u32) -> u64 {
         let id = match kind {
             Kind::Func if index < types.component_function_count() => {

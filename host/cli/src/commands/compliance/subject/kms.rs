@@ -202,8 +202,8 @@ fn unwrap_failure(error: Error) -> KmsFailure {
     }
 }
 
-/// Converts a KMS error to the suite's failure type. An [`Error::Violation`] gets the kind
-/// `violation`.
+/// Converts a KMS error to the suite's failure type. The `violation` argument is the failure kind
+/// to use for an [`Error::Violation`].
 fn failure(error: Error, violation: FailureKind) -> KmsFailure {
     let (kind, check) = match error {
         Error::Component(error) => return KmsFailure::new(calls::failure(error), None),

@@ -1,4 +1,4 @@
-//! Plans a forgery, and the commands that run against it.
+//! Plans the steps that replace a state with a forged one, and the commands that then run on it.
 
 use super::{Action, Planner, operator};
 use crate::model::OPERATOR;

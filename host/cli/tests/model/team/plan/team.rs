@@ -47,8 +47,8 @@ impl Planner {
     pub(super) fn verify(&mut self, actor: Actor, team: usize) {
         let file = self.model.file(actor.checkout, team).clone();
         for (base, other) in self.model.versions.clone().iter().enumerate() {
-            // The bases include the other team's versions, which simulates a key file that was
-            // replaced entirely.
+            // Verify against every version of every team's key file. Using the other team's
+            // version as the base simulates a key file that was replaced entirely.
             let diverged = (!file.extends(other)).then_some(Refusal::Diverged);
             let refusal = self.membership(actor, team).or(diverged);
             self.push(actor, Action::Verify { team, base }, refusal);
@@ -114,7 +114,8 @@ impl Planner {
     }
 }
 
-/// Replaces the name if it cannot be added or removed. Returns `None` if no name can.
+/// Returns `change`, with another name if it adds a name that the file already lists or removes one
+/// that it does not list. Returns `None` if there is no suitable name.
 fn with_valid_name(file: &KeyFile, change: Change) -> Option<Change> {
     let choose = |preferred: Name, others: &[Name], is_listed: bool| {
         let mut names = [preferred].into_iter().chain(others.iter().copied());

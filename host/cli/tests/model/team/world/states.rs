@@ -88,8 +88,8 @@ impl World {
         Ok(())
     }
 
-    /// Checks that plain `tofu` can read each newly written state of a module with a committed
-    /// block.
+    /// Checks that `tofu` without `keyhost exec` can read each newly written state of a module
+    /// that has a committed `encryption` block.
     pub(super) fn check_blocks(&mut self, model: &Model) -> Checked {
         for (id, state) in &model.states {
             let has_block = model.repository.modules[id.module].kind == Kind::Block;

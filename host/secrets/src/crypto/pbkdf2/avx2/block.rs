@@ -35,7 +35,7 @@ impl Block {
 }
 
 /// The SHA-512 padding that follows a digest in its message block. The message length, in bits,
-/// includes the key block.
+/// includes the 128-byte HMAC key block that precedes the digest.
 pub(super) const PADDING: [u64; 8] = [1 << 63, 0, 0, 0, 0, 0, 0, (128 + 64) * 8];
 
 /// The round constants (FIPS 180-4, section 4.2.3).
