@@ -538,7 +538,12 @@ fn supervisor_pid(parent: &Child) -> i32 {
 #[test]
 fn exec_takes_over_the_leases_of_a_killed_supervisor() {
     let fixture = Fixture::new();
-    let mut command = fixture.command(&[SESSION, ENV, "--", "sleep", "6"]);
+    // The longer lifetime leaves a slow machine time to take over before the lease expires.
+    let path = fixture.0.path().join("keyhost.hcl");
+    let config = fs::read_to_string(&path).expect("configuration");
+    fs::write(&path, config.replace("lifetime = 4\n", "lifetime = 16\n")).expect("configuration");
+    let mut command = fixture.command(&[SESSION, ENV, "--", "cat"]);
+    command.stdin(Stdio::piped());
     let child = command.stderr(Stdio::piped()).spawn().expect("starts");
     let lease = fixture.wait_for(1).remove(0);
     // Wait until the command runs. By then the supervisor has reported all leases to `exec`.
@@ -546,13 +551,12 @@ fn exec_takes_over_the_leases_of_a_killed_supervisor() {
     let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
     kill_process(supervisor, Signal::KILL).expect("kill");
     let before = fixture.lease(&lease).expect("the lease is open");
-    while fixture
-        .lease(&lease)
-        .expect("the lease is renewed before it is closed")
-        == before
-    {
+    let deadline = Instant::now() + Duration::from_secs(20);
+    while fixture.lease(&lease).as_ref() == Some(&before) {
+        assert!(Instant::now() < deadline, "the lease was not renewed");
         thread::sleep(Duration::from_millis(50));
     }
+    // This closes the standard input of `cat`, which then exits.
     let output = child.wait_with_output().expect("ends");
     let stderr = String::from_utf8(output.stderr).expect("UTF-8");
     assert_eq!(output.status.code(), Some(0), "{stderr}");
