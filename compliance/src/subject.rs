@@ -83,9 +83,9 @@ pub trait Subject: Sync {
     ) -> Result<Box<dyn Ephemeral + 'a>, Failure>;
 }
 
-/// The example KMS requests and responses from the case file.
+/// The interface that a host implements to test a KMS component.
 pub trait Kms {
-    /// The exchanges of the case file.
+    /// The example KMS requests and responses from the case file.
     fn replay(&self) -> &Replay;
 
     /// Validates the component's authentication scheme and attributes.

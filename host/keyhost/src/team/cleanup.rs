@@ -21,13 +21,11 @@ pub struct Cleanup {
     pub text: String,
     /// The addresses of the blocks that were deleted with the fallbacks.
     pub deleted: Vec<String>,
+    /// The `recipients_file` paths of the deleted blocks.
+    pub recipients_files: Vec<String>,
     /// The names of the members that a deleted block did not list as recipients. They need review:
     /// someone may have removed a recipient from that block while the conversion to a team key made
     /// that recipient a member.
-    pub recipients_files: Vec<String>,
-    /// The names of the members that a deleted block did not list as recipients. They need review:
-    /// one may have been removed from that block while a concurrent conversion to the team key made
-    /// it a member.
     pub other_members: Vec<String>,
 }
 
