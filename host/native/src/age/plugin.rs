@@ -52,3 +52,86 @@ impl<C: Callbacks> Callbacks for PluginCallbacks<C> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use age::Callbacks;
+    use age::secrecy::{ExposeSecret, SecretString};
+    use keyhost_secrets::secret::Secret;
+
+    use super::{PluginCallbacks, Prompter, Reply};
+
+    /// Gives the same kind of reply to every prompt.
+    struct Application(Reply<()>);
+
+    impl Application {
+        fn reply<T>(&self, answer: T) -> Reply<T> {
+            match self.0 {
+                Reply::Answer(()) => Reply::Answer(answer),
+                Reply::Refuse => Reply::Refuse,
+                Reply::Default => Reply::Default,
+            }
+        }
+    }
+
+    impl Prompter for Application {
+        fn request_passphrase(&self, _: &str) -> Reply<Secret> {
+            self.reply("application".as_bytes().into())
+        }
+
+        fn request_public_string(&self, _: &str) -> Reply<String> {
+            self.reply("application".to_owned())
+        }
+
+        fn confirm(&self, _: &str, _: &str, _: Option<&str>) -> Reply<bool> {
+            self.reply(true)
+        }
+
+        fn display_message(&self, _: &str) -> Reply<()> {
+            self.reply(())
+        }
+    }
+
+    /// Replaces keyhost's own prompts, and records the messages that it shows.
+    #[derive(Clone, Default)]
+    struct Terminal(Arc<Mutex<Vec<String>>>);
+
+    impl Callbacks for Terminal {
+        fn display_message(&self, message: &str) {
+            self.0.lock().expect("messages").push(message.to_owned());
+        }
+
+        fn confirm(&self, _: &str, _: &str, _: Option<&str>) -> Option<bool> {
+            Some(false)
+        }
+
+        fn request_public_string(&self, _: &str) -> Option<String> {
+            Some("terminal".to_owned())
+        }
+
+        fn request_passphrase(&self, _: &str) -> Option<SecretString> {
+            Some("terminal".into())
+        }
+    }
+
+    #[test]
+    fn a_plugin_prompt_reaches_the_terminal_only_after_a_default_reply() {
+        for (reply, text, confirmation, shown) in [
+            (Reply::Answer(()), Some("application"), Some(true), 0),
+            (Reply::Refuse, None, None, 0),
+            (Reply::Default, Some("terminal"), Some(false), 1),
+        ] {
+            let application: Arc<dyn Prompter> = Arc::new(Application(reply));
+            let terminal = Terminal::default();
+            let callbacks = PluginCallbacks::new(&application, terminal.clone());
+            let pin = callbacks.request_passphrase("PIN");
+            assert_eq!(pin.as_ref().map(ExposeSecret::expose_secret), text);
+            assert_eq!(callbacks.request_public_string("Slot").as_deref(), text);
+            assert_eq!(callbacks.confirm("Retry?", "yes", None), confirmation);
+            callbacks.display_message("Touch the key");
+            assert_eq!(terminal.0.lock().expect("messages").len(), shown);
+        }
+    }
+}
