@@ -2,6 +2,8 @@
 
 use std::{env, io};
 
+use keyhost_config::template::quote_literal;
+
 /// Returns snippets for Terraform's CLI configuration and for a module.
 ///
 /// # Errors
@@ -14,12 +16,12 @@ pub(crate) fn text() -> io::Result<String> {
              help: install the plugin in another directory";
         return Err(io::Error::other(format!("{directory} {problem}")));
     }
-    let directory = directory.replace('\\', "\\\\").replace('"', "\\\"");
+    let directory = quote_literal(&directory);
     Ok(format!(
         r#"# Into ~/.terraformrc:
 provider_installation {{
   dev_overrides {{
-    "keyhost.local/keyhost/keyhost" = "{directory}"
+    "keyhost.local/keyhost/keyhost" = {directory}
   }}
   direct {{}}
 }}
