@@ -14,9 +14,18 @@ pub(crate) use clock::{RunningClock, TICK};
 /// The size of a guest's stack, in bytes. Interpreted languages need more than Rust does.
 const STACK_SIZE: usize = 1 << 20;
 
-/// The size in bytes up to which a compiled component's memory image may be sparse: one WebAssembly
-/// page. With a higher bound, a small file could compile to an image that fills the compile cache.
-pub(crate) const MAXIMUM_SPARSE_IMAGE: u64 = 64 << 10;
+/// The size of a WebAssembly page, in bytes.
+const PAGE_SIZE: u64 = 64 << 10;
+
+/// The size in bytes up to which a memory image may be sparse, for a component of `file_size` bytes.
+///
+/// With a higher bound, a small file could compile to an image that fills the compile cache. With a
+/// lower one, an interpreter's heap snapshot would get no image, and compiling the code that copies
+/// its thousands of data segments would take hundreds of megabytes.
+#[cfg(any(feature = "compiler", fuzzing))]
+pub(crate) fn maximum_sparse_image(file_size: usize) -> u64 {
+    (16 * file_size as u64).clamp(PAGE_SIZE, 16 << 20)
+}
 
 /// The engine could not be set up.
 #[derive(Debug, thiserror::Error)]
@@ -78,6 +87,7 @@ impl Engine {
         // NaN bit patterns differ between CPUs. Canonicalize them, so that a guest computes the
         // same results on every machine.
         config.cranelift_nan_canonicalization(true);
+        config.memory_guaranteed_dense_image_size(maximum_sparse_image(wasm.len()));
         let engine = wasmtime::Engine::new(&config)?;
         let cores = keyhost_secrets::threads::cores();
         let pool = rayon::ThreadPoolBuilder::new()
@@ -124,7 +134,7 @@ fn config() -> Config {
         .wasm_memory64(false)
         .wasm_multi_memory(true)
         .wasm_relaxed_simd(false)
-        .memory_guaranteed_dense_image_size(MAXIMUM_SPARSE_IMAGE);
+        .memory_guaranteed_dense_image_size(PAGE_SIZE);
     if is_address_space_small() {
         config
             .memory_reservation(0)

@@ -124,7 +124,7 @@ impl Estimator {
         }
         match (self.open.last_mut(), types) {
             (Some((Encoding::Module, instance)), _) => {
-                let cost = module::estimate(payload, types)?;
+                let cost = module::estimate(payload, types, self.length)?;
                 self.retained += cost.retained;
                 self.work += cost.work;
                 *instance += cost.instance;

@@ -72,7 +72,9 @@ pub(super) const KINDS: &[Kind] = &[
     kind("data", 1_000_000, r#"(core module (memory 1000) (data (i32.const 0) "{a}"))"#),
     kind("data, far apart", 2, r#"{(core module (memory 256) (data (i32.const 0) "a") (data (i32.const 16000000) "a"))}"#),
     kind("data segments", 90_000, r#"(core module (memory 1) {(data (i32.const 0) "a")})"#),
-    kind("data segments, in a sparse memory", 2_500, r#"(core module (memory 32) (data (i32.const 1048576) "a")
+    kind("data segments, in a sparse memory", 2_500, r#"(core module (memory 256) (data (i32.const 15000000) "a")
+        {(data (i32.const 0) "a")})"#),
+    kind("data segments, in a small sparse memory", 90_000, r#"(core module (memory 32) (data (i32.const 1000000) "a")
         {(data (i32.const 0) "a")})"#),
     kind("data segments, placed by a global", 2_500, r#"(core module (import "" "" (global $g i32)) (memory 1)
         {(data (global.get $g) "a")})"#),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wasmparser::types::{EntityType, TypesRef};
 use wasmparser::{ConstExpr, DataKind, DataSectionReader, Operator};
 
-use crate::engine::MAXIMUM_SPARSE_IMAGE;
+use crate::engine::maximum_sparse_image;
 
 /// The cost of a segment that generated code copies at instantiation.
 const COPIED_SEGMENT: u64 = 36 << 10;
@@ -27,6 +27,7 @@ struct Image {
 pub(super) fn estimate(
     section: &DataSectionReader<'_>,
     types: Option<TypesRef<'_>>,
+    file_size: usize,
 ) -> wasmparser::Result<u64> {
     let Some(types) = types else { return Ok(0) };
     let mut imports = types.core_imports().into_iter().flatten();
@@ -60,7 +61,7 @@ pub(super) fn estimate(
         let size = image.end - image.start;
         *memory < types.memory_count()
             && image.end <= types.memory_at(*memory).initial << 16
-            && (size < MAXIMUM_SPARSE_IMAGE || size < 2 * image.content)
+            && (size < maximum_sparse_image(file_size) || size < 2 * image.content)
     });
     if uses_images {
         let sizes = images.values().map(|image| image.end - image.start);

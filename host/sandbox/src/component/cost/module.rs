@@ -58,6 +58,7 @@ pub(super) struct Cost {
 pub(super) fn estimate(
     payload: &Payload<'_>,
     types: Option<TypesRef<'_>>,
+    file_size: usize,
 ) -> wasmparser::Result<Cost> {
     let mut cost = Cost::default();
     let mut add = |count: u64, retained: u64, instance: u64| {
@@ -98,7 +99,7 @@ pub(super) fn estimate(
             }
         }
         Payload::DataSection(section) => {
-            add(1, data::estimate(section, types)?, 0);
+            add(1, data::estimate(section, types, file_size)?, 0);
             add(section.count().into(), 0, FIELD);
         }
         Payload::ElementSection(section) => {

@@ -33,15 +33,16 @@ fn instance_cost_grows_with_the_module() {
     assert_refused(&(with_globals + &instances), "more memory");
 }
 
-/// Wasmtime builds no image of a sparse memory, and generates code to copy each segment instead.
+/// Wasmtime builds no image of a sparse memory that is much larger than the file. It generates code
+/// to copy each segment instead.
 #[test]
 fn data_segments_cost_more_in_a_sparse_memory() {
     let module = |last_offset: u32| {
         let segments = r#"(data (i32.const 0) "a")"#.repeat(20_000);
-        format!(r#"(core module (memory 32) {segments} (data (i32.const {last_offset}) "a"))"#)
+        format!(r#"(core module (memory 256) {segments} (data (i32.const {last_offset}) "a"))"#)
     };
-    assert!(estimate(&module(1 << 10)).is_ok());
-    assert_refused(&module(1 << 20), "more memory");
+    assert!(estimate(&module(1 << 20)).is_ok());
+    assert_refused(&module(15 << 20), "more memory");
 }
 
 #[test]
