@@ -43,3 +43,6 @@ pub use keyhost_policy::descriptor::{Attribute, AttributeType};
 pub use providers::KeyProviders;
 pub use registry::Registry;
 pub use weakness::{KeyError, Weakness};
+
+#[cfg(test)]
+mod tests;

@@ -11,6 +11,7 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::threads;
+use keyhost_test_support::{component, guest};
 use serde_json::{Value, json};
 
 const BEHAVIOURS: [&str; 7] = [
@@ -182,6 +183,36 @@ fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
             ));
         }
     });
+}
+
+/// The check of a new key assumes that both keys of a literal pair are equal. A component that
+/// reads its input then returns a key that no later process could derive.
+#[test]
+fn a_key_from_an_assumed_input_is_not_served_as_a_decryption_key() {
+    let grants = "grants {\n secrets = true\n choose_keys = true\n}";
+    let copier = component("copier", &guest("faulty/any_granted_program"), grants);
+    let (encryption_key, decryption_key) = ([1_u8; 16], [2_u8; 16]);
+    let blocks = format!(
+        r#"
+        key_provider "copier" "it" {{
+          a       = {{ encryption_key = {encryption_key:?}, decryption_key = {decryption_key:?} }}
+          program = "[{{\"Reveal\":0}},{{\"ConcealKey\":1}}]"
+        }}
+        "#
+    );
+    let source = Source::new(
+        "test".to_owned(),
+        format!("{copier}encryption {{{blocks}}}"),
+    );
+    let config = Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default());
+    let config = config.expect("configuration");
+    let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+    let copier = address("copier.it");
+    let new = providers.provide(&copier, &Purpose::Encrypt);
+    let new = new.expect("a new key");
+    assert_eq!(new.keys.encryption_key.expose(), encryption_key);
+    let stored = providers.decryption_key(&copier, &new.metadata);
+    assert_eq!(stored.expect("a stored key").key.expose(), decryption_key);
 }
 
 #[test]

@@ -121,4 +121,20 @@ mod tests {
         assert_eq!(strings.key(one), Err(missing));
         assert_eq!(strings.key(both).map(|key| key.len()), Ok(32));
     }
+
+    #[test]
+    fn the_choose_keys_grant_allows_a_secret_string_from_a_concealed_key() {
+        let concealed = Secret::new(vec![7; 32]);
+        for (chooses_keys, expected) in [
+            (false, Err(KeyError::Weak(Weakness::Concealed))),
+            (true, Ok(concealed.clone())),
+        ] {
+            let mut made = Made::default();
+            made.concealed.push(concealed.clone());
+            let key = made.add(Step::Concealed(0));
+            let graph = DerivationGraph::default();
+            let strings = SecretStrings::new(graph, Vec::new(), made, "session", chooses_keys);
+            assert_eq!(strings.key(key), expected);
+        }
+    }
 }

@@ -1,0 +1,4 @@
+//! Tests of the rules that apply to every type of key provider.
+
+mod chains;
+mod secrets;
