@@ -66,3 +66,6 @@ fn prepend(before: &str, name: &str, value: &[u8], object: &[u8]) -> Secret {
 fn enclosure(object: Option<&str>) -> (String, &'static str) {
     object.map_or_else(Default::default, |name| (format!("{{\"{name}\":"), "}"))
 }
+
+#[cfg(test)]
+mod tests;

@@ -212,3 +212,6 @@ impl Basic {
         [self.password.clone(), encoded]
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -273,4 +273,10 @@ mod tests {
             assert_eq!(sent.is_some(), is_accepted, "{header}");
         }
     }
+
+    #[test]
+    fn another_approved_field_does_not_stand_in_for_the_key_name() {
+        let sent = enforce(&[("key_id", "main"), ("mode", "gcm")], &[("mode", "gcm")]);
+        assert_eq!(sent, Some(pairs(&[("mode", "gcm"), ("key_id", "main")])));
+    }
 }

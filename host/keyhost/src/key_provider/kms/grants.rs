@@ -169,3 +169,6 @@ fn may_belong_to(grant: &Service, name: &str) -> bool {
 pub(super) fn is_same(a: &Service, b: &Service) -> bool {
     a.differences(b).is_empty()
 }
+
+#[cfg(test)]
+mod tests;

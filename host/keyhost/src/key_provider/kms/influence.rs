@@ -101,3 +101,6 @@ fn change_character(text: &str, index: usize) -> String {
     };
     format!("{}{replacement}{}", &text[..index], &text[index + 1..])
 }
+
+#[cfg(test)]
+mod tests;

@@ -211,4 +211,52 @@ mod tests {
             );
         }
     }
+
+    #[test]
+    fn a_response_without_a_secret_is_visible() {
+        let (key, token) = (Secret::new(vec![7; 32]), "swordfish".to_owned().into());
+        let visible = parse_all(br#"{"message":"no such key"}"#, &key, &token);
+        assert!(visible.contains("HTTP 400: no such key"), "{visible}");
+    }
+
+    #[test]
+    fn a_short_credential_is_an_echo_only_where_it_ends_a_string_as_a_word() {
+        for (token, body, is_echo) in [
+            ("swordfish", r#"{"a":"@"}"#, true),
+            ("swordfish", r#"{"a":["@"]}"#, true),
+            ("swordfish", r#"{"a":"Bearer @"}"#, true),
+            ("swordfish", r#"{"@":"a"}"#, false),
+            ("", r#"{"a":"@"}"#, false),
+            ("fifteen-bytes-1", r#"{"a":"id=@;"}"#, false),
+            ("sixteen-bytes-12", r#"{"a":"id=@;"}"#, true),
+        ] {
+            let body = body.replace('@', token);
+            let response = Response::new(200, body.clone().into(), vec![token.to_owned().into()]);
+            let result = response.for_component(&Secret::new(vec![7; 32]));
+            assert_eq!(result.is_err(), is_echo, "{body}");
+        }
+    }
+
+    #[test]
+    fn an_unwrapped_key_has_1_to_1024_bytes() {
+        let mut service = super::Service::default();
+        service.key_field = "plaintext".to_owned();
+        for (length, is_accepted) in [(0, false), (1, true), (1024, true), (1025, false)] {
+            let key = Secret::new(vec![7; length]);
+            let encoded = encode(&key, Encoding::Base64);
+            let body = [br#"{"plaintext":""#, encoded.expose(), br#""}"#].concat();
+            let result = Response::new(200, Secret::new(body), Vec::new()).key(&service);
+            assert_eq!(result.ok(), is_accepted.then_some(key), "{length}");
+        }
+    }
+
+    #[test]
+    fn a_response_has_at_most_256_kib() {
+        for (size, is_accepted) in [(256 << 10, true), ((256 << 10) + 1, false)] {
+            let body = " ".repeat(size - 2) + "{}";
+            let response = Response::new(200, body.into(), Vec::new());
+            let result = response.for_component(&Secret::new(vec![7; 32]));
+            assert_eq!(result.is_ok(), is_accepted, "{size}");
+        }
+    }
 }

@@ -117,3 +117,6 @@ impl Scheme {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

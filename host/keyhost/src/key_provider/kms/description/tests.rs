@@ -221,3 +221,118 @@ fn the_published_schema_matches_the_allowlists() {
             .collect::<Vec<_>>()
     );
 }
+
+#[test]
+fn enclosing_objects_and_media_types_must_be_a_listed_pair() {
+    const WRAP: &str = "application/vnd.ibm.kms.key_action_wrap+json";
+    const UNWRAP: &str = "application/vnd.ibm.kms.key_action_unwrap+json";
+    let objects = |wrap, unwrap| json!({ "wrap_object": wrap, "unwrap_object": unwrap });
+    let types = |wrap, unwrap| json!({ "wrap_media_type": wrap, "unwrap_media_type": unwrap });
+    for (changes, expected) in [
+        (objects("Key", "Key"), None),
+        (objects("encryptRequest", "decryptRequest"), None),
+        (objects("Key", "decryptRequest"), Some(Rule::KeyField)),
+        (objects("labels", "labels"), Some(Rule::KeyField)),
+        (json!({ "response_object": "data" }), None),
+        (json!({ "response_object": "Key" }), None),
+        (types(WRAP, UNWRAP), None),
+        (types(UNWRAP, WRAP), Some(Rule::Headers)),
+        (types("text/plain", "text/plain"), Some(Rule::Headers)),
+    ] {
+        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+    }
+}
+
+#[test]
+fn a_header_has_1_to_256_characters() {
+    let refused = Some(Rule::Headers);
+    for (length, expected) in [(0, refused), (1, None), (256, None), (257, refused)] {
+        let changes = json!({ "headers": { "X-Vault-Namespace": "a".repeat(length) } });
+        assert_eq!(violation(&changes, Interface::V2), expected, "{length}");
+    }
+}
+
+#[test]
+fn a_request_has_at_most_32_fields_and_256_kib_of_values() {
+    // The `ciphertext` or the data key may be one more field, so 31 others always fit.
+    let many = |count| Value::from_iter((0..count).map(|index| (format!("f{index}"), "a")));
+    let sized = |size: usize| json!({ "a": "a".repeat(size - 1), "b": "b" });
+    for (case, fields, expected) in [
+        ("31 fields", many(31), None),
+        ("33 fields", many(33), Some(Rule::Fields)),
+        ("256 KiB", sized(256 << 10), None),
+        ("one more byte", sized((256 << 10) + 1), Some(Rule::Fields)),
+    ] {
+        for property in ["wrap_fields", "fixed_unwrap_fields"] {
+            let actual = violation(&json!({ property: fields }), Interface::V2);
+            assert_eq!(actual, expected, "{case} in {property}");
+        }
+    }
+    for (count, expected) in [(32, None), (33, Some(Rule::Fields))] {
+        let names: Vec<_> = (0..count).map(|index| format!("f{index}")).collect();
+        let actual = violation(&json!({ "unwrap_fields": names }), Interface::V2);
+        assert_eq!(actual, expected, "{count} stored fields");
+    }
+}
+
+#[test]
+fn a_field_name_starts_with_a_letter_and_has_at_most_64_characters() {
+    for (name, expected) in [
+        ("a-B_1", None),
+        (&*"a".repeat(64), None),
+        (&*"a".repeat(65), Some(Rule::Fields)),
+        ("", Some(Rule::Fields)),
+        ("1a", Some(Rule::Fields)),
+        ("_a", Some(Rule::Fields)),
+        ("a.b", Some(Rule::Fields)),
+    ] {
+        let changes = json!({ "wrap_fields": { name: "a" } });
+        assert_eq!(violation(&changes, Interface::V2), expected, "{name}");
+    }
+}
+
+#[test]
+fn the_field_token_is_reserved_only_where_the_credential_is_in_the_body() {
+    for (scheme, field, expected) in [
+        ("body-token", "token", Some(Rule::Fields)),
+        ("body-token", "context", None),
+        ("bearer", "token", None),
+    ] {
+        let changes = json!({ "authentication": scheme, "wrap_fields": { field: "a" } });
+        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+    }
+}
+
+#[test]
+fn a_key_that_the_wrap_body_names_must_be_fixed_for_unwrap() {
+    for (fixed, expected) in [
+        (json!({ "id": "main" }), None),
+        (json!({}), Some(Rule::FixedFields)),
+        (json!({ "mode": "GCM" }), Some(Rule::FixedFields)),
+    ] {
+        let changes = json!({ "wrap_fields": { "id": "main" }, "fixed_unwrap_fields": fixed });
+        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+    }
+}
+
+#[test]
+fn a_version_that_replaces_a_number_need_not_follow_the_key_name() {
+    let changes = urls("/versions/1/encrypt", "/versions/{version}/decrypt");
+    assert_eq!(violation(&changes, Interface::V2), None);
+}
+
+#[test]
+fn a_signer_accepts_no_unwrap_url_but_the_decrypt_of_its_vendor() {
+    #[rustfmt::skip]
+    let cases = [
+        ("oci", "/20180608/encrypt", "/20180608/synchronousDecrypt"),
+        ("exoscale", "/v2/kms-key/k/encrypt", "/v2/kms-key/k/{version}/decrypt"),
+    ];
+    for (scheme, wrap, unwrap) in cases {
+        let mut changes = urls(wrap, unwrap);
+        assert_eq!(violation(&changes, Interface::V2), None, "{unwrap}");
+        changes["authentication"] = scheme.into();
+        let actual = violation(&changes, Interface::V2);
+        assert_eq!(actual, Some(Rule::Signer), "{unwrap}");
+    }
+}

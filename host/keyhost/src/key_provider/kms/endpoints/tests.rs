@@ -122,3 +122,26 @@ fn no_accepted_url_or_version_addresses_another_key() {
     }
     assert!(accepted > 0);
 }
+
+#[test]
+fn a_version_neither_precedes_nor_replaces_the_key_name() {
+    for (wrap, unwrap) in [
+        ("/keys/k:encrypt", "/keys/{version}/k:decrypt"),
+        ("/versions/k/encrypt", "/versions/{version}/decrypt"),
+    ] {
+        let result = endpoints(wrap, unwrap);
+        assert!(
+            matches!(result, Err(Error::Violation(Rule::Version, _))),
+            "{unwrap}: {result:?}"
+        );
+    }
+}
+
+#[test]
+fn a_url_has_at_most_1_kib() {
+    for (length, is_accepted) in [(1024, true), (1025, false)] {
+        let key = "k".repeat(length - "https://kms.example//encrypt".len());
+        let result = endpoints(&format!("/{key}/encrypt"), &format!("/{key}/decrypt"));
+        assert_eq!(result.is_ok(), is_accepted, "{length}");
+    }
+}

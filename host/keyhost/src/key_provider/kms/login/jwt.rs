@@ -125,3 +125,6 @@ fn uuid() -> Result<String, Error> {
         .map(|range| hex::encode(&bytes[range]))
         .join("-"))
 }
+
+#[cfg(test)]
+mod tests;

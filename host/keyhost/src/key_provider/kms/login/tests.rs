@@ -81,3 +81,47 @@ fn a_token_is_renewed_before_it_expires() {
         );
     }
 }
+
+#[test]
+fn a_failed_login_hides_credentials_in_lists_and_nested_objects() {
+    let changes = json!({ "json": { "auth": [{ "passwords": ["swordfish"] }] } });
+    let response = br#"{"errors":["swordfish has expired"]}"#;
+    let error = parse_all(&attribute(&changes), response).expect_err("HTTP 400");
+    assert!(
+        error.contains("HTTP 400: [redacted] has expired"),
+        "{error}"
+    );
+}
+
+#[test]
+fn the_shown_url_has_no_query() {
+    let changes = json!({ "url": format!("https://vault.example/login?key={SECRET}") });
+    let login = Login::new(&attribute(&changes), &Settings::default()).expect("valid");
+    assert_eq!(login.shown_url(), "https://vault.example/login");
+}
+
+#[test]
+fn the_help_for_a_failed_login_depends_on_the_status() {
+    let login = Login::new(&attribute(&json!({})), &Settings::default()).expect("valid");
+    for (status, expected) in [
+        (307, "does not follow redirects"),
+        (401, "the credentials in `login`"),
+        (429, "try again later"),
+        (503, "try again later"),
+    ] {
+        let response = Response::new(status, Secret::new(Vec::new()), Vec::new());
+        let error = login.token(&response, None, UNIX_EPOCH).err();
+        assert!(error.expect("failure").contains(expected), "{status}");
+    }
+}
+
+#[test]
+fn a_form_converts_numbers_and_booleans_and_omits_null() {
+    let changes = json!({ "json": null, "form": { "a": "text", "b": 7, "c": true, "d": null } });
+    let login = Login::new(&attribute(&changes), &Settings::default()).expect("valid");
+    let Body::Form(fields) = login.body else {
+        panic!("expected a form");
+    };
+    let fields = fields.iter().map(|(name, value)| format!("{name}={value}"));
+    assert_eq!(fields.collect::<Vec<_>>(), ["a=text", "b=7", "c=true"]);
+}

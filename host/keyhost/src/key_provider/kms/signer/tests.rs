@@ -116,3 +116,29 @@ fn only_the_kms_hosts_of_a_vendor_are_accepted() {
         assert!(!oracle::is_host(host), "{host}");
     }
 }
+
+#[test]
+fn an_oracle_key_may_come_from_a_file_beside_the_configuration() {
+    let vector = &vectors("oci")[0];
+    let directory = tempfile::tempdir().expect("directory");
+    let path = directory.path().join("key.pem");
+    std::fs::write(path, text(vector, "private_key")).expect("key file");
+    let attributes = json!({
+        "tenancy_ocid": vector["tenancy"],
+        "user_ocid": vector["user"],
+        "fingerprint": vector["fingerprint"],
+        "private_key_path": "key.pem",
+    });
+    let signer = |secrets| {
+        Signer::oracle(&Settings {
+            directory: directory.path().to_owned(),
+            ..settings(&attributes, vector, secrets)
+        })
+    };
+    let signed = sign(&signer(&[]).expect("credentials"), vector);
+    assert_eq!(
+        str::from_utf8(signed.authorization.expose()),
+        Ok(text(&vector["headers"], "authorization"))
+    );
+    assert!(signer(&["private_key"]).is_err(), "two keys are ambiguous");
+}

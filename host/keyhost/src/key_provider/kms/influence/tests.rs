@@ -1,0 +1,38 @@
+use serde_json::json;
+
+use super::*;
+
+/// Otherwise the component would reject the value, and a hard-coded key would go unnoticed.
+#[test]
+fn a_changed_character_differs_but_stays_in_its_class() {
+    let classes: [fn(&u8) -> bool; 4] = [
+        u8::is_ascii_digit,
+        u8::is_ascii_hexdigit,
+        u8::is_ascii_lowercase,
+        u8::is_ascii_uppercase,
+    ];
+    for old in (0..=127).filter(u8::is_ascii_alphanumeric) {
+        let text = format!("<{}>", char::from(old));
+        let changed = change_character(&text, 1);
+        let [b'<', new, b'>'] = *changed.as_bytes() else {
+            panic!("{text} became {changed}");
+        };
+        let keeps_class = classes.iter().all(|class| !class(&old) || class(&new));
+        assert!(new != old && keeps_class, "{text} became {changed}");
+    }
+}
+
+#[test]
+fn a_key_size_varies_to_another_valid_size() {
+    assert!(variations(&json!(128)).contains(&json!(256)));
+    assert!(variations(&json!(256)).contains(&json!(128)));
+}
+
+/// A component may require a fixed prefix and suffix, as in a resource name.
+#[test]
+fn a_string_varies_at_its_end_in_its_middle_and_at_its_start() {
+    assert_eq!(
+        variations(&json!("xx-x-xx")),
+        ["xx-x-xa", "xx-a-xx", "ax-x-xx"]
+    );
+}
