@@ -14,6 +14,9 @@ pub(crate) mod unlock;
 mod parse;
 mod provider;
 
+#[cfg(all(test, feature = "age"))]
+mod tests;
+
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
