@@ -1,6 +1,9 @@
 //! Tests of the key file's parser, and of the rules that only a writer who knows a secret can
 //! break. They write the file directly, because `keyhost team` refuses such changes.
 
+mod configuration;
+mod membership;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, iter};
@@ -28,20 +31,29 @@ const BOB: &str =
 const SAFE: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIINdBMjLok3eQ+aAQqF5cm1OEZxZqn6a/GDg1CtyahJ7 safe";
 
-/// Runs a test on a file in its second generation, with a provider and a key as members.
-fn with_team(test: impl FnOnce(&TeamKey<'_>, Draft)) {
-    let directory = TempDir::new().expect("directory");
-    let source = Source::new("test".to_owned(), CONFIG.to_owned());
+/// Runs a test on the providers of a configuration in `directory`.
+fn with_providers<T>(
+    directory: &TempDir,
+    config: &str,
+    test: impl FnOnce(&KeyProviders<'_>) -> T,
+) -> T {
+    let source = Source::new("test".to_owned(), config.to_owned());
     let config = Config::parse(source, Syntax::Hcl, directory.path(), &Inputs::default());
     let config = config.expect("configuration");
-    let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
-    let key = TeamKey::find(&providers, None).expect("a team key");
-    let provider = NewMember::provider("key_provider.static.ci".parse().expect("address"));
-    let members = [provider, NewMember::key(BOB).expect("key")];
-    key.create(&members, &[]).expect("created");
-    key.rotate().expect("rotated");
-    let draft = key.draft(&KeyFile::read(key.path()).expect("file"));
-    test(&key, draft.expect("unlocked"));
+    test(&KeyProviders::new(&config, Cache::none(), Arc::new(NoLog)))
+}
+
+/// Runs a test on a file in its second generation, with a provider and a key as members.
+fn with_team(test: impl FnOnce(&TeamKey<'_>, Draft)) {
+    with_providers(&TempDir::new().expect("directory"), CONFIG, |providers| {
+        let key = TeamKey::find(providers, None).expect("a team key");
+        let provider = NewMember::provider("key_provider.static.ci".parse().expect("address"));
+        let members = [provider, NewMember::key(BOB).expect("key")];
+        key.create(&members, &[]).expect("created");
+        key.rotate().expect("rotated");
+        let draft = key.draft(&KeyFile::read(key.path()).expect("file"));
+        test(&key, draft.expect("unlocked"));
+    });
 }
 
 /// Writes a draft without any check, and returns the previous file.
