@@ -28,7 +28,7 @@ pub(crate) struct Componentize {
     /// The core module, built with the plugin API's bindings
     #[arg(value_name = "CORE_WASM")]
     pub(crate) module: PathBuf,
-    /// The kind of plugin; kms means the first KMS interface [default: detected from its exports]
+    /// The kind of plugin; kms is version 1 of the KMS interface [default: detected from the module's exports]
     #[arg(long, value_name = "KIND")]
     pub(crate) kind: Option<Kind>,
     /// How to handle imports of wasi_snapshot_preview1
@@ -41,7 +41,7 @@ pub(crate) struct Componentize {
 
 #[derive(Args)]
 pub(crate) struct Bindings {
-    /// The kind of plugin; kms means the first KMS interface
+    /// The kind of plugin; kms is version 1 of the KMS interface
     #[arg(long, value_name = "KIND", default_value = "key-provider")]
     pub(crate) kind: Kind,
     /// The programming language

@@ -72,3 +72,40 @@ fn runs_other_components_only_if_the_full_build_precompiled_them() {
     let no_verb = run(&mut Command::new(&lean), &arguments("precompile", &[]));
     assert_eq!(no_verb.code, Some(2), "{}", no_verb.stderr);
 }
+
+/// This build also lacks the `age` feature. Ignoring the `recovery` block would encrypt states that
+/// the recovery key cannot decrypt.
+#[test]
+fn a_team_key_works_with_provider_members_but_refuses_a_recovery_block() {
+    let directory = tempfile::tempdir().expect("directory");
+    let config = directory.path().join("keyhost.hcl");
+    let text = r#"encryption {
+  key_provider "static" "a" { key = "00112233445566778899aabbccddeeff" }
+  key_provider "static" "b" { key = "ffeeddccbbaa99887766554433221100" }
+  key_provider "team" "main" { file = "keyhost.team" }
+  method "aes_gcm" "main" { keys = key_provider.team.main }
+  state { method = method.aes_gcm.main }
+}
+"#;
+    fs::write(&config, text).expect("write");
+    let lean = |arguments: &str| {
+        let mut lean = Command::new(lean_program());
+        lean.env_clear().current_dir(directory.path());
+        run(lean.args(arguments.split(' ')), br#"{"version":4}"#)
+    };
+    for arguments in [
+        "team init key_provider.static.a key_provider.static.b",
+        "team remove key_provider.static.b --revoked",
+        "state encrypt -",
+    ] {
+        let output = lean(arguments);
+        assert_eq!(output.code, Some(0), "{arguments}: {}", output.stderr);
+    }
+
+    let recovery = r#"recovery { recipients = ["age1dawr7kg0zyvk2u9s4l76j2z5x0gvdj58nwdlv42zfpsm8d7xp5ysz30dxr"] }"#;
+    fs::write(&config, format!("{text}{recovery}\n")).expect("write");
+    let refused = lean("state encrypt -");
+    assert_eq!((refused.code, refused.stdout.as_str()), (Some(3), ""));
+    let reason = "built without the `age` feature";
+    assert!(refused.stderr.contains(reason), "{}", refused.stderr);
+}
