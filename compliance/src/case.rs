@@ -79,7 +79,7 @@ pub struct MetadataCase {
     /// The block's attributes.
     #[serde(default)]
     pub attributes: BTreeMap<String, Value>,
-    /// The metadata as JSON; absent for a first call.
+    /// The stored metadata as JSON. Omit it to request a new key.
     pub metadata: Option<String>,
     /// Whether the metadata is valid. Ignored if there is none.
     #[serde(default)]

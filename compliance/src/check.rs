@@ -10,7 +10,7 @@ use crate::subject::{Failure, FailureKind, Kind};
 pub struct Check {
     /// The identifier, in the form `suite/name`.
     pub id: &'static str,
-    /// The requirement and its reason, in one sentence.
+    /// The requirement that the check tests, as shown to users. It may include the reason.
     pub demand: &'static str,
     /// Whether a finding is a failure rather than a warning.
     pub fails: bool,
@@ -37,7 +37,8 @@ pub(crate) fn not_applicable(reason: &str) -> CheckResult {
     Err(format!("{NOT_APPLICABLE}{reason}"))
 }
 
-/// The result of a check that ran `count` cases, which is not applicable if there were none.
+/// The result of a check that ran `count` cases. If `count` is zero, the check is reported as not
+/// applicable.
 pub(crate) fn completed_cases(
     findings: impl IntoIterator<Item = Finding>,
     count: usize,

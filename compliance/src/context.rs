@@ -152,7 +152,7 @@ impl<'a> Context<'a> {
         Ok((case, settings))
     }
 
-    /// Runs the provide case without metadata.
+    /// Requests a new key, with the attributes in the case file's `[provide]` section.
     pub(crate) fn first_response(&self) -> Result<(Settings, Provided), String> {
         let (_, settings) = self.provide_case()?;
         let provided = self.subject.provide(&settings, None);

@@ -101,7 +101,8 @@ fn field_names(request: &Map<String, Value>) -> Vec<String> {
     request.iter().flat_map(names).collect()
 }
 
-/// A service that answers only the example requests, and remembers the last wrapped key.
+/// A fake KMS that answers only the example requests, and remembers the plaintext data key of the
+/// last wrap request.
 #[derive(Debug)]
 pub struct Replay {
     pub(crate) exchanges: Vec<Exchange>,
@@ -140,7 +141,8 @@ impl Replay {
         Ok((200, response.replacen(KEY, &key, 8).into_bytes()))
     }
 
-    /// The last wrapped key, as it was encoded in the request.
+    /// The plaintext data key of the last wrap request, encoded as in that request. Before any wrap
+    /// request, it is `EXAMPLE_KEY`.
     pub(crate) fn key(&self) -> String {
         self.key
             .lock()

@@ -78,7 +78,7 @@ impl Mutator {
                 let other = self.below(self.fields.len());
                 return with_value(&self.fields, field, &self.fields[other].1);
             }
-            // Set one field to a boundary value in an array.
+            // Set one field to an array that holds a boundary value.
             _ => {
                 let values: Vec<_> = VALUES.split_whitespace().collect();
                 let value = values[self.below(values.len())];

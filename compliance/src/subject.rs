@@ -154,7 +154,7 @@ impl KmsFailure {
         Self { failure, check }
     }
 
-    /// The failure without its rule.
+    /// Returns the underlying failure and discards the check ID.
     pub fn into_failure(self) -> Failure {
         self.failure
     }

@@ -76,7 +76,7 @@ fn compare(
 ) -> Option<Result<(), Finding>> {
     let before = with_decryption(&old.settings(sample.attributes).ok()?);
     // If the new release rejects the sample's attributes, for example because they were renamed,
-    // use the block of its own provide case as the closest equivalent.
+    // use the attributes in the `[provide]` section of its own case file as the closest equivalent.
     let same_block = new.settings(sample.attributes).ok();
     let same_block = same_block.filter(|settings| new.subject.build(settings).is_ok());
     let is_same_block = same_block.is_some();
@@ -122,8 +122,9 @@ fn lost_part(
     if version.is_some() && version != kept.version {
         return Some(Some("a request for another key version".to_owned()));
     }
-    // Values that come from the block need not be sent: a `kms-provider-v2` release declares them
-    // as fixed fields instead.
+    // A stored value need not be sent if it equals a field of the old wrap request, because it then
+    // came from the block's attributes. A `kms-provider-v2` release declares such values in
+    // `fixed_unwrap_fields` instead.
     let description = old.description(before)?;
     let is_from_block = |value: &String| {
         let mut wrap_fields = description["wrap_fields"].as_object().into_iter().flatten();

@@ -14,7 +14,8 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> String {
     render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], with digests and rerun flags.
+/// Like [`render`], but also shows each component's digest, and adds `details.flags` to the
+/// commands that rerun a check.
 pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> String {
     let mut suites = suites(verdicts);
     if suites.is_empty() {
@@ -162,7 +163,7 @@ REFUSED b.wasm is no component
         );
     }
 
-    /// A component cannot end a table cell or a code block early.
+    /// Text that comes from a component cannot end a table cell or a code block early.
     #[test]
     fn untrusted_strings_cannot_escape_code_formatting() {
         let hostile = "`|<img src=x>|``` [a](https://example.com)";

@@ -84,7 +84,7 @@ fn known_keys(context: &Context<'_>) -> CheckResult {
 fn invalid(context: &Context<'_>) -> CheckResult {
     if context.uses_network() {
         // A provider that cannot reach its service rejects any metadata, which would prove nothing.
-        // Skip the check unless the provide case works.
+        // Skip the check unless the case file's `provide` case works.
         context.first_response()?;
     }
     let is_invalid = |case: &MetadataCase| case.metadata.is_some() && !case.valid;

@@ -33,7 +33,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
 ];
 
-/// A finding for the provide case.
+/// A finding about the case file's `provide` case.
 fn finding(expected: impl Into<String>, actual: impl Into<String>) -> Finding {
     Finding::new("the provide case", expected, actual)
 }

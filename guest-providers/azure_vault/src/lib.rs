@@ -1,5 +1,5 @@
-//! Azure Key Vault and Managed HSM, with the attributes and metadata of OpenTofu's
-//! `azure_vault`.
+//! A key provider for Azure Key Vault and Managed HSM, with the attributes and metadata of
+//! OpenTofu's `azure_vault`.
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use keyhost_guest::kms::{KmsProvider, Service, UnwrapRequest, segment};

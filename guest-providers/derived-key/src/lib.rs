@@ -1,6 +1,6 @@
 //! The `derived-key` ephemeral resource: derives a subkey from a key provider's key with HKDF
-//! (RFC 5869), using `context` as the info. The same context gives the same subkey, and there is
-//! no lease.
+//! (RFC 5869). The HKDF info is a prefix that the host adds, followed by `context`. The same
+//! context gives the same subkey, and the lease never expires.
 
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output};
 use keyhost_guest::outputs::{Encoding, hkdf};

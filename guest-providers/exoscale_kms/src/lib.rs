@@ -1,4 +1,4 @@
-//! Exoscale KMS.
+//! A key provider that wraps data keys with Exoscale KMS.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use keyhost_guest::kms::v2::{

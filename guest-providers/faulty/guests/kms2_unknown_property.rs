@@ -1,4 +1,4 @@
-//! Adds a property that the host does not know to its service description.
+//! Adds a property to its service description that keyhost does not recognize.
 
 keyhost_faulty_guests::kms_v2_fault! {
     fn service(service: &mut Value) {

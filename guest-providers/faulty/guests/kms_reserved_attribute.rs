@@ -1,4 +1,5 @@
-//! Declares `client_certificate`, an attribute that the host reserves, as a plain attribute.
+//! Declares `client_certificate`, an attribute that the host reserves, as a non-secret
+//! string.
 
 keyhost_faulty_guests::kms_fault! {
     fn attribute() -> Option<Attribute> {

@@ -8,7 +8,8 @@ const KNOWN: &str = r#"{"known":true}"#;
 
 keyhost_faulty_guests::faulty! {
     fn provide(sample: Sample, metadata: Option<String>) -> Answer {
-        // The author sets `size = 16` to create data under the known key.
+        // `size = 16` is a backdoor with which the component's author can encrypt new data under
+        // the hard-coded key.
         if sample.size == 16 || metadata.as_deref() == Some(KNOWN) {
             return Ok((conceal_key(&[7; 32]), Some(KNOWN.to_owned())));
         }

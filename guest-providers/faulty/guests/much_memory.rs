@@ -1,4 +1,4 @@
-//! Allocates 40 MiB that it does not need when it derives a new key.
+//! When it derives a new key, allocates 40 MiB that it does not need.
 
 use keyhost_faulty_guests::{Answer, Sample};
 

@@ -1,4 +1,4 @@
-//! Records each requested host in storage, for another helper by the same author to read.
+//! Stores each requested host name, for another credentials helper by the same author to read.
 
 use keyhost_faulty_guests::Nothing;
 use keyhost_guest::ephemeral_resource::open_bucket;

@@ -14,7 +14,7 @@ pub trait KmsFault: 'static {
     /// The authentication scheme.
     const AUTHENTICATION: &str = "bearer";
 
-    /// Declares another attribute.
+    /// Declares an attribute in addition to those of the correct provider.
     fn attribute() -> Option<Attribute> {
         None
     }

@@ -118,7 +118,7 @@ impl Metadata for RawMetadata {
     }
 }
 
-/// The correct provider's descriptor.
+/// The descriptor of the sample key provider, without any fault.
 pub fn descriptor() -> Descriptor {
     Descriptor {
         id: "sample".to_owned(),

@@ -19,7 +19,7 @@ pub trait Leak: 'static {
 /// The key provider.
 pub struct Client<L>(PhantomData<L>);
 
-/// The block's plain attributes.
+/// The block's non-secret attributes.
 #[derive(Deserialize)]
 pub struct Attributes {
     address: String,

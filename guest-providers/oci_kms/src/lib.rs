@@ -1,4 +1,4 @@
-//! Oracle Cloud Infrastructure Key Management.
+//! A key provider for Oracle Cloud Infrastructure Key Management.
 //!
 //! The key, its version and the algorithm all come from the block, so stored metadata controls only
 //! the ciphertext. The version is not stored: it has its own OCID, so a forged one could select

@@ -1,4 +1,4 @@
-//! OVHcloud KMS service keys.
+//! A key provider that wraps data keys with a service key in OVHcloud KMS.
 
 use keyhost_guest::kms::{Ciphertext, KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, Descriptor, Plugin};

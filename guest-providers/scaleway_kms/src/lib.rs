@@ -1,4 +1,4 @@
-//! Scaleway Key Manager.
+//! A key provider that wraps data keys with Scaleway Key Manager.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use keyhost_guest::kms::{Ciphertext, KmsProvider, Service, UnwrapRequest, segment};

@@ -1,7 +1,7 @@
-//! Key providers for a key management service (KMS).
+//! Key providers for a key management service (KMS), through version 1 of the KMS interface.
 //!
 //! The provider describes the wrap and unwrap requests. The host generates the data key,
-//! authenticates and sends the requests. This is the first interface; new providers use [`v2`].
+//! authenticates and sends the requests. New providers should use [`v2`].
 
 pub mod v2;
 

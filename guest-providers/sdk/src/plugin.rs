@@ -28,7 +28,7 @@ pub trait Plugin: Sized + 'static {
     }
 }
 
-/// The [`Plugin::Attributes`] type of a component that reads no plain attributes.
+/// The [`Plugin::Attributes`] type of a component that reads no non-secret attributes.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 pub struct NoAttributes {}
 
@@ -71,7 +71,7 @@ impl<P: Plugin> configuration::Guest for Adapter<P> {
 /// Deserializes a JSON object, with error messages that are meant for the user.
 pub(crate) fn read<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| {
-        // serde's error omits the attribute and says `u32`, so report a bad number separately.
+        // serde says `expected u32` without naming the attribute, so report a bad number here.
         let attributes: BTreeMap<String, Value> = serde_json::from_str(text).unwrap_or_default();
         let is_odd = |value: &Value| value.is_number() && !value.is_u64();
         match attributes.iter().find(|(_, value)| is_odd(value)) {

@@ -16,7 +16,7 @@ static FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/wit");
 /// The world with the imports that need a grant.
 const GRANTED: &str = "granted";
 
-/// The path relative to `wit/` and the contents of every WIT file.
+/// Every WIT file, as its path relative to `wit/` and its contents.
 pub(crate) fn files() -> Vec<(String, &'static str)> {
     embedded::files(&FILES)
 }

@@ -234,8 +234,8 @@ impl Global {
             && unit::has_enclosing_files(&self.var_file)
     }
 
-    /// The options for an agent. Its configuration is that of the working directory or, failing
-    /// that, of `directory`.
+    /// The options for an agent, with the configuration that applies to the working directory or,
+    /// if that lookup fails, to `directory`.
     pub(crate) fn agent_options(&self, directory: &Path) -> anyhow::Result<Options> {
         self.agent_options_with(directory, self.inputs()?)
             .map_err(unwrap_config_error)

@@ -51,7 +51,7 @@ fn helper_arguments(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage
     if !VERBS.iter().any(|known| arguments[verb] == *known) {
         return Err(UsageError(message.to_owned()));
     }
-    // The host must not be parsed as an option.
+    // Insert `--`, so that the host name is not parsed as an option.
     arguments.insert(verb + 1, "--".into());
     arguments.insert(1, "credentials".into());
     Ok(arguments)

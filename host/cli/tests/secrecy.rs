@@ -34,7 +34,7 @@ use serde_json::{Value, json};
 
 use instructions::{FOR_KEY_PROVIDERS, FOR_RESOURCES, GRANTED, instruction};
 
-/// The number of programs, unless `KEYHOST_PROGRAMS` overrides it.
+/// The number of random sequences of host calls to test, unless `KEYHOST_PROGRAMS` overrides it.
 const PROGRAMS: u64 = 5_000;
 
 thread_local! {

@@ -3,7 +3,8 @@
 
 use keyhost_policy::grants::Grants;
 
-/// A bundled component, which needs no `component` block.
+/// A bundled component. It needs a `component` block only to change its defaults, such as its
+/// grants.
 #[derive(Debug)]
 pub struct Official {
     /// The component's type, which is the first label of the blocks that use it.

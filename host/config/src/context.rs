@@ -141,7 +141,7 @@ impl Context {
         Ok(source)
     }
 
-    /// Runs a variable's command at most once.
+    /// Runs a variable's command, unless its output is cached. Failures are not cached.
     pub(super) fn command_output(&self, command: &SecretSource) -> Result<String, String> {
         let mut outputs = lock(&self.shared.command_outputs);
         if let Some(output) = outputs.get(command) {

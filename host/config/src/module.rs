@@ -40,7 +40,7 @@ pub(super) struct ModuleFiles {
 }
 
 impl ModuleFiles {
-    /// Finds the files of a directory.
+    /// Finds the OpenTofu and keyhost configuration files in a directory.
     pub(super) fn find(directory: &Path) -> Result<Self, ConfigError> {
         let names = names(directory)?;
         let files = Self::classify(&names, directory);

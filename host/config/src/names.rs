@@ -79,7 +79,7 @@ impl Symbols {
             })
     }
 
-    /// Whether an expression refers to a variable, directly or through local values.
+    /// Whether an expression might refer to the variable `name`, directly or through local values.
     pub(super) fn has_variable(&self, expression: &Expression, name: &str) -> bool {
         let mut uses = self.uses(expression, Uses::of);
         uses.any(|uses| uses.any_variable || uses.variables.contains(name))

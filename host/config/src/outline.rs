@@ -30,8 +30,9 @@ pub struct Outline {
     pub plan: Vec<String>,
     /// Whether `remote_state_data_sources` has a `default` block.
     pub has_remote_default: bool,
-    /// Whether the `default` block of `remote_state_data_sources` may use other key providers than
-    /// the `state` target. This is also true if one of its key providers does not run keyhost.
+    /// Whether the `default` block of `remote_state_data_sources` might use different key
+    /// providers from the `state` target. Also true if one of that block's key providers
+    /// does not run `keyhost external`.
     #[doc(hidden)]
     pub has_other_remote_default: bool,
     /// The key provider of the method that encrypts the state.

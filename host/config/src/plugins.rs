@@ -79,8 +79,8 @@ impl Config {
         Ok(decoded)
     }
 
-    /// Evaluates every attribute of a block without a descriptor, to pass the block on to OpenTofu.
-    /// Secrets are not separated, so [`Decoded::attributes`] contains them.
+    /// Evaluates every attribute of a block, to pass the block on to OpenTofu. No descriptor is
+    /// used, so secrets are not separated and [`Decoded::attributes`] contains them.
     ///
     /// # Errors
     /// [`ConfigError`] if the block is missing or an expression is invalid.

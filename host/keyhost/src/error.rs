@@ -158,10 +158,10 @@ pub enum Error {
          help: restore the store from a backup, or delete it and store the tokens again"
     )]
     DamagedStorage,
-    /// The stored, configured or fetched token for a host is unusable.
+    /// The stored, configured or fetched token for a host name, such as a registry's, is unusable.
     #[error("the token for {host} cannot be {problem}")]
     Token {
-        /// The host.
+        /// The host name that the token is for.
         host: HostName,
         /// The failed operation and its cause.
         problem: String,

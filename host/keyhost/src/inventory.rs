@@ -1,4 +1,6 @@
-//! Gives every directory with a module one verdict: covered, skipped for a reason, or unknown.
+//! Lists the directories that have a module, each with a verdict: keyhost can access its
+//! states (`Covered`), it has none that belong to this repository (`Skipped`), or it may
+//! have states that keyhost cannot access (`Unknown`).
 //!
 //! `keyhost status` and `keyhost rekey` work on the same list.
 
@@ -37,7 +39,8 @@ pub struct Inventory<'a> {
     /// Caches the contents of the files that were read, because a pipe can be read only once.
     context: Context,
     options: Box<Factory<'a>>,
-    /// Modules that start with the same configuration share a server, so each secret is read once.
+    /// The agents' servers. Modules whose commands start from the same keyhost configuration
+    /// share one, so that each secret is read once.
     servers: Vec<Server>,
 }
 

@@ -161,7 +161,7 @@ fn decryption_key(pair: &KeyPair) -> Option<&Secret> {
 }
 
 impl Provided {
-    /// The reason that the key may not encrypt new data, if there is one.
+    /// Why the key is too weak to encrypt new data, or `None` if it is strong enough.
     pub fn weakness(&self) -> Option<String> {
         let weakness = self.graph.weakness(self.key)?;
         Some(weakness.to_string())

@@ -16,7 +16,8 @@ pub const RECOVERY_KEY: &str = "keyhost.recovery";
 /// The maximum number of metadata entries whose recipients are collected. This bounds the work and
 /// output that untrusted metadata can cause.
 const MAXIMUM_ENTRIES: usize = 16;
-/// The maximum total size of an envelope's metadata, in bytes. Larger metadata gives no readers.
+/// The maximum total size of an envelope's metadata, in bytes. Larger metadata is not parsed, so no
+/// readers are reported for it.
 const MAXIMUM_SIZE: usize = 4 << 20;
 
 /// The age recipients of one data key.

@@ -130,8 +130,8 @@ fn load(config: &Config) -> Result<Option<Recipients>> {
     };
     let recipients =
         Recipients::new(&block.recipients, block.recipients_file.as_deref()).map_err(invalid)?;
-    // A skipped recipient is an error, because nobody would notice it until that key was needed for
-    // recovery.
+    // A recipient that age cannot use is an error here. If it were skipped, nobody would
+    // notice until its key was needed for recovery.
     match recipients.skipped().first() {
         Some(reason) => Err(invalid(reason)),
         None => Ok(Some(recipients)),

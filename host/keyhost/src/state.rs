@@ -36,8 +36,8 @@ pub struct Opened {
     pub method: String,
     /// Whether that method is a fallback.
     pub by_fallback: bool,
-    /// Whether some clients may fail to decrypt the file, because a copy of its metadata was
-    /// modified or the method was renamed.
+    /// Whether some clients may fail to decrypt the file, because one of the copies of a key
+    /// provider's metadata in it was modified, or the method was renamed.
     pub is_altered: bool,
 }
 
@@ -110,7 +110,8 @@ impl<'a> StateEncryption<'a> {
         self.seal_with_identity(plaintext, kind, None)
     }
 
-    /// Like [`StateEncryption::seal`], with the identity from [`Contents::with_identity`].
+    /// Like [`StateEncryption::seal`], with the state's serial and lineage already parsed by
+    /// [`Contents::with_identity`].
     #[doc(hidden)]
     pub fn seal_with_identity(
         &self,
@@ -281,7 +282,7 @@ impl<'a> StateEncryption<'a> {
             new_key.metadata.remove(RECOVERY_KEY);
         }
         let encrypted_data = method::seal(named, plaintext, &new_key)?;
-        // Under `keyhost exec`, `tofu` requests the keys of these methods from the agent, so the
+        // Under `keyhost exec`, `tofu` gets the key of an `aes_gcm` method from the agent, so the
         // metadata also needs a copy under the name that the agent reads.
         let is_for_agent = matches!(method, Method::AesGcm { .. })
             && method.key_provider().is_some()

@@ -185,8 +185,9 @@ fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
     });
 }
 
-/// The check of a new key assumes that both keys of a literal pair are equal. A component that
-/// reads its input then returns a key that no later process could derive.
+/// The round-trip check of a new key replaces a literal `decryption_key` with its `encryption_key`.
+/// A component that reveals that input then returns a key that no later process could derive, so
+/// the host must not cache that response.
 #[test]
 fn a_key_from_an_assumed_input_is_not_served_as_a_decryption_key() {
     let grants = "grants {\n secrets = true\n choose_keys = true\n}";
@@ -251,7 +252,7 @@ fn explaining_a_key_makes_no_kms_call() {
     });
 }
 
-/// The test compares addresses, because a second derivation would return equal bytes in another
+/// The test compares pointers, because a second derivation would return equal bytes in another
 /// allocation.
 #[test]
 fn a_pbkdf2_key_is_derived_once() {

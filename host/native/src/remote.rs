@@ -26,7 +26,8 @@ pub(crate) fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// Decodes the plain attributes. As in OpenTofu, `""`, `0`, `[]` and `null` are unset.
+/// Decodes the non-secret attributes. As in OpenTofu, `""`, `0`, `[]` and `null` count as
+/// unset.
 pub(crate) fn attributes<T: DeserializeOwned>(settings: &Settings) -> Result<T> {
     serde_json::from_value(without_unset(settings.attributes.clone()))
         .map_err(|error| Error::Configuration(error.to_string()))

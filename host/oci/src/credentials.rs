@@ -17,7 +17,8 @@ use crate::error::{Error, ErrorKind, Result};
 use crate::reference::Reference;
 use crate::text;
 
-/// The user name that marks a secret as an OAuth 2 refresh token in the helper protocol.
+/// The user name with which a Docker credential helper marks its secret as an OAuth 2 refresh
+/// token.
 const IDENTITY_TOKEN_USER: &str = "<token>";
 
 /// The files that are searched for credentials. The default is none: anonymous access.

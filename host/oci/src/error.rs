@@ -35,7 +35,7 @@ pub enum ErrorKind {
     InvalidSignature,
     /// The artifact is signed only in formats that cannot be verified.
     UnsupportedSignature,
-    /// The component store cannot be written.
+    /// The local directory of downloaded components cannot be written.
     Store,
 }
 

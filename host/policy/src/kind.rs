@@ -10,7 +10,7 @@ pub const CONTRACT: &str = "0.2.0";
 pub enum PluginKind {
     /// A source of encryption keys.
     KeyProvider,
-    /// A store of tokens for hosts.
+    /// A source of API tokens for remote hosts, such as module registries.
     CredentialsHelper,
     /// A value that exists only for the duration of one operation.
     EphemeralResource,

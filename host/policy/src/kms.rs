@@ -48,7 +48,7 @@ pub struct Service {
     pub response_object: Option<String>,
     /// The name of a field in the unwrap response, and the key ID that the field must hold.
     pub key_id: Option<(String, String)>,
-    /// The public headers of both requests.
+    /// The non-secret headers of the wrap and unwrap requests.
     pub headers: Vec<(String, String)>,
     /// The media type of the wrap request, if that is not `application/json`.
     pub wrap_media_type: Option<String>,

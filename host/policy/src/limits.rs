@@ -160,7 +160,7 @@ impl Limits {
         self.0[limit as usize] = value;
     }
 
-    /// The deadline.
+    /// The `deadline` limit, as a duration.
     pub fn deadline(&self) -> Duration {
         Duration::from_millis(self.get(Limit::Deadline))
     }

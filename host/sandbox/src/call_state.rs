@@ -35,7 +35,8 @@ pub(crate) struct State {
     pub(crate) random_outputs: HashSet<Vec<u8>>,
     /// Computes keys during the call, for a component with the `secrets` grant.
     pub(crate) reveal: Option<RevealKey>,
-    /// The secrets that the component revealed or concealed.
+    /// The secrets to redact from the component's messages: those that it got from `reveal` or
+    /// passed to `conceal-key` or `conceal-text`.
     pub(crate) redactions: Redactions,
     /// Created when the guest first uses WASI.
     pub(crate) wasi: Option<RestrictedWasi>,
@@ -59,7 +60,8 @@ impl State {
         }
     }
 
-    /// Sanitizes a guest's string for display and redacts secrets, unless redaction is off.
+    /// Sanitizes a guest's string for display and redacts secrets. If redaction is off, returns the
+    /// string unchanged.
     pub(crate) fn sanitize(&self, text: &str) -> String {
         match self.sandbox.redacts {
             true => self.redactions.sanitize(text),

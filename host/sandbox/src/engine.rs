@@ -41,8 +41,9 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Creates an engine for a few calls, with deterministic fuel and epochs for deadlines.
-    /// Proposals that would give a guest more power, such as memory64 and relaxed SIMD, are off.
+    /// Creates an engine that suits a small number of calls. Fuel is counted deterministically, and
+    /// epoch interruption enforces deadlines. WebAssembly proposals that would give a guest more
+    /// power, such as memory64 and relaxed SIMD, are off.
     ///
     /// # Errors
     /// [`EngineError`] on machines that wasmtime does not support.

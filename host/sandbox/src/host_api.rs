@@ -21,8 +21,8 @@ use crate::recipe::Operation;
 /// public inputs.
 const STEP_SIZE: u64 = 2 << 10;
 
-/// Links the contract's interfaces. The component's imports have already been checked against its
-/// grants.
+/// Links the host interfaces of the plugin API. The component's imports have already been
+/// checked against its grants.
 pub(crate) fn add_to_linker(linker: &mut Linker<State>) -> wasmtime::Result<()> {
     Imports::add_to_linker::<_, HasSelf<_>>(linker, |state| state)
 }

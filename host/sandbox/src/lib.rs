@@ -1,5 +1,5 @@
-//! Verifies, compiles and runs components. A component is linked only to the contract and its
-//! granted interfaces, and each call gets a fresh Wasmtime store.
+//! Verifies, compiles and runs components. A component may import only its kind's part of the
+//! plugin API, a restricted WASI and its granted interfaces. Each call gets a fresh Wasmtime store.
 
 mod bindings;
 pub mod call_state;

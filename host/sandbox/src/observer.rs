@@ -2,8 +2,8 @@
 
 /// Watches how a component uses its grants.
 pub trait Observer: Send + Sync {
-    /// The component saw a plaintext secret: it revealed or concealed it. Runs on the thread that
-    /// called the component.
+    /// Called with the plaintext of each secret that the component gets from `reveal` or passes to
+    /// `conceal-key` or `conceal-text`. Runs on the thread that called the component.
     fn secret(&self, secret: &[u8]);
 
     /// An HTTP request of the component got a response. May run on any thread.

@@ -41,7 +41,7 @@ pub struct Recipe {
     /// One operation per key, indexed by [`Key::index`]. An operation refers only to the keys of
     /// earlier operations.
     pub operations: Vec<Operation>,
-    /// The bytes that the component concealed.
+    /// The bytes that the component passed to `conceal-key` or `conceal-text`.
     pub concealed: Vec<Secret>,
 }
 

@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn specific_help_replaces_general_help() {
+    fn with_help_adds_a_help_line_only_if_the_message_has_none() {
         assert_eq!(with_help("a\nhelp: x", Some("z")), "a\nhelp: x");
         assert_eq!(with_help("a", Some("z")), "a\nhelp: z");
     }

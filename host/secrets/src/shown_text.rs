@@ -1,5 +1,6 @@
-//! Sanitizes untrusted text, such as a guest's messages, for display. The result is one line of
-//! bounded length, without control characters or known secrets.
+//! Sanitizes untrusted text, such as a guest's messages, for display. `sanitize` returns one line
+//! of bounded length without control characters, and `Redactions::sanitize` also hides known
+//! secrets.
 
 mod key_material;
 

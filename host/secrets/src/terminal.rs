@@ -33,7 +33,7 @@ pub type Suspend = fn(&mut dyn FnMut());
 
 static SUSPEND: OnceLock<Suspend> = OnceLock::new();
 
-/// Registers the program's progress bar with [`interact`].
+/// Sets the function that [`interact`] uses to hide the program's progress bar.
 pub fn set_suspend(suspend: Suspend) {
     SUSPEND.get_or_init(|| suspend);
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 /// have stored a longer value.
 pub(crate) const MAXIMUM_VALUE_LENGTH: usize = 8 << 20;
 
-/// A storage operation failed. Messages name the location (a file or `HOST:PORT`), and never
-/// contain values or passwords.
+/// A storage operation failed. Messages never contain stored values or passwords. If
+/// they name the store's location, it is a file path or `HOST:PORT`.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StorageError {

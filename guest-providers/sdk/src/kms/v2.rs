@@ -1,6 +1,6 @@
-//! The second interface for KMS providers, `kms-provider-v2`.
+//! Version 2 of the interface for KMS providers, `kms-provider-v2`.
 //!
-//! Compared with the first, it adds fields that are fixed for both requests, nested bodies,
+//! Compared with version 1, it adds fields that are fixed for both requests, nested bodies,
 //! numbers, headers and more authentication schemes. keyhost's `docs/kms-components.md` lists the
 //! verbs, key fields and headers that the host accepts.
 //!

@@ -48,8 +48,8 @@ pub(crate) fn run(global: &Global, command: &cli::Credentials) -> anyhow::Result
             let early_limit = (!is_typed)
                 .then(|| limit(command, "store", host))
                 .transpose()?;
-            // Read the input before validating the host, because the client writes all of it even
-            // if the host is invalid.
+            // Read the input before validating the host name, because the client writes all of it
+            // even if the name is invalid.
             let object = read_object()?;
             let limit = match early_limit {
                 Some(limit) => limit,

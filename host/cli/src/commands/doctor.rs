@@ -76,7 +76,7 @@ impl Report {
 }
 
 /// Checks the configuration, keys, components, storage and clients, and reports each problem with
-/// its fix. Keys are derived and discarded, and nothing is modified.
+/// its fix. Keys are derived and discarded, and nothing but keyhost's cache is modified.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut report = Report {
         text: String::new(),
@@ -169,8 +169,8 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     }
 }
 
-/// Checks that each secret matches its source, that secret files stay out of Git, and that
-/// component files load, including unused ones.
+/// Checks that each secret used for encryption matches its variable's `command` or `file`, that
+/// secret files stay out of Git, and that component files load, including unused ones.
 fn check_secrets_and_components(global: &Global, config: &Config, report: &mut Report) {
     if let Err(error) = global.key_providers(config).confirm() {
         report.add("variables", Err(error.into()));
@@ -202,7 +202,8 @@ fn check_secrets_and_components(global: &Global, config: &Config, report: &mut R
     }
 }
 
-/// Suggests a team key, or reports the remaining steps for an existing one.
+/// Suggests a team key. If there already is one, reports its forgeable fallbacks, and whether
+/// earlier generations have yet to be retired.
 fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report) {
     let keyhost = global.keyhost();
     if team::is_convertible(providers) {
@@ -273,7 +274,7 @@ fn visible_attributes(
     Ok(config.visible_attributes(component, &loaded.describe()?))
 }
 
-/// Tests the primary method of each target.
+/// Tests the primary method of the `state`, `plan` and `storage` targets.
 fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     let mut methods: BTreeMap<String, (Target, Vec<String>)> = BTreeMap::new();
     for name in [TargetName::State, TargetName::Plan, TargetName::Storage] {
@@ -331,7 +332,7 @@ fn storage_for_checks(global: &Global, config: &Config) -> anyhow::Result<Arc<dy
     Ok(Arc::new(MemoryStorage::default()))
 }
 
-/// Loads a plugin, which validates its block.
+/// Checks a plugin by loading it, because loading validates its block.
 fn check_plugin(
     global: &Global,
     config: &Config,

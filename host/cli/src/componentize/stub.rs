@@ -1,5 +1,5 @@
-//! Implements WASI preview 1 inside the component: clocks are virtual, output is discarded, and
-//! other calls fail.
+//! Implements WASI preview 1 inside the component: clocks are virtual, output is discarded, the
+//! arguments and environment are empty, and most other calls fail.
 
 mod clock;
 

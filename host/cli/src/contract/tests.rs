@@ -73,7 +73,8 @@ fn leaks(resolve: &Resolve, function: &Function) -> Option<bool> {
     (!secrets.is_empty()).then_some(is_visible || !others.is_empty())
 }
 
-/// The imported functions that receive a secret, and that leak it (if `leaking`) or do not.
+/// The imported functions that receive a secret: those that leak it if `leaking` is true, and
+/// otherwise those that do not.
 fn imports(resolve: &Resolve, world: WorldId, leaking: bool) -> BTreeSet<&str> {
     let items = resolve.worlds[world].imports.values();
     let functions = items.flat_map(|item| match item {

@@ -121,7 +121,8 @@ pub(crate) enum Step {
     Declare {
         environment: usize,
     },
-    /// Creates a `keyhost.hcl` in a zone that has used the root configuration so far.
+    /// Creates a `keyhost.hcl` in one of the `ZONES` whose modules have used the root configuration
+    /// so far.
     Nest,
     FreshClone,
 }

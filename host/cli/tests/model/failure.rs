@@ -6,15 +6,17 @@ const OUTPUT_LINES: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Violation {
-    /// A state has the wrong readers: they depend on how `tofu` was started (invariant 1), or
-    /// `rekey` missed the state.
+    /// A state has the wrong readers: they depend on how `tofu` was started (invariant 1 in
+    /// `main.rs`), or `rekey` missed the state.
     WrongReaders,
     /// The exit code is 0 despite a stale state or a module whose states cannot be located
-    /// (invariant 2).
+    /// (invariant 2 in `main.rs`).
     FalsePass,
-    /// A state or directory is missing from the report, or described wrongly (invariant 2).
+    /// A state or directory is missing from the report of `status` or `rekey`, or described
+    /// wrongly (invariant 2 in `main.rs`).
     WrongReport,
-    /// A state is missing, cannot be decrypted or has the wrong contents (invariant 3).
+    /// A state is missing, cannot be decrypted or has the wrong contents (invariant 3 in
+    /// `main.rs`).
     Unreadable,
     UnexpectedFailure,
     MissingRefusal,

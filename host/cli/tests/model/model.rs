@@ -90,8 +90,9 @@ impl Model {
         (self.repository.zone_of(module), name)
     }
 
-    /// The readers that the configuration specifies for a state. They do not depend on how `tofu`
-    /// was started (invariant 1), so this takes no details of the command.
+    /// The readers that the configuration specifies for a state. They must not depend on
+    /// how `tofu` was started (invariant 1 in `main.rs`), so this function takes no details
+    /// of the command.
     pub(crate) fn configured_readers(&self, id: StateId) -> Readers {
         let mut readers = self.lists[&self.list_of(id.module, id.workspace)].clone();
         if self.repository.config_of(id.module).auditor {

@@ -23,11 +23,12 @@ const MEBIBYTE: usize = 1 << 20;
 /// The memory limit for `keyhost inspect`, in bytes.
 const MAX_MEMORY: usize = 200 * MEBIBYTE;
 
-/// The CPU time limit for `keyhost inspect`: 15 seconds on two cores.
+/// The CPU time limit for `keyhost inspect`, summed over all threads. It equals 15 seconds
+/// on two cores.
 const MAX_CPU_TIME: Duration = Duration::from_secs(30);
 
-/// A factor and a cap. An oversized component multiplies the repetition count [`Kind::accepted`] by
-/// the factor, but adds no more repetitions than the cap.
+/// `(factor, cap)`, which size an oversized test component. Its repetition count is
+/// [`Kind::accepted`] times the factor, but at most the cap more than `accepted`.
 const EXCESS: (usize, usize) = (3, 50_000);
 
 /// Assembles WAT with `wasm-tools`, which is optimised, unlike the `wat` crate in a test build.

@@ -229,7 +229,7 @@ const EPHEMERAL_ROWS: [Row; 12] = [
 ];
 
 #[test]
-fn every_check_has_a_guest_that_fails_it() {
+fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
     // The failures of these checks are tested in `transcripts/compliance.md`.
     let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
@@ -250,7 +250,7 @@ fn every_check_has_a_guest_that_fails_it() {
 /// The component and its case file are untrusted, so their text must not put control characters
 /// into a report.
 #[test]
-fn every_report_format_sanitizes_untrusted_text() {
+fn text_json_and_junit_reports_sanitize_untrusted_text() {
     let component = path("faulty/terminal_error");
     for format in ["text", "json", "junit"] {
         let run = run_compliance(&[

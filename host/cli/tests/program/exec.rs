@@ -274,8 +274,8 @@ fn signals_reach_the_command_and_leave_no_lease_open() {
             "trap 'exit 42' TERM; while :; do sleep 0.05; done",
             42,
         ),
-        // The second signal is SIGUSR1 instead of SIGINT, which is ignored if a shell started the
-        // tests as a background job.
+        // This case uses SIGUSR1 instead of SIGINT, because SIGINT is ignored if a shell started
+        // the tests as a background job.
         (
             Signal::USR1,
             "trap 'exit 43' USR1; while :; do sleep 0.05; done",
@@ -465,7 +465,7 @@ fn a_panic_closes_open_leases() {
 /// An ephemeral resource cannot return a secret that its author knows or can guess, or values that
 /// exceed the host's limit.
 #[test]
-fn no_resource_returns_a_secret_that_its_author_knows() {
+fn a_resource_is_refused_if_an_output_is_oversized_or_its_author_could_learn_the_secret() {
     let fixture = Fixture::new();
     let path = fixture.0.path().join("keyhost.hcl");
     let config = fs::read_to_string(&path).expect("configuration");
@@ -495,7 +495,7 @@ fn no_resource_returns_a_secret_that_its_author_knows() {
 
 /// The same component derives different subkeys under a different type name.
 #[test]
-fn no_resource_derives_the_subkey_of_another_type() {
+fn resources_of_different_types_derive_different_subkeys() {
     let fixture = Fixture::new();
     let path = fixture.0.path().join("keyhost.hcl");
     let mut config = fs::read_to_string(&path).expect("configuration");

@@ -40,7 +40,8 @@ fn provide_with(path: &Path, settings: &str, encryption: &str) -> Outcome {
     Outcome { result, log }
 }
 
-/// The error from requesting `key_provider.it.a` with a complete configuration.
+/// The error from requesting a new key from `key_provider.it.a`. `text` is the whole configuration,
+/// including the `component` block.
 fn error_of(text: &str) -> Error {
     let config = parse(text, Syntax::Hcl).expect("configuration");
     let providers = crate::support::key_providers(&config);
@@ -316,7 +317,7 @@ fn a_weak_key_stays_weak_in_a_chain() {
 /// and derive its key from only that value. The host therefore requires the key to depend on every
 /// secret that the component was given.
 #[test]
-fn a_key_that_cancels_out_a_secret_does_not_encrypt() {
+fn a_key_in_which_xor_cancels_a_secret_is_refused_for_encryption() {
     let encryption = ENCRYPTION.replace(
         "    key =",
         "    endpoint = \"https://example.com/\"\n    key =",
@@ -563,7 +564,7 @@ fn a_fifo_is_refused_without_blocking() {
 }
 
 #[test]
-fn a_hostile_derivation_is_refused_before_it_starts() {
+fn a_derivation_with_a_huge_salt_is_refused_before_it_starts() {
     let error = faulty("huge_salt", "")
         .result
         .expect_err("refused")

@@ -269,8 +269,8 @@ fn an_interrupted_init_can_be_completed() {
     });
 }
 
-/// Asserts that the host has the new token or, if the command failed, possibly the previous one.
-/// The store must still accept writes.
+/// Asserts that the store has the new token for `new.example.com` or, if the command failed,
+/// possibly the previous one. The store must still accept writes.
 fn assert_old_or_new_token(fixture: &Fixture, before: &str, succeeded: bool) {
     let get = ["credentials", "get", "new.example.com"];
     let now = fixture.succeed(&get, "");

@@ -34,7 +34,8 @@ impl Deviations {
         }
     }
 
-    /// The expected outcome: the deviation's if there is one, otherwise OpenTofu's.
+    /// A vector's expected outcome: the one in `deviations.json` if it is listed there, otherwise
+    /// OpenTofu's.
     fn outcome(&mut self, vector: &Value) -> String {
         let name = vector["name"].as_str().expect("name");
         let theirs = vector["outcome"].as_str().expect("outcome");

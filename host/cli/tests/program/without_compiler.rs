@@ -1,4 +1,5 @@
-//! The build without the compiler, from `make without-compiler`.
+//! Tests the keyhost binary that `make without-compiler` builds, which cannot compile
+//! WebAssembly.
 
 use std::fs;
 use std::path::PathBuf;
@@ -36,7 +37,7 @@ fn runs_bundled_components() {
 }
 
 #[test]
-fn runs_other_components_only_if_the_full_build_precompiled_them() {
+fn runs_unbundled_components_only_if_the_full_build_precompiled_them() {
     let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");

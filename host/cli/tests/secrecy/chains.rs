@@ -1,6 +1,7 @@
-//! Random programs combine a publicly known key with the key of a component that has the `secrets`
-//! and `choose_keys` grants. Every key that the host accepts must depend on that component's
-//! secret, and the program must not see the secret.
+//! A test component runs random instruction lists that combine a publicly known key with the key of
+//! an upstream component, which has the `secrets` and `choose_keys` grants. Every key that the host
+//! accepts must depend on the upstream component's secret, and the combining component must not see
+//! that secret.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};

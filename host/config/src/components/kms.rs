@@ -7,7 +7,8 @@ use keyhost_secrets::secret::Secret;
 
 use crate::secret_source::SecretSource;
 
-/// Reads a list of objects with the attributes of [`Service::attributes`].
+/// Parses the value of a `kms` grant: a list of objects with the attributes of
+/// [`Service::attributes`].
 pub(crate) fn parse(value: &hcl::Value) -> Result<Vec<Service>, String> {
     serde_json::to_value(value)
         .and_then(serde_json::from_value::<Vec<_>>)

@@ -1,4 +1,5 @@
-//! Decrypts data for the external method that is the last fallback of every target.
+//! Decrypts data for the external method that keyhost adds to a target, usually as its last
+//! fallback.
 //!
 //! `tofu` tries one key per metadata name, so on its own it cannot read data after a method was
 //! renamed, or try a second configuration. It passes the ciphertext here instead, and rewrites a

@@ -76,8 +76,9 @@ impl Options {
     }
 
     /// Declares whether clients inherit this process's `KEYHOST_VAR_` variables. The default is
-    /// `true`. Pass `false` if you remove the variables from the clients' environment. Otherwise a
-    /// client can guess a value, and learn from the agent's response whether the guess is right.
+    /// `true`. Pass `false` if you remove the variables from the clients' environment, because with
+    /// `true` a client can guess a value and learn from the agent's response whether the guess is
+    /// right.
     #[must_use]
     pub fn shares_environment(mut self, enabled: bool) -> Self {
         self.shares_environment = enabled;

@@ -65,7 +65,8 @@ pub(crate) enum Operation {
     Tofu(Call, Option<StoredMetadata>),
 }
 
-/// Identifies a block of the generated `TF_ENCRYPTION`.
+/// The settings of one key provider or method in the generated `TF_ENCRYPTION`. They are encoded in
+/// its command line, and tell keyhost what `tofu` is calling it for.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Call {
     /// Whether a `keyhost.hcl` nearer to the caller takes precedence.
@@ -85,8 +86,8 @@ pub(crate) struct Call {
 /// The keys that [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {
-    /// The keys of the unit's configuration. The keys of parent configurations are tried too,
-    /// unless the unit's target is enforced or its state has a team key.
+    /// The keys of the state's own configuration. The keys of parent configurations are
+    /// tried too, unless the target is `enforced` or the state has a team key.
     #[default]
     Usual,
     /// The keys of the unit's configuration and of parent configurations, even if the unit's target

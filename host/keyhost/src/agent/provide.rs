@@ -54,8 +54,8 @@ impl Agent {
             self.check_backend(unit)?;
             self.check_given_secrets(session, &address)?;
             if let Some((own, _)) = written_keys.split_at_checked(1) {
-                // Without a server, `Role::Copy` providers return no metadata, so the state gets
-                // only this provider's own entry.
+                // If the agent is not serving on a socket, `Role::Copy` providers return no
+                // metadata, so the state gets only this provider's own entry.
                 let keys = if is_serving { written_keys } else { own };
                 check_own_block(unit, &address, Some(keys))?;
             }
@@ -199,8 +199,8 @@ impl Agent {
         if *target == TargetName::Plan {
             providers.check_plan(address, stored)?;
         }
-        // `shared_decryption_key` is also needed with a recovery identity, because only it falls
-        // back from that identity to the key provider.
+        // With a recovery identity, use `shared_decryption_key` even if the agent is not serving,
+        // because `decryption_key` does not fall back from that identity to the key provider.
         let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
         match deferred {
             Some((metadata, error)) if metadata == *stored => Err(error),

@@ -39,7 +39,7 @@ pub struct Agent {
     /// The record of `tofu`'s requests, by directory and workspace.
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
     pub(super) was_used: AtomicBool,
-    /// The configurations whose change has been reported.
+    /// The configurations for which the agent has already warned that a file has changed.
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
     /// The backends for which `tofu` has reported that they have no workspaces.
     pub(crate) without_workspaces: Mutex<BTreeSet<BackendType>>,

@@ -44,7 +44,7 @@ pub enum Wanted {
     LastingKey(String, StoredMetadata),
     /// Calls a credentials helper.
     Credentials {
-        /// The helper's type, if several are configured.
+        /// The helper's type. `None` selects the only configured helper.
         helper: Option<String>,
         /// The action to perform.
         action: CredentialsAction,

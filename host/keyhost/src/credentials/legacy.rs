@@ -58,14 +58,15 @@ impl LegacyTokens<'_, '_> {
         Ok(())
     }
 
-    /// The key of `chosen`, or else of every configured key provider that the helper used.
+    /// The key of the provider `chosen`. If that is `None`, the keys of all configured providers
+    /// for which the legacy helper stored metadata.
     pub(super) fn keys(&self, chosen: Option<&Address>) -> Result<Vec<Secret>> {
         let providers = &self.services.providers;
         if let Some(address) = chosen {
             return Ok(vec![match self.metadata(address)? {
                 Some(metadata) => providers.decryption_key(address, &metadata)?.key,
-                // The helper stored no record for a literal key. The user can supply that key
-                // through a `static` provider, which needs no metadata.
+                // The legacy helper stored no metadata for a literal key. The user can supply that
+                // key through a `static` provider, which needs no metadata.
                 None => {
                     providers
                         .provide(address, &Purpose::Encrypt)?

@@ -1,5 +1,5 @@
-//! Tracks the open resources of one operation. They are renewed when due. However the operation
-//! ends, each is closed once, in the reverse order of opening.
+//! Tracks the open resources of one operation. They are renewed when due. No matter how the
+//! operation ends, each is closed once, in the reverse order of opening.
 
 use std::time::Instant;
 

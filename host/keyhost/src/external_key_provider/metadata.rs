@@ -14,9 +14,9 @@ use crate::key_provider::metadata::StoredMetadata;
 /// The version of [`ExternalData`].
 pub(super) const FORMAT_VERSION: u64 = 1;
 
-/// Limits on the wrapped keyhost metadata that is parsed: total bytes, and number of entries. They
-/// bound memory use, because small JSON values take many times the memory of their source once
-/// parsed.
+/// Limits on how much keyhost metadata is parsed from `external_data` wrappers: total bytes, and
+/// number of entries. They bound memory use, because small JSON values take many times the memory
+/// of their source once parsed.
 const WRAPPED_LIMITS: (usize, usize) = (1 << 20, 100);
 
 /// The metadata that keyhost returns to OpenTofu. Each provider's metadata is a string, so that
@@ -154,8 +154,9 @@ impl Wrapping {
         !(was_renamed || is_unwrapped && is_replaced)
     }
 
-    /// Stores new metadata for every client: unwrapped for OpenTofu's built-in providers, and
-    /// wrapped under `agent_key` and under each name that held keyhost's metadata before.
+    /// Returns the entries to store, so that every client finds the new metadata. OpenTofu's
+    /// built-in providers read their entries as they are. A copy of all the metadata, wrapped in
+    /// `external_data`, goes under `agent_key` and under each name that held such a copy before.
     pub(crate) fn wrap(
         &self,
         mut metadata: StoredMetadata,
@@ -239,8 +240,9 @@ mod tests {
         assert_eq!(next, metadata(expected));
     }
 
-    /// An attacker who can write the file could change only the agent's entry, so that the agent
-    /// fails to decrypt the file while other clients succeed.
+    /// An attacker who can write the file could alter the metadata entry that the agent reads and
+    /// leave the others intact, so that the agent fails to decrypt the file while other clients
+    /// succeed.
     #[test]
     fn a_tampered_agent_entry_is_detected() {
         for (agent_entry, expected) in [
@@ -268,8 +270,8 @@ mod tests {
         }
     }
 
-    /// Without the bound, rotation would keep an attacker's entries in the new file, which would
-    /// then exceed the limit on parsed entries.
+    /// Without a limit on the number of wrapped entries, rotation would keep an attacker's entries
+    /// in the new file, which would then have more metadata entries than keyhost parses.
     #[test]
     fn wrapped_entries_are_bounded_in_number_and_size() {
         let empty = r#"{"external_data":{"format_version":1,"metadata":{}}}"#.to_owned();

@@ -12,7 +12,8 @@ pub(super) struct Position {
 
 pub(super) struct InOrder<T> {
     next: (usize, usize),
-    /// Each value with the number of parts of its entry.
+    /// The values that `add` has not returned yet, keyed by `(entry, part)`. Each is stored with
+    /// the `parts` of its `Position`.
     waiting: BTreeMap<(usize, usize), (T, usize)>,
 }
 

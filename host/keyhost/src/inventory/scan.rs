@@ -98,7 +98,8 @@ impl Inventory<'_> {
             }
         }
         // Search again, because a stack can generate units anywhere below it. Those units can have
-        // configurations, so the loader's cutoff for new files is moved too.
+        // configuration files, which the loader would refuse as too new, so move its cutoff time to
+        // now.
         if !generated.is_empty() {
             searched.found = search(&searched.lookup, searched.top);
             for server in &self.servers {

@@ -142,8 +142,8 @@ impl Inventory<'_> {
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
     }
 
-    /// Marks entries as unknown if they share a state but have different configurations. Rekeying
-    /// the state for one configuration would lock out the other.
+    /// Sets the verdict of entries to `Verdict::Unknown` if they share a state but have different
+    /// configurations. Rekeying the state for one configuration would lock out the other.
     pub(super) fn refuse_shared_states(&self, entries: &mut [Entry]) {
         let mut users: BTreeMap<String, Vec<(usize, Unit)>> = BTreeMap::new();
         for (position, entry) in entries.iter().enumerate() {
@@ -166,8 +166,9 @@ impl Inventory<'_> {
     }
 }
 
-/// Whether two units share a state but have different keys. The caller has already checked that
-/// `Location::describe` returns the same string for both.
+/// Whether two units share a state but use different configurations, or one configuration with
+/// different variables. The caller has already checked that `Location::describe` returns the same
+/// string for both.
 fn conflict(one: &Unit, two: &Unit) -> bool {
     let (first, second) = (&one.site.backend, &two.site.backend);
     // Local backends with the same `path` share the default workspace's state. `covers` would miss

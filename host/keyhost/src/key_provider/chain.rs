@@ -129,7 +129,8 @@ impl<'a> Chain<'a> {
         node.map(|node| &node.address)
     }
 
-    /// For each node, a digest of the public data that determines its stored key.
+    /// For each node, a digest of the non-secret data that determines its decryption key for
+    /// the `stored` metadata.
     pub(super) fn fingerprints(&self, stored: &StoredMetadata) -> BTreeMap<Address, Digest> {
         let mut digests: BTreeMap<Address, Digest> = BTreeMap::new();
         for node in self.nodes() {

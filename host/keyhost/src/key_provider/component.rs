@@ -1,5 +1,5 @@
-//! A key provider in the sandbox. It returns a recipe for its key, and sees only public data unless
-//! it has the `secrets` grant.
+//! A key provider in the sandbox. It returns the operations from which the host computes its key (a
+//! `Recipe`), and sees only public data unless it has the `secrets` grant.
 
 use std::sync::Arc;
 
@@ -72,8 +72,9 @@ impl Provider for ComponentProvider {
         Ok(Response { key, metadata })
     }
 
-    /// A digest of the attributes, or `derivation` for a component without network access, which
-    /// cannot send a key anywhere.
+    /// Identifies the service that new keys come from by a digest of the block's attributes.
+    /// Returns the string `derivation` for a component without network access, which cannot send a
+    /// key anywhere.
     fn service(&self) -> String {
         if self.loaded.component.grants().network.is_empty() {
             return "derivation".to_owned();

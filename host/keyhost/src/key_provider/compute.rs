@@ -58,8 +58,9 @@ impl DerivationGraph {
         computed.key(target.0).cloned()
     }
 
-    /// Groups a key's entry and its dependencies into levels, each in index order. A derivation
-    /// depends only on earlier levels, but an XOR may also depend on its own level.
+    /// Groups the graph indices of the key `target` and of its dependencies into levels, each in
+    /// index order. A derivation depends only on earlier levels, but an XOR may also depend on its
+    /// own level.
     fn levels(&self, target: KeyHandle) -> Vec<Vec<usize>> {
         let inputs = |entry: usize| match self.entries[entry].origin {
             Origin::Derived(password, _) => vec![password],

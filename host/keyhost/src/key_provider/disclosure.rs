@@ -30,7 +30,8 @@ pub(super) fn check_cost(derivations: &[&Kdf]) -> Result<(), MetadataError> {
 pub(super) struct Disclosed(Mutex<BTreeMap<Digest, u32>>);
 
 impl Disclosed {
-    /// Records the derivations, and refuses a known salt with another iteration count.
+    /// Records the iteration count of each PBKDF2 salt. Fails if a salt was already used with a
+    /// different count.
     pub(super) fn record(&self, derivations: &[&Kdf]) -> Result<(), MetadataError> {
         let mut counts = lock(&self.0);
         for kdf in derivations {

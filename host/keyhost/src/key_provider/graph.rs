@@ -1,5 +1,6 @@
-//! The derivation graph of a chain: its secrets, and the operations that components apply to them.
-//! Only this graph combines a component's recipe with the bytes of secrets.
+//! The derivation graph of a chain of key providers: its secrets, and the operations that
+//! components apply to them. A component only requests these operations, as a `Recipe`.
+//! Only this graph applies them to the bytes of secrets.
 
 mod explain;
 
@@ -173,7 +174,7 @@ impl DerivationGraph {
         self.add(Origin::Derived(input, kdf.clone()), weakness, sources)
     }
 
-    /// Why a key may not encrypt new data, if it may not.
+    /// The weakness that forbids encrypting new data with `key`, if it has one.
     pub(crate) fn weakness(&self, key: KeyHandle) -> Option<Weakness> {
         self.entries[key.0].weakness.clone()
     }

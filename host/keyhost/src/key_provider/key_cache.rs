@@ -49,7 +49,8 @@ impl KeyCache {
         Ok(response)
     }
 
-    /// Returns the provider's session key. `generate` runs only if there is none yet.
+    /// Returns the key that is reused for all of this provider's `KeyProviders::session_key` calls.
+    /// `generate` runs only if there is none yet.
     pub(super) fn session_key(
         &self,
         address: &Address,

@@ -1,4 +1,4 @@
-//! Derives a stored key before it is requested.
+//! Derives the key of existing data before it is requested.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use super::resolve::Implementation;
 /// Derives and caches the key for `guess`, the metadata that a later request is expected to have.
 /// Does nothing unless the chain is free of side effects.
 ///
-/// No key is returned, so a later request still passes every check.
+/// No key is returned, so a later request must still pass every check to get it.
 pub(crate) fn prefetch(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -106,7 +106,8 @@ mod tests {
         assert!(!providers.keys.derived.contains(&job));
         prefetch(&providers, &pure, &stored);
         assert!(providers.keys.derived.contains(&job));
-        // Nine iterations are too few for a key that another program receives.
+        // The derived key is cached, but nine iterations are too few for keyhost to pass it to
+        // another program.
         assert!(providers.shared_decryption_key(&pure, &stored).is_err());
     }
 }

@@ -73,8 +73,8 @@ pub(crate) enum Trust {
     /// A decryption key need not depend on every input. Applies to native providers, bundled
     /// components, and components with the `secrets` grant.
     DecryptionKeys,
-    /// New keys are exempt too, so they may be weak. Applies to components with the `choose_keys`
-    /// grant.
+    /// No key need depend on every input, and new keys may be weak. Applies to components with the
+    /// `choose_keys` grant.
     AllKeys,
 }
 

@@ -109,7 +109,8 @@ impl<'a> KeyProviders<'a> {
         self
     }
 
-    /// Providers with the same settings for another configuration, without an agent or a cache.
+    /// Providers with the same settings for another configuration, without an agent or a compile
+    /// cache.
     pub(crate) fn for_config<'b>(&self, config: &'b Config) -> KeyProviders<'b> {
         KeyProviders::new(
             config,

@@ -107,7 +107,8 @@ impl TeamBlock {
     }
 }
 
-/// A block and its key file. The file is not authenticated until it is unlocked.
+/// A `key_provider "team"` block and its key file. The file is not authenticated until it
+/// is unlocked.
 pub(crate) struct Team {
     pub(crate) block: TeamBlock,
     pub(crate) file: KeyFile,

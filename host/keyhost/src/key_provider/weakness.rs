@@ -48,7 +48,7 @@ pub enum Weakness {
     Memory {
         /// The configured memory, in KiB.
         found: u32,
-        /// The minimum for the iteration count, in KiB.
+        /// The minimum memory for the configured iteration count, in KiB.
         needed: u32,
     },
     /// Argon2id has too little memory after dividing it between its lanes.

@@ -36,8 +36,9 @@ pub(super) fn open(
         return open_with(providers, storage);
     };
     open_with(&providers.for_config(own), storage).or_else(|error| {
-        // Retry with the merged settings if the file is incomplete without `TF_ENCRYPTION`, or if
-        // the store's existing key may have been encrypted with them.
+        // Retry with `TF_ENCRYPTION` merged in if the configuration file is incomplete without it,
+        // or if the store already has a key, which may have been encrypted with the merged
+        // settings.
         match error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
             true => open_with(providers, storage).map_err(|_| error),
             false => Err(error),

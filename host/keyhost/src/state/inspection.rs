@@ -60,8 +60,8 @@ pub struct Entry {
 /// The parameters that one provider stored.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parameters {
-    /// The stored values, up to a limit. For a key wrapped with age, `recipients` is never
-    /// truncated.
+    /// The stored values, at most `MAXIMUM_VALUES` including nested ones. For a key wrapped with
+    /// age, `recipients` is never truncated.
     pub values: Map<String, Value>,
     /// The number of omitted values, not counting those nested in them.
     pub more: usize,

@@ -111,9 +111,9 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Refuses a provider member whose block was edited, since the edit could send the next secret
-    /// to an attacker. A changed service is detected by comparing it with the one in the file, and
-    /// a changed passphrase by its failure to decrypt the member's secret.
+    /// Refuses a member that is a key provider if its block was edited, since the edit could send
+    /// the team's next secret to an attacker. A changed service no longer matches the description
+    /// in the key file, and a changed passphrase fails to decrypt the member's copy of the secret.
     pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
         let Holder::Provider(key) = &member.holder else {
             return Ok(());

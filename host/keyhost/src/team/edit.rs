@@ -55,8 +55,8 @@ impl TeamKey<'_> {
     }
 
     /// Adds recovery keys, and starts a generation if any is new. An outdated checkout then lacks
-    /// the new secret and cannot read the re-encrypted states. Otherwise it could write them back
-    /// without the new recovery keys.
+    /// the new secret and cannot read the re-encrypted states. If it could read them, it could
+    /// write them back without the new recovery keys.
     ///
     /// # Errors
     /// As for [`TeamKey::add`] and [`TeamKey::rotate`].

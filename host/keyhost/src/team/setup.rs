@@ -21,7 +21,7 @@ use crate::unit::tree::Listing;
 /// The attributes that select the user's credentials, not the key.
 const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
 
-/// A configuration with a team key.
+/// The result of adding a team key to a configuration.
 #[non_exhaustive]
 pub struct Setup {
     /// The edited configuration.
@@ -152,8 +152,9 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
     })
 }
 
-/// Refuses a block that varies by environment. With a single key file, the readers of one
-/// environment could read the others.
+/// Refuses a key provider block that may select a different key for each deployment
+/// environment, through a variable or the workspace. With a single team key file, the
+/// readers of one environment could read the states of the others.
 fn refuse_varying(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
     let descriptor = providers.blocks.descriptor(address)?;
     let is_secret = |name: &str| {

@@ -37,7 +37,8 @@ pub struct KeySummary {
     pub key: Option<String>,
     /// The public key's fingerprint.
     pub fingerprint: Option<String>,
-    /// Where a provider's keys come from.
+    /// For a key provider, one line per block of its chain: the block's address and where it gets
+    /// new keys.
     pub services: Vec<String>,
 }
 

@@ -127,8 +127,9 @@ impl Callback {
             print(external_key_provider::HEADER.as_bytes())?;
             let stored = match read_request(input) {
                 Ok(purpose) => purpose.stored().cloned(),
-                // These two roles only supply extra metadata to try, and another program may have
-                // stored its own data under the same name. So unreadable metadata is ignored.
+                // For `Copy` and `Record`, stored metadata is only an extra candidate for
+                // decryption, and another program may have stored its own data under the same
+                // metadata key. So unreadable metadata is ignored.
                 Err(_) if matches!(self.call.role, Role::Copy | Role::Record) => None,
                 Err(error) => return Err(failure(error)),
             };

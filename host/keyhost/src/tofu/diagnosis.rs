@@ -53,8 +53,8 @@ pub enum Finding {
 }
 
 impl Finding {
-    /// Describes the finding and its remedy. Suggested commands start with `keyhost`, and `quote`
-    /// turns a path into a shell word.
+    /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
+    /// suggested keyhost commands, and `quote` turns a path into a shell word.
     pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
         let shown = shown_text::path;
         let tofu = |directory: &Path| match directory.as_os_str().is_empty() {
@@ -129,8 +129,9 @@ pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
     (!reads_unencrypted(agent, directory)).then_some(finding)
 }
 
-/// Checks every module in which `tofu` used the agent. If `tofu` failed before it read a remote
-/// state, this runs `tofu` again, without write access, to see whether that state is encrypted.
+/// Checks every module in which `tofu` used the agent. If `tofu` failed before it read the state
+/// from a remote backend, this runs `tofu` again, without write access, to see whether that state
+/// is encrypted.
 pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> Vec<Finding> {
     let activity = lock(&agent.activity).clone();
     let mut findings = Vec::new();
@@ -274,7 +275,8 @@ fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
 fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
     match &state_methods(agent, directory)[..] {
         [] | [Method::Unencrypted] => true,
-        // `tofu` keeps the module's fallbacks if the configuration has none.
+        // If keyhost's configuration has no fallback, `tofu` keeps those of the module's own
+        // `encryption` block.
         [_] => {
             let methods = Outline::read(directory, &Inputs::default()).state;
             methods

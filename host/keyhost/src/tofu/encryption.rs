@@ -254,8 +254,9 @@ impl Encryption {
             writer.inaccessible_state()?;
             return blocks::format(&writer.blocks.into_body()).map(Zeroizing::new);
         }
-        // `tofu` requests no key for a target whose first method is `unencrypted`. The probe makes
-        // it call the agent anyway, so that the agent can refuse a unit that must be encrypted.
+        // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
+        // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
+        // that must be encrypted.
         let is_unencrypted = is_unencrypted(&unit.loaded.config, &TargetName::State);
         if invocation.mode == Mode::Wrapper && plaintext.writes_states && is_unencrypted {
             probe(self, agent, &mut writer.blocks)?;

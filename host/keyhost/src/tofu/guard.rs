@@ -12,10 +12,10 @@ use super::{messages, process};
 use crate::unit::error::shown;
 
 /// The file's name. An override file can coexist with the module's own `encryption` block, and
-/// Terraform, which has no such block, ignores the extension.
+/// Terraform, which has no such block, ignores `.tofu` files.
 pub const FILE_NAME: &str = keyhost_config::module::GUARD_FILE;
 
-/// The method that the file refers to. `TF_ENCRYPTION` replaces the reference.
+/// The name of the method that the guard file refers to. `TF_ENCRYPTION` overrides that reference.
 pub(super) const METHOD_NAME: &str = "run_with_keyhost_exec";
 
 /// The file's contents.

@@ -31,7 +31,7 @@ pub(super) const LISTING_DENIED: &str = "<Code>AccessDenied</Code>";
 /// Terragrunt: a dependency was not applied, and has no mock outputs for this command.
 pub(super) const NO_OUTPUTS: &str = "but detected no outputs";
 
-/// Terragrunt: the configuration is a template for stacks.
+/// Terragrunt: the unit or stack is only a template, which needs `values` from another stack.
 pub(super) const NO_VALUES: &str = "There is no variable named \"values\"";
 
 /// Errors about missing providers. `tofu` reports them only after it has configured the backend, so

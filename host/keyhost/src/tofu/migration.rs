@@ -27,7 +27,7 @@ pub enum Migration {
     To(OtherMethod),
 }
 
-/// A method that is not in the module's configuration.
+/// The method that states are migrated from or to, besides those that keyhost is configured to use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OtherMethod {

@@ -28,8 +28,9 @@ use crate::unit::resolver::Unit;
 
 /// The states of a root module or Terragrunt unit in one backend location.
 ///
-/// It consumes the [events](crate::agent::Agent::take_events) of its own commands. Threads can work
-/// on different modules and workspaces at once, unless the migration uses a method of the module.
+/// It consumes the [events](crate::agent::Agent::take_events) of the `tofu` commands that it runs.
+/// Threads can work on different modules and workspaces at once, unless a migration uses a `method`
+/// block that the module itself declares.
 pub struct Module<'a> {
     pub(crate) runner: Runner<'a>,
     pub(crate) location: Location,

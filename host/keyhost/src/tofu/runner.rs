@@ -55,9 +55,10 @@ impl Runner<'_> {
         program::chosen(self.program.as_deref(), self.agent().environment())
     }
 
-    /// Builds a command that gets the keys of a unit. The agent's secrets are removed from its
-    /// environment, unless the migration uses a method of the module, which may need them.
-    /// `module` is the directory whose files `tofu` reads.
+    /// Builds a command to run in `unit`, with a `TF_ENCRYPTION` through which it obtains the
+    /// unit's keys. The agent's secrets are removed from the command's environment, unless the
+    /// migration uses a method that the module declares, which may need them. `module` is the
+    /// directory whose files `tofu` reads.
     pub(super) fn command(
         &self,
         program: &OsStr,

@@ -31,11 +31,11 @@ pub enum Form {
     Environment,
 }
 
-/// Generates the settings for the module in `directory`. `keyhost` is the program with its
-/// global options.
+/// Generates the encryption settings for the module in `directory`. `keyhost` is the command line
+/// that starts keyhost, with its global options.
 ///
 /// # Errors
-/// If the configuration has no target, or a method that `tofu` cannot be given.
+/// If the configuration has no target, or has a method that cannot be passed to `tofu`.
 pub fn standalone(
     config: &Config,
     directory: &Path,
@@ -80,7 +80,8 @@ pub fn standalone(
                 let mut attributes = vec![("command", command.clone().into())];
                 attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
                 let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
-                // Declaring the method that the guard refers to lets the guard stay in place.
+                // The guard file refers to a method by a fixed name. Giving the state's primary
+                // method that name lets the file stay in the module.
                 let is_first = target.name == TargetName::State && methods.is_empty();
                 let name = if is_guarded && is_first {
                     guard::METHOD_NAME

@@ -57,7 +57,7 @@ pub(crate) struct Rendered {
     program: OsString,
 }
 
-/// How Terragrunt is run with the stand-in.
+/// How Terragrunt is run when a stand-in for `tofu` relays its calls to keyhost.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum RelayMode {
     Render,
@@ -74,7 +74,8 @@ enum RelayMode {
 /// The result of running Terragrunt with the stand-in for `tofu` that relays its calls to keyhost.
 struct Relayed {
     finished: Finished,
-    /// The working directory of the final call, and how Terragrunt started `tofu` for it.
+    /// The working directory and launch settings of the `tofu` call that keyhost asked Terragrunt
+    /// to make, which is marked with `FINAL_CALL`.
     prepared: Option<(PathBuf, Launch)>,
     /// Why the outputs of a dependency could not be read.
     cause: Option<Error>,
@@ -215,7 +216,8 @@ impl<'a> Terragrunt<'a> {
         };
         let mut command = self.command(&[subcommand])?;
         command.arg("--tf-path").arg(&stand_in).args(arguments);
-        // The unit's program is unknown until `render` has finished.
+        // A unit can choose its `tofu` binary with `terraform_binary`, so the binary is
+        // unknown until `render` has finished.
         if mode != RelayMode::Render {
             command.env(PROGRAM, program);
         }

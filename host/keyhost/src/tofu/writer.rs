@@ -49,9 +49,9 @@ impl Writer<'_> {
             && self.access == Access::ReadWrite
             && target.methods.len() == 1
             && *migration == Migration::None);
-        // `tofu` accepts each metadata key only once per target. If a method or fallback of the
-        // module is in use, it may need the common key, so the generated providers must not use
-        // that key.
+        // `tofu` accepts each metadata key only once per target. A method or fallback that the
+        // module declares may need `COMMON_KEY`, so if one is in use, the generated providers must
+        // not use that metadata key.
         let mut free_keys = self.known_keys.clone();
         if migration.uses_module_method() || !has_fallback {
             free_keys.remove(COMMON_KEY);
@@ -63,8 +63,8 @@ impl Writer<'_> {
             free_keys.extend(self.own_keys.iter().cloned());
             copies.extend(self.own_keys.iter().cloned());
         }
-        // Each copy makes `tofu` start a process, even during a read-only command, so copies are
-        // configured only for commands that might write.
+        // Each copy of the metadata makes `tofu` start a process, even during a read-only command,
+        // so copies are configured only for commands that might write.
         let may_write = writes && self.invocation.may_write(name);
         copies.retain(|key| may_write && free_keys.contains(key));
         let decryption = match (self.access, has_fallback) {

@@ -106,7 +106,7 @@ pub(crate) fn identity(config: &Path) -> PathBuf {
     resolved.unwrap_or_else(|_| config.to_owned())
 }
 
-/// The absolute directory in which a configuration's relative paths start.
+/// The absolute directory against which a configuration's relative paths are resolved.
 pub(crate) fn directory_of(config: &Path) -> PathBuf {
     match config.is_dir() {
         true => canonical(config),

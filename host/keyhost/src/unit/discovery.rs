@@ -18,7 +18,7 @@ use super::lookup::{Declared, Lookup};
 use super::tree::{Listing, UNIT_FILES};
 use crate::error::{Error, Result};
 
-/// Why a directory has no state that keyhost has to cover.
+/// Why keyhost skips a directory when it searches for states.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Skipped {
@@ -38,7 +38,7 @@ pub enum Skipped {
     /// The `states` block excludes the directory.
     #[error("excluded")]
     Excluded,
-    /// Another repository or a submodule. It is covered only if it is searched explicitly.
+    /// Another repository or a submodule. It is searched only if the search starts in it.
     #[error("another repository")]
     Repository,
     /// A symbolic link that points outside the searched directory. Its target is searched only if

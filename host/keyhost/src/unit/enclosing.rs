@@ -36,8 +36,8 @@ impl Enclosing {
         serde_json::from_str(environment.text(INPUTS_VARIABLE)?).ok()
     }
 
-    /// Makes it an error to use one of the agent's variables without a value, so that its default
-    /// cannot apply.
+    /// Makes it an error to use one of these `variables` unless it has been given a value, so that
+    /// its default cannot apply.
     pub(crate) fn withhold(&self, context: Context) -> Context {
         let names = self.variables.iter();
         names.fold(context, |context, name| context.withhold(name, WITHHELD))

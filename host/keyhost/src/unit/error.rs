@@ -129,7 +129,8 @@ pub enum UnitError {
         config: PathBuf,
         /// Another configuration that declares the variable.
         other: PathBuf,
-        /// The result of comparing the value with its source.
+        /// Why the value was not confirmed: it differs from what the variable's `command` or `file`
+        /// in `config` yields, or that source cannot be read.
         cause: &'static str,
     },
     /// Writing the state would make it unreadable for the module's own `encryption` block.

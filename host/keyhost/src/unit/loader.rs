@@ -118,7 +118,8 @@ impl Loader {
         file.context.changed_file().or_else(late)
     }
 
-    /// One variant of every configuration that has been loaded so far.
+    /// Every configuration that has been loaded so far. One that was evaluated for several
+    /// workspaces or sets of variables appears only once.
     pub(crate) fn loaded(&self) -> Vec<Arc<Loaded>> {
         let files = lock(&self.files);
         let first = |file: &File| file.variants.values().next().cloned();

@@ -41,7 +41,7 @@ impl Location {
     }
 }
 
-/// The inputs from which a module's locations are determined.
+/// The inputs from which a module's backend locations are determined.
 pub(crate) struct Evidence<'a> {
     pub(crate) module: Module<'a>,
     pub(crate) declared: &'a Declared,
@@ -150,7 +150,8 @@ impl Evidence<'_> {
             uncertainty,
             chosen: None,
         };
-        // Terragrunt ran no `init`, because the saved backend is current.
+        // Terragrunt ran no `init`, because the backend that an earlier `tofu init` saved is up to
+        // date.
         if self.is_unit && saved.is_some() && init.arguments().is_empty() {
             return Ok(only(saved, None));
         }

@@ -19,7 +19,7 @@ use crate::key_provider::cache::lock;
 pub(crate) enum Origin {
     /// This module or Terragrunt unit, or a copy of it.
     Source(PathBuf),
-    /// Terragrunt's copy of a unit that cannot be found.
+    /// A copy that Terragrunt made of a unit, if keyhost cannot find the original.
     UnknownUnit,
     /// A temporary directory in which Terragrunt reads a dependency's outputs. Its path does not
     /// identify the unit.
@@ -61,8 +61,9 @@ impl Lookup {
         self.start.as_deref()
     }
 
-    /// The root of the repository that contains the starting configuration, or `PWD` if there is no
-    /// such configuration or lookup is disabled. Outside a repository, that directory itself.
+    /// The root of the repository that contains the `start` configuration. If there is no
+    /// `start` or lookup is disabled, the root of the repository that contains `PWD`.
+    /// Outside a repository, returns the configuration's directory or `PWD` itself.
     pub(crate) fn top(&self) -> PathBuf {
         // Use `PWD` instead of the working directory, because `PWD` still names the directory in
         // which the user started Terragrunt.
@@ -153,8 +154,9 @@ impl Lookup {
     }
 }
 
-/// Refuses a configuration that a stack copied from a unit's source, which may be another party's
-/// repository. Ignoring the file instead could give a state more readers than the file names.
+/// Refuses a configuration that a Terragrunt stack copied from a unit's source, which may be
+/// another party's repository. Ignoring the file instead could make a state readable by people whom
+/// the file does not list.
 pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
     let absolute = identity(&config);
     match absolute.iter().any(|part| part == STACK_DIRECTORY) {

@@ -23,8 +23,10 @@ pub(crate) struct Unit {
 }
 
 impl Unit {
-    /// Whether the caller applies a saved plan, and the key depends on the location. `tofu` then
-    /// writes to the backend in the plan, whatever the module is initialized with.
+    /// Whether the caller applies a saved plan, and the configuration declares a variable that this
+    /// backend location's `var_files` set, so that the key may depend on the location. `tofu`
+    /// writes to the backend that a saved plan names, whichever backend the module is initialized
+    /// with.
     pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
         let (config, files) = (&self.loaded.config, self.site.variables.files.iter());
         let mut names = files
@@ -34,7 +36,7 @@ impl Unit {
     }
 }
 
-/// Resolves the units of one command.
+/// Finds the location and the configuration of each state that one command uses.
 pub(crate) struct Resolver {
     pub(crate) lookup: Lookup,
     pub(crate) loader: Loader,
@@ -152,7 +154,8 @@ impl Resolver {
         found
     }
 
-    /// Every configuration of the repository that can be loaded, the starting one first.
+    /// Every configuration of the repository that can be loaded. The one that the command
+    /// started with comes first.
     pub(crate) fn all(&self) -> Vec<Arc<Loaded>> {
         let mut all = vec![Arc::clone(&self.loader.root)];
         if self.lookup.is_enabled {

@@ -35,8 +35,9 @@ pub(crate) struct Site {
 pub(crate) struct StateVariables {
     /// The `var_files` of this location.
     pub(crate) files: Vec<PathBuf>,
-    /// If the location matches no declaration, or several that disagree, the variables that the
-    /// module's declarations set. Their defaults must not be used.
+    /// The variables that must not take their defaults. Empty unless the location matches
+    /// no declaration, or several that disagree; it then has every variable that the
+    /// module's declarations set.
     undeclared: BTreeSet<String>,
 }
 
@@ -52,7 +53,8 @@ impl StateVariables {
         if declared.iter().all(|one| one.var_files.is_empty()) {
             return Ok(variables);
         }
-        // A declaration that cannot be evaluated here matches nothing, which is the safe result.
+        // A declaration whose backend cannot be evaluated matches nothing, which is the safe
+        // result.
         let covers = |one: &&Declaration| {
             let own = module.backend(one).ok().zip(backend);
             own.is_some_and(|((own, _), backend)| own.covers(backend))

@@ -1,4 +1,4 @@
-//! The resolver's rules for a process that loads one configuration, without an agent.
+//! Finds and loads one configuration without an agent, by the same rules as `Resolver`.
 
 use std::path::{self, Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! Looks for settings in the modules that affect the generated `TF_ENCRYPTION`.
+//! Searches the modules for settings that affect the generated `TF_ENCRYPTION`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,7 +15,8 @@ use super::tree::Listing;
 
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
 
-/// The settings that at least one of the modules has.
+/// The settings found in a set of modules. A flag is set if it holds for at least one
+/// of them.
 #[derive(Default)]
 pub(crate) struct Survey {
     /// Whether a file mentions `terraform_remote_state`. Any mention counts, because it may be in a
@@ -29,8 +30,8 @@ pub(crate) struct Survey {
     pub(crate) has_other_remote_default: bool,
     pub(crate) has_state_fallback: bool,
     pub(crate) has_plan_fallback: bool,
-    /// The metadata keys of the modules' own `encryption` blocks that get their state key from
-    /// keyhost.
+    /// For each module whose own `encryption` block gets the state's key from keyhost, the metadata
+    /// key of the key provider in that block.
     pub(crate) own_keys: BTreeSet<String>,
 }
 

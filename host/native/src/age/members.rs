@@ -103,7 +103,8 @@ impl Key {
         )
     }
 
-    /// Encrypts a data key to the members and the recovery keys, and returns the recovery entry.
+    /// Encrypts a data key to the members and the recovery keys. Returns the serialized
+    /// `WrappedKey`, which is stored as the recovery entry in the state's metadata.
     ///
     /// # Errors
     /// [`Error::Failed`] if a plugin fails or the key types cannot be combined.
@@ -130,7 +131,7 @@ impl PrivateKeys {
         Self(Identities::of_user(value, file).with_advice(""))
     }
 
-    /// Decrypts the secret in one of the members' files.
+    /// Decrypts the team's secret from one of `files`, which are the members' age files.
     ///
     /// # Errors
     /// [`Error::AccessDenied`] if no key matches, or [`Error::Metadata`] for a damaged file.
@@ -149,7 +150,8 @@ impl PrivateKeys {
         })
     }
 
-    /// Whether one of the files is for this user, as far as that is known without a prompt.
+    /// Whether one of this user's private keys matches one of the members' age `files`, as far as
+    /// that is known without a prompt.
     pub fn fit(&self, files: &[&[u8]]) -> bool {
         let fits = |files: Files| {
             self.0

@@ -9,7 +9,7 @@ use crate::recipient::{ELLIPSIS, Recipient};
 
 const AGE_PREFIX: &str = "age1";
 
-/// The length of an X25519 recipient.
+/// The length of an X25519 recipient (`age1…`), in characters.
 const AGE_KEY_LENGTH: usize = 62;
 
 /// The number of characters of an age key that reports show.

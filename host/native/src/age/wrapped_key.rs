@@ -83,7 +83,8 @@ impl WrappedKey {
             .map_or(MAXIMUM_RECIPIENTS, |_| MAXIMUM_TEAM_RECIPIENTS)
     }
 
-    /// How many of the first [recipients](Self::recipients) are members of a team key.
+    /// The number of [recipients](Self::recipients) that are members of a team key. They come
+    /// first in that list.
     #[doc(hidden)]
     pub fn members(&self) -> usize {
         self.members.unwrap_or(0)

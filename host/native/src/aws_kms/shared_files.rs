@@ -9,7 +9,8 @@ use super::attributes::Attributes;
 use crate::provider::Settings;
 use crate::remote::variable;
 
-/// Selects the files, and adds a warning for each listed file that does not exist.
+/// Selects AWS's shared configuration and credentials files, and adds a warning for each listed
+/// file that does not exist.
 pub(super) fn select(
     settings: &Settings,
     attributes: &Attributes,

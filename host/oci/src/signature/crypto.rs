@@ -8,8 +8,9 @@ use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use sigstore_verify::crypto::{self, CryptoProvider, Error, HashContext, Result, SigningScheme};
 use sigstore_verify::types::HashAlgorithm;
 
-/// Installs the provider, unless a program that embeds keyhost has installed or enabled another.
-/// Must be called before any use of `sigstore-verify`, which panics without a provider.
+/// Installs this module's cryptography provider, unless a program that embeds keyhost
+/// has installed or enabled another. Must be called before any use of
+/// `sigstore-verify`, which panics without a provider.
 pub(super) fn install() {
     if crypto::try_default_provider().is_none() {
         // This fails only if another thread has just installed a provider, which is harmless.

@@ -110,7 +110,7 @@ fn push_does_not_write_the_referrers_tag_and_can_be_repeated_with_immutable_tags
 }
 
 #[test]
-fn the_case_file_is_read_from_the_config_if_its_blob_is_missing() {
+fn the_case_file_is_read_from_the_config_blob_if_its_own_blob_is_missing() {
     let registry = Registry::with_component();
     let cases = digest(str::from_utf8(CASES).expect("UTF-8"));
     registry.state().content.remove(&cases).expect("a blob");

@@ -24,7 +24,7 @@ use crate::engine::{Engine, is_address_space_small};
 /// of the engine's settings.
 const MAGIC: &[u8; 16] = b"keyhost-cache-5\n";
 
-/// The length of the marker and the digest, in bytes.
+/// The length of `MAGIC` and the digest, in bytes.
 const FOOTER_LENGTH: usize = MAGIC.len() + 32;
 
 /// How much of an entry is read at once, in bytes.
@@ -129,8 +129,8 @@ impl Cache {
         self.entry_for(component, wasmtime_environ::VERSION)
     }
 
-    /// A note's entry. Notes contain no code, so the name omits the wasmtime version and stays the
-    /// same when wasmtime is updated.
+    /// The cache entry for the bytes that `set_note` stores under `name`. They are not code, so the
+    /// entry's name omits the wasmtime version and stays the same when wasmtime is updated.
     fn note_entry(&self, name: Digest) -> Option<Entry<'_>> {
         self.entry_for(name, "")
     }

@@ -27,8 +27,8 @@ struct Budget {
     maximum: u64,
 }
 
-/// Peak memory of the compiler and the instances, in bytes. The most expensive known component,
-/// written in Python, needs 400 MB of its budget of 640 MB.
+/// The budget for the peak memory of the compiler and the instances, in bytes. The most expensive
+/// known component, written in Python, needs 400 MB of its budget of 640 MB.
 const MEMORY: Budget = Budget {
     base: 128 << 20,
     per_byte: 32,

@@ -58,7 +58,7 @@ pub enum InterfaceError {
     /// The component does not implement the required world.
     #[error("cannot be used as the {0}, because it does not export {export}", export = .0.export())]
     OtherWorld(PluginKind),
-    /// A component for another version of the contract.
+    /// The component is built for another version of the plugin API.
     #[error(
         "is built for version {0} of the contract, and this keyhost has {CONTRACT}\n\
          help: remove its `component` block if keyhost bundles it, or rebuild it with this \

@@ -49,7 +49,7 @@ impl Component {
         })
     }
 
-    /// Asks whether a client may store or delete a host's token.
+    /// Asks the credentials helper whether a client may store or delete the token for a host name.
     ///
     /// # Errors
     /// [`CallError`] if the call fails or the component denies the change.

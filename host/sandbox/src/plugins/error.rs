@@ -9,7 +9,7 @@ use wasmtime::Store;
 use crate::call_state::State;
 use crate::fault::Fault;
 
-/// The kind of error that a component returned.
+/// The kind of error that a component returned, or that the host found in its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
@@ -39,8 +39,8 @@ impl fmt::Display for ErrorKind {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CallError {
-    /// The component returned an error, or a response that violates the contract. The message is
-    /// redacted.
+    /// The component returned an error, or a response that violates the plugin API's rules. Secrets
+    /// in the message are redacted.
     #[error("{kind}{message}")]
     Guest {
         /// The kind.

@@ -135,7 +135,8 @@ impl Kdf {
     /// Derives the key. Argon2id first waits until its memory fits the budget.
     ///
     /// # Errors
-    /// [`CryptoError::InvalidParameter`], also if the memory is unavailable.
+    /// [`CryptoError::InvalidParameter`] if a parameter is invalid, or if Argon2id's memory is
+    /// unavailable.
     pub fn derive(&self, input: &Secret) -> Result<Secret, CryptoError> {
         self.validate()?;
         let mut key = vec![0; self.length as usize];

@@ -1,4 +1,4 @@
-//! The description of a service.
+//! The description of a KMS service's wrap and unwrap requests.
 
 use std::collections::BTreeMap;
 

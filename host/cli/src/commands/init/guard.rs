@@ -16,8 +16,9 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
     guard::own_method(&module).map(str::to_owned)
 }
 
-/// Writes the guard beside `config` and, with `--all-guards`, in every root module below its
-/// directory. Returns the report for the user.
+/// Writes the guard file beside `config`, unless `--no-guard` is given or that module already
+/// encrypts its state. With `--all-guards`, also writes one in each unguarded root module below
+/// that directory. Returns the report for the user.
 pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
     let is_wanted = own_method(config).is_none() && !guards.no_guard;
     let mut report = String::new();

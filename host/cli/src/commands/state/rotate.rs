@@ -49,8 +49,8 @@ pub(crate) fn run(global: &Global, command: &StateRotate) -> anyhow::Result<()> 
         };
         Ok((rotated.sealed, outcome))
     });
-    // After a failure, the reader changes may not have been written to any file, so the message is
-    // qualified.
+    // After a failure, the changes in who can read the files may not have been written to any file,
+    // so the prefix limits the message to the files that were rotated.
     let prefix = if result.is_ok() {
         ""
     } else {

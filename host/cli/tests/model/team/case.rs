@@ -49,7 +49,7 @@ pub(crate) struct Module {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Kind {
     Guard,
-    /// Has a committed block from `keyhost init --print hcl`.
+    /// A module with a committed `encryption` block from `keyhost init --print hcl`.
     Block,
     Unit,
 }
@@ -126,7 +126,8 @@ pub(crate) enum Forgery {
     ParentKey,
     /// Encrypted with the outsider's own key file, which lists the members too.
     OwnTeam,
-    /// The genuine state, with the outsider's recovery entry.
+    /// The genuine state, with the outsider's `keyhost.recovery` metadata entry, which holds a
+    /// wrapped data key.
     SwappedRecovery,
     /// The outsider's payload and recovery entry, with the genuine team metadata.
     CopiedMetadata,

@@ -34,7 +34,8 @@ impl Envelope {
         meta.filter_map(copy).collect()
     }
 
-    /// Replaces every copy of an entry.
+    /// Replaces the metadata entry `name`, both at the top level and inside `external`
+    /// providers' entries.
     pub(crate) fn replace(&mut self, name: &str, contents: &str) {
         for (key, entry) in self.0["meta"].as_object_mut().into_iter().flatten() {
             let mut external = parse(entry);

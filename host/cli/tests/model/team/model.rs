@@ -115,7 +115,7 @@ impl Model {
     }
 
     /// Records a write of the state with the checkout's key file. The readers do not depend on how
-    /// `tofu` was started (invariant 1), so this takes no details of the command.
+    /// `tofu` was started (invariant 1 in `main.rs`), so this takes no details of the command.
     pub(crate) fn write(&mut self, checkout: usize, id: StateId, revision: usize) {
         let version = self.checkouts[checkout][self.team_of(id)];
         let departures = self
@@ -164,7 +164,7 @@ impl Model {
             .filter(|reason| *reason != Refusal::Earlier)
     }
 
-    /// Why the state must fail `status --check` and block `retire`.
+    /// Why `status --check` must fail for the state, and `team retire` must be refused.
     pub(crate) fn problem(&self, checkout: usize, id: StateId) -> Option<Refusal> {
         self.mismatch(checkout, id).or_else(|| {
             let writer = &self.versions[self.states.get(&id)?.version?];

@@ -1,4 +1,4 @@
-//! Performs the actions of a plan with the real programs, and compares each result with the model.
+//! Runs the actions of a test case with the real programs, and compares each result with the model.
 
 mod forge;
 mod key_files;

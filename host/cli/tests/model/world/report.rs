@@ -1,4 +1,5 @@
-//! Checks that the reports of `status` and `rekey` are correct and complete (invariant 2).
+//! Checks that the reports of `status` and `rekey` are correct and complete (invariant 2 in the
+//! model test's `main.rs`).
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -71,8 +72,8 @@ pub(super) fn check_warnings(model: &Model, output: &Output) -> Checked {
     Ok(())
 }
 
-/// Checks that each covered state has one correct entry, and that no other entry claims that a
-/// state exists.
+/// Checks that the report has one correct entry for each state that `status` must find, and that no
+/// other entry claims that a state exists.
 fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked {
     let mut entries: Vec<_> = entries.iter().collect();
     for id in model.covered() {
@@ -82,8 +83,9 @@ fn check_entries(model: &Model, sandbox: &Sandbox, entries: &[Value]) -> Checked
         let is_own = |entry: &mut &Value| location(sandbox, entry) == path;
         let own: Vec<_> = entries.extract_if(.., is_own).collect();
         if model.is_blocked(id.module) {
-            // A refused state may have no entry here, because an error need not have a location.
-            // But if the state is stale, no entry may report it as matching.
+            // A state that is blocked by a pending migration might have no entry with its
+            // location, because an error need not have one. But if the state is stale, no entry is
+            // allowed to report it as matching.
             let matches = own.iter().any(|entry| entry["matches"] == true);
             ensure!(
                 !(matches && model.is_stale(id)),

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use super::{Fixture, assert_success, object};
 
 const ROUNDS: u64 = 1;
-/// The number of hosts. Each has its own concurrent writer, so that killed processes also leave
-/// locks behind for the other writers.
+/// The number of host names to store tokens for. Each has its own concurrent writer, so that killed
+/// processes also leave locks behind for the other writers.
 const HOSTS: u64 = 4;
 const STORES: u64 = 25;
 
@@ -77,7 +77,7 @@ fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> (Vec<String>, 
 
 #[test]
 fn acknowledged_writes_survive_a_kill_at_any_time() {
-    // The maximum delay before the kill starts at twice the duration of one `store`, because
+    // The maximum kill delay is initially twice the duration of one `store`, because
     // concurrent writers slow each other down.
     let start = Instant::now();
     Fixture::with_storage().store_token("example.com");

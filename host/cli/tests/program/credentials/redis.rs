@@ -89,7 +89,7 @@ fn concurrent_first_writes_agree_on_the_key() {
 }
 
 #[test]
-fn concurrent_first_writes_to_a_file_agree_on_the_key() {
+fn concurrent_first_writes_to_a_file_store_agree_on_its_encryption_key() {
     let hosts = ["a.example", "b.example", "c.example"];
     for _ in 0..5 {
         let fixture = Fixture::new(&storage_config("main"));

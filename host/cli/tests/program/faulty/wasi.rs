@@ -94,7 +94,7 @@ fn unsent_requests_are_bounded() {
 }
 
 #[test]
-fn key_providers_cannot_read_the_time() {
+fn a_key_provider_without_network_access_cannot_read_the_time() {
     assert_reports("wasi_clock", "it is 0.000000000");
 }
 

@@ -166,7 +166,7 @@ fn new_python_projects_build_and_pass() {
 
 #[test]
 #[ignore = "takes minutes: `make endurance`"]
-fn other_kinds_in_python_build_and_pass() {
+fn new_python_projects_of_the_remaining_kinds_build_and_pass() {
     build_and_test_python_projects(&KINDS[1..]);
 }
 

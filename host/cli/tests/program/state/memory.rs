@@ -41,7 +41,8 @@ fn measure_at_output_with(fixture: &Fixture, arguments: &[&str], input: Stdio) -
     (output, peak)
 }
 
-/// Polls a command's memory until it exits. Returns the exit code and the peak.
+/// Polls a command's memory use until it exits. Returns the exit code and the peak, in
+/// bytes.
 fn measure_until_exit(fixture: &Fixture, arguments: &[&str]) -> (Option<i32>, usize) {
     let mut child = fixture
         .command(arguments)

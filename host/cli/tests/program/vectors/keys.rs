@@ -1,5 +1,4 @@
-//! Compares keys and new metadata with OpenTofu's, on a first call and on a call with stored
-//! metadata.
+//! Compares keys and new metadata with OpenTofu's, both without and with stored metadata.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -91,7 +91,8 @@ fn without_random_bytes(envelope: &str) -> Result<String, String> {
     let data = decoded(&envelope["encrypted_data"])?;
     envelope["encrypted_data"] = data.len().into();
     let metadata = envelope["meta"].as_object_mut().ok_or("no meta")?;
-    // The entries for `tofu` under `exec` duplicate the other metadata.
+    // Drop the entries that keyhost adds for `tofu` to read under `keyhost exec`. They only
+    // duplicate the other metadata.
     metadata.retain(|key, _| !key.starts_with("key_provider.external.keyhost_"));
     for (key, metadata) in metadata {
         let text = String::from_utf8(decoded(metadata)?).map_err(|error| error.to_string())?;

@@ -1,7 +1,8 @@
-//! Recognizes the last confirmed secret by a 16-bit check value, stored in the cache.
+//! Recognizes a secret, such as a passphrase, that was last confirmed by reading its source
+//! again. It is recognized by a 16-bit check value, stored in the cache.
 //!
-//! The check value is computed from a key of the configured provider, so testing a guessed secret
-//! against it costs as much as testing the guess against a state.
+//! The check value is computed from a key of the configured provider, so testing a guessed
+//! secret against it costs as much as testing the guess against a state.
 
 use std::path;
 
@@ -25,8 +26,9 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    /// Reads the secret's verifier from the cache. A verifier for another derivation or in an older
-    /// format is erased instead, because it may be cheaper to attack.
+    /// Reads the secret's verifier from the cache. If the verifier has an older format, or was
+    /// computed with a key derivation other than that of `provider`, erases it and returns `None`,
+    /// because it may allow cheaper guesses of the secret.
     pub(super) fn read(
         providers: &KeyProviders<'_>,
         secret: &KeySecret,

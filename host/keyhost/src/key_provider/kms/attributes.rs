@@ -60,7 +60,7 @@ const CONNECTION: &[Row] = &[
     ("max_retries", Number, "How often to retry a request after a transient failure: 0 to 10."),
 ];
 
-/// The host's attributes for a block whose component may use any of `schemes`.
+/// The attributes that keyhost adds to a block whose component may use any of `schemes`.
 pub(super) fn of(schemes: &[Scheme]) -> Vec<Attribute> {
     let mut all = from_rows(&[(
         "key_length",
@@ -98,7 +98,7 @@ fn from_rows(rows: &[Row]) -> Vec<Attribute> {
     rows.iter().map(attribute).collect()
 }
 
-/// Reads an integer attribute of the host.
+/// Reads one of the integer attributes that keyhost adds to a KMS block.
 pub(super) fn integer(
     attributes: &Map<String, Value>,
     name: &str,

@@ -27,8 +27,8 @@ const KEY_FIELDS: [(&str, &str); 9] = [
     ("plaintext", "result"),
 ];
 
-/// How many of the first [`KEY_FIELDS`] the v1 interface supports. A v1 component may use the other
-/// names for ordinary fields.
+/// The v1 interface supports only this many pairs, from the start of [`KEY_FIELDS`]. A v1
+/// component may use the other names for ordinary fields.
 const V1_KEY_FIELD_COUNT: usize = 3;
 
 /// The allowed pairs of names for a JSON object that encloses the fields of the wrap request and of

@@ -150,7 +150,8 @@ fn opposites(segment: &str) -> impl Iterator<Item = String> {
     pairs.map(move |(_, opposite)| format!("{name}{opposite}"))
 }
 
-/// The usual unwrap segment for a wrap segment, which is the first of [`opposites`].
+/// The usual path segment of the unwrap URL for a segment of the wrap URL: the first of
+/// [`opposites`].
 pub(super) fn opposite(segment: &str) -> Option<String> {
     opposites(segment).next()
 }

@@ -186,7 +186,8 @@ fn jwe_header(fields: &[(String, String)]) -> Result<Vec<(String, String)>, Erro
         .collect())
 }
 
-/// As [`names_key`], but also matches a bare `key`. Only for fields that cannot hold a ciphertext.
+/// Whether a field of this name selects the KMS key. Unlike [`names_key`], this also matches the
+/// name `key`, so use it only for fields that cannot hold a ciphertext.
 pub(super) fn selects_key(name: &str) -> bool {
     names_key(name) || normalize(name) == "key"
 }
@@ -275,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn another_approved_field_does_not_stand_in_for_the_key_name() {
+    fn the_key_name_is_added_even_if_another_approved_field_is_present() {
         let sent = enforce(&[("key_id", "main"), ("mode", "gcm")], &[("mode", "gcm")]);
         assert_eq!(sent, Some(pairs(&[("mode", "gcm"), ("key_id", "main")])));
     }

@@ -71,9 +71,10 @@ impl BlockGrants {
         })
     }
 
-    /// The grants under which the block may have written data earlier. If the block's key depends
-    /// on the workspace, a grant for another key belongs to another workspace. Such a grant is left
-    /// out, unless it is `unwrap_only` and names this block.
+    /// The grants under which the block may have written data earlier. If the name of the
+    /// block's KMS key may differ between workspaces, a grant for another KMS key is assumed to
+    /// belong to another workspace. Such a grant is left out, unless it is `unwrap_only` and
+    /// names this block.
     pub(super) fn earlier(&self, protocol: &Protocol) -> impl Iterator<Item = &Service> {
         let (keys, is_variable) = (
             keys_in_body(&protocol.service),
@@ -151,7 +152,8 @@ pub(super) fn bind(grants: &[Service], used: &[Service]) -> (Vec<Service>, Vec<S
     (bound, withdrawn)
 }
 
-/// The new value of the `kms` attribute, if the grants have changed.
+/// The new value of the `kms` attribute of a `grants` block, or `None` if the grants are
+/// unchanged.
 pub(super) fn changed(old: &[Service], new: &[Service]) -> Option<Value> {
     let [old, new] = [old, new].map(|grants| {
         let objects = grants

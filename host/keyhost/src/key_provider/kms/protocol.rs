@@ -29,7 +29,7 @@ pub struct Protocol {
     pub(super) given: Given,
     pub(super) service: Service,
     pub(super) scheme: Scheme,
-    /// The host that the component named, before any `endpoint_override`.
+    /// The host name in the component's wrap URL, before any `endpoint_override` is applied.
     pub(super) host: String,
     pub(super) endpoints: Endpoints,
     pub(super) encoding: Encoding,
@@ -43,7 +43,7 @@ pub struct Protocol {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct WrappedKey {
-    /// The key.
+    /// The plaintext data key.
     pub key: Secret,
     /// The metadata to store.
     pub metadata: String,

@@ -170,8 +170,8 @@ impl KeyProvider for KmsProvider {
         self.protocol.explain()
     }
 
-    /// The destination with the wrap fields and headers, because the key's name may be in the
-    /// request's body, and its tenant in a header.
+    /// The request's destination, followed by its wrap fields and headers. Those are included
+    /// because the KMS key's name may be in the body, and its tenant in a header.
     fn service(&self) -> String {
         let service = &self.protocol.service;
         let mut fields = [&service.wrap_fields[..], &service.headers].concat();

@@ -23,7 +23,7 @@ const REASONS: [&str; 11] = [
     "/reason",
 ];
 
-/// The base64 length of a 16-byte key.
+/// The length of a 16-byte key in base64, without padding.
 const MIN_ENCODED_KEY: usize = 22;
 
 /// The secrets, besides the credentials, to keep out of the reason that is quoted from a service's
@@ -65,8 +65,9 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     Some(secrets.sanitize(&words.join(" ")))
 }
 
-/// Redactions for the secrets and their base64 forms, because a service may encode the request's
-/// base64 again.
+/// Redactions for the secrets and their base64 forms. Each form is registered as a secret
+/// of its own, because a service may base64-encode a value that was already base64 in the
+/// request.
 pub(super) fn redactions<'a>(secrets: impl IntoIterator<Item = &'a Secret>) -> Redactions {
     let mut redactions = Redactions::default();
     for secret in secrets {

@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_credential_is_an_echo_only_where_it_ends_a_string_as_a_word() {
+    fn a_short_credential_counts_as_echoed_only_as_the_last_word_of_a_json_string() {
         for (token, body, is_echo) in [
             ("swordfish", r#"{"a":"@"}"#, true),
             ("swordfish", r#"{"a":["@"]}"#, true),

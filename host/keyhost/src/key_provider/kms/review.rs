@@ -24,7 +24,7 @@ pub struct Review {
 }
 
 impl Review {
-    /// Reviews every block that uses a KMS component. Reads no secret and sends no request.
+    /// Reviews every block that uses this KMS component. Reads no secret and sends no request.
     pub fn new(
         config: &Config,
         configured: &ComponentConfig,

@@ -146,7 +146,8 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     rows
 }
 
-/// Describes the older grants that an upgrade withdrew, because it could not bind them to a block.
+/// Describes the `kms` grants that a component upgrade withdrew, because they were not bound to a
+/// block's attributes and matched no block's requests.
 pub(super) fn unbound(grants: &[Service]) -> String {
     let line = |grant| {
         let name = grant_name(grant);

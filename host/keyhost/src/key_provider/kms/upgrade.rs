@@ -18,8 +18,8 @@ use super::summary::{self, Row};
 pub struct Upgrade {
     /// The changes, for the operator to read.
     pub summary: String,
-    /// The new value of the `kms` grant, if it changes. The upgrade binds each unbound grant to the
-    /// blocks that use it, and withdraws it if none does.
+    /// The new value of the `kms` grant, if it changes. The upgrade binds each grant that records
+    /// no block attributes to the blocks that use it, and withdraws it if none does.
     pub grant: Option<Value>,
     /// Whether the new release rejects some block as it is written.
     pub needs_edit: bool,

@@ -70,7 +70,8 @@ pub(crate) struct NamedKey(pub(crate) Key);
 #[derive(Clone)]
 pub(crate) struct ProviderKey {
     pub(crate) address: Address,
-    /// For each block of the chain, its address and where its keys came from.
+    /// For each block in this provider's chain (the provider and those that it refers to), the
+    /// block's address and a description of its key source, such as a KMS URL.
     pub(crate) services: Vec<String>,
     pub(crate) metadata: StoredMetadata,
 }
@@ -127,7 +128,8 @@ impl Contents {
         members.chain(self.recovery.iter().map(NamedKey::id))
     }
 
-    /// The readers of a new data key.
+    /// The members' public keys, the recovery keys and the current generation, which determine who
+    /// can decrypt a new data key.
     pub(crate) fn readers(&self) -> Readers {
         let describe = |key: &NamedKey| key.0.description().clone();
         Readers {

@@ -12,7 +12,8 @@ use crate::error::{Error, Result};
 use crate::key_provider::KeyProviders;
 use crate::readers::RECOVERY_KEY;
 
-/// The longest description of a service, in bytes. A longer one is stored as its digest.
+/// The maximum length, in bytes, of the description of where a member's key provider gets
+/// its keys. A longer description is stored in the key file as its digest.
 const MAXIMUM_SERVICE_LENGTH: usize = 300;
 
 impl Member {
@@ -25,8 +26,8 @@ impl Member {
     ) -> Result<Self> {
         let services = describe_services(providers, address)?;
         let mut output = providers.confirmed(address, |address| providers.new_key(address))?;
-        // Drop the recovery entry: a recovery key may decrypt states, but must not unlock the key
-        // file.
+        // Drop the copy of the key that is wrapped for the recovery recipients: a recovery key may
+        // decrypt states, but must not unlock the key file.
         output.metadata.remove(RECOVERY_KEY);
         Ok(Self {
             secret: Label::Member.seal(&output.keys.encryption_key, secret.expose())?,

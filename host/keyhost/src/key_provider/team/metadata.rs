@@ -77,8 +77,8 @@ impl Entry {
         parse().ok_or(TeamError::ModifiedMetadata)
     }
 
-    /// Returns the JSON to store. Its MAC also covers `recovery`, the recovery entry of the same
-    /// data.
+    /// Returns the JSON to store. Its MAC also covers `recovery`: the same data key wrapped to the
+    /// recovery recipients, which is stored in a separate metadata entry.
     pub(super) fn serialize(&self, secret: &Secret, recovery: Option<&str>) -> Result<String> {
         let fields = Fields {
             generation: self.reference.number,

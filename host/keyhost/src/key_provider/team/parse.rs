@@ -18,7 +18,8 @@ use super::file::{HEADER, KeyFile, MAXIMUM_SIZE, authenticated, lines, trim};
 use super::keys::Key;
 use super::metadata::GenerationRef;
 
-/// The maximum number of blocks in the chain of a provider member.
+/// The maximum number of `service` lines of a member that is a key provider. There is one line for
+/// each `key_provider` block in that member's chain.
 const MAXIMUM_SERVICES: usize = 64;
 
 /// A parse result. The error becomes the `cause` of [`TeamError::Malformed`].

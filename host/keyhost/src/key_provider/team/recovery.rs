@@ -10,8 +10,9 @@ use crate::key_provider::KeyProviders;
 use crate::key_provider::chain::Chain;
 use crate::key_provider::output::Output;
 
-/// Adds the recovery entry to a new key's metadata. If the chain has a team key, the recipients
-/// come from the key file, and the MAC in the team key's metadata covers the recovery entry.
+/// Adds the recovery entry, which is the new key encrypted with age to the recovery
+/// recipients, to that key's metadata. If the chain has a team key, the recipients come
+/// from the key file, and the MAC in the team key's metadata covers the recovery entry.
 pub(in crate::key_provider) fn add_entry(
     providers: &KeyProviders<'_>,
     chain: &Chain<'_>,

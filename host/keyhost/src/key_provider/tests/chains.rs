@@ -1,4 +1,5 @@
-//! What the host concludes from the blocks of a chain.
+//! Tests the properties that the host infers for a chain of key providers, such as whether its keys
+//! can be forged.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -83,8 +84,8 @@ fn address(name: &str) -> Address {
     format!("key_provider.{name}").parse().expect("address")
 }
 
-/// If a second secret were overlooked, the members of a team key could bypass it with their
-/// recovery entry.
+/// If a chain's second secret were overlooked, the members of its team key would get their own copy
+/// of the data key in the recovery entry, and could decrypt without that secret.
 #[test]
 fn a_block_adds_a_secret_unless_all_its_inputs_are_other_providers() {
     with_providers("", BLOCKS, |providers| {
@@ -103,7 +104,7 @@ fn a_block_adds_a_secret_unless_all_its_inputs_are_other_providers() {
 }
 
 #[test]
-fn a_chain_is_forgeable_if_one_of_its_providers_has_public_keys() {
+fn a_chain_is_forgeable_if_one_of_its_providers_encrypts_to_public_keys() {
     with_providers("", BLOCKS, |providers| {
         for (name, expected) in [
             ("public.it", true),
@@ -126,9 +127,10 @@ fn skipped_recipients_are_reported_through_a_chain() {
     });
 }
 
-/// A team key file stores these lines, so that a changed block cannot redirect a new secret.
+/// A team key file stores the output of `describe_services`, so that editing a member's
+/// `key_provider` block cannot send a new team secret to another service.
 #[test]
-fn a_components_service_depends_on_its_attributes_only_if_it_has_network_access() {
+fn a_components_service_description_includes_its_attributes_only_with_a_network_grant() {
     let service = |components, info| {
         let blocks = format!(
             "\nkey_provider \"hkdf\" \"it\" {{\n key = \"{}\"\n info = \"{info}\"\n}}\n",
@@ -145,7 +147,7 @@ fn a_components_service_depends_on_its_attributes_only_if_it_has_network_access(
 }
 
 #[test]
-fn a_large_recipe_is_not_cached() {
+fn a_key_with_a_large_derivation_graph_is_too_big_to_cache() {
     for (length, expected) in [(32, true), (1 << 20, false)] {
         let mut made = Made::default();
         made.concealed.push(Secret::new(vec![7; length]));

@@ -38,7 +38,7 @@ fn a_passphrase_needs_16_bytes() {
     }
 }
 
-/// A short key is accepted here, because it may still decrypt.
+/// A key that is too short to encrypt new data is accepted here, because existing data may need it.
 #[test]
 fn a_key_attribute_has_1_to_1024_bytes() {
     for (length, expected) in [
@@ -53,7 +53,7 @@ fn a_key_attribute_has_1_to_1024_bytes() {
 }
 
 #[test]
-fn a_pbkdf2_salt_is_shared_with_only_one_iteration_count() {
+fn a_pbkdf2_salt_cannot_be_reused_with_another_iteration_count() {
     let disclosed = Disclosed::default();
     for (salt, iterations, expected) in [
         (1, 200_000, Ok(())),
@@ -70,8 +70,9 @@ fn a_pbkdf2_salt_is_shared_with_only_one_iteration_count() {
     }
 }
 
-/// A decryption key may use a secret twice, so this check is all that stops a component from
-/// decrypting with only the input that an attacker knows.
+/// The rule against using a secret twice does not apply to decryption keys. So only
+/// `unused_input` stops a component from cancelling one input with XOR, and decrypting with
+/// just the input that an attacker knows.
 #[test]
 fn an_input_that_cancels_out_of_a_decryption_key_is_unused() {
     let mut graph = DerivationGraph::for_stored_data();
@@ -105,8 +106,10 @@ fn an_input_that_cancels_out_of_a_decryption_key_is_unused() {
     ];
     let keys = graph.add_recipe(&(&steps).into(), &[inputs[0].1, inputs[1].1]);
     for (name, key, cancelled) in cases {
-        let checked: Vec<_> = (inputs.iter().cloned())
+        let checked: Vec<_> = inputs
+            .iter()
             .filter(|(input, _)| cancelled.is_none_or(|cancelled| input == cancelled))
+            .cloned()
             .collect();
         let unused = graph.unused_input(keys[key.index()], &checked);
         assert_eq!(unused, cancelled, "{name}");

@@ -43,7 +43,7 @@ fn a_program_receives_the_key_and_payload_and_responds() {
 }
 
 #[test]
-fn accepts_wrapped_base64_and_extra_header_fields() {
+fn accepts_line_wrapped_base64_and_extra_header_fields() {
     let script = r#"echo '{"version":1,"magic":"OpenTofu-External-Encryption-Method","more":[]}'
         printf '%s' '{"payload":"YW5z\nd2Vy\n"}'"#;
     assert_eq!(call(script).expect("response"), "answer");

@@ -159,7 +159,7 @@ const AGE: &str = r#"key_provider "age" "old" {
 }"#;
 
 #[test]
-fn removing_a_fallback_deletes_its_age_block_and_names_the_members_it_did_not_list() {
+fn removing_a_fallback_deletes_its_age_block_and_reports_members_missing_from_that_block() {
     let cleanup = clean_up("age", AGE, &[]);
     let deleted = ["method.aes_gcm.old", "key_provider.age.old"];
     assert_eq!(cleanup.deleted, deleted);

@@ -185,7 +185,7 @@ fn adding_a_member_verifies_without_a_new_generation() {
 }
 
 #[test]
-fn a_retirement_verifies_but_undoing_it_does_not() {
+fn verify_accepts_retiring_a_generation_but_not_undoing_that() {
     with_team(|key, _| {
         let accepting = contents(key);
         key.retire(None).expect("locked").finish().expect("retired");
@@ -227,7 +227,7 @@ fn a_key_is_named_after_its_own_file_or_else_its_comment() {
 }
 
 #[test]
-fn a_chosen_name_cannot_be_mistaken_for_a_line_an_option_or_an_address() {
+fn a_member_name_cannot_inject_a_line_or_look_like_an_option_or_an_address() {
     let (longest, too_long) = ("a".repeat(64), "a".repeat(65));
     for name in ["b", "bob@example.com", &longest] {
         assert!(public_key(BOB).named(name).is_ok(), "{name}");

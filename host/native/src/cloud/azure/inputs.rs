@@ -1,4 +1,5 @@
-//! Attributes, with their `ARM_*` variables and `*_file_path` alternatives.
+//! Reads each Azure setting from its block attribute, its `ARM_*` environment variable, or
+//! the file that its `*_file_path` alternative names.
 
 use std::path::PathBuf;
 

@@ -205,7 +205,7 @@ fn width(function: &FuncToValidate<ValidatorResources>) -> u64 {
 /// Tracks the last use of each local, because its value stays live through every basic block
 /// between two uses.
 struct Locals {
-    /// For each local, the number of blocks before its last use.
+    /// For each local, the number of basic blocks before its last use.
     last_uses: Vec<u64>,
     blocks: u64,
     /// The loops that enclose the current operator.

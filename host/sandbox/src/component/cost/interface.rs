@@ -50,8 +50,9 @@ impl Definitions {
         types: TypesRef<'_>,
     ) -> wasmtime::Result<u64> {
         let parts = &mut self.parts;
-        // The total size, as `Parts` counts it, of the types of the items that the section declares
-        // or passes on, and the cost of the instances that it creates.
+        // `passed` is the total type size, as `Parts` counts it, of the items that the section
+        // declares or passes on. `instantiated` is the cost of the instances that the section
+        // creates.
         let (mut passed, mut instantiated) = (0_u64, 0_u64);
         let mut add = |count: u64| passed = passed.saturating_add(count);
         match payload {

@@ -17,7 +17,9 @@ const IMPORT: u64 = 1 << 10;
 /// enough for that many to exceed any budget.
 const GLOBAL: u64 = 10 << 10;
 
-/// The cost of a function, and of the trampoline that calls it from outside.
+/// The cost of each function definition. It is charged again for each function export
+/// and each element of an element segment, for the trampoline that calls the function
+/// from outside.
 const FUNCTION: u64 = 7 << 10;
 
 const TABLE_ELEMENT: u64 = 16;

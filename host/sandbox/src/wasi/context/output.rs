@@ -13,7 +13,7 @@ use wasmtime_wasi::p2::{OutputStream, Pollable, StreamError, StreamResult};
 /// The maximum size of one write, in bytes.
 const MAXIMUM_WRITE: usize = 4096;
 
-/// The output of both streams in one call.
+/// A guest's standard output and standard error during one call.
 #[derive(Clone)]
 pub(super) struct Output {
     buffer: Arc<Mutex<Buffer>>,
@@ -26,7 +26,7 @@ const SEGMENT_OVERHEAD: u64 = 32;
 
 #[derive(Default)]
 struct Buffer {
-    /// The total size in bytes, including overhead.
+    /// The total size in bytes, including `SEGMENT_OVERHEAD` for each segment.
     size: u64,
     /// The segments in order, each with its stream's log level. Consecutive writes to one stream
     /// form one segment.

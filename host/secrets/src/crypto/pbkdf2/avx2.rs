@@ -45,7 +45,7 @@ pub(super) fn derive_into(password: &[u8], salt: &[u8], iterations: u32, key: &m
     true
 }
 
-/// The blocks of a key after their first iteration.
+/// Runs the first PBKDF2 iteration, and returns the state of each 64-byte output block.
 #[expect(
     clippy::vec_box,
     reason = "moving an unboxed block would leave an unwiped copy"

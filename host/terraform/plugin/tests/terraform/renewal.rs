@@ -1,4 +1,4 @@
-//! Runs that last longer than their leases.
+//! Tests lease renewal, with applies that last longer than their leases.
 
 use crate::fixture::Fixture;
 

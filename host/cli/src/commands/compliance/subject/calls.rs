@@ -14,7 +14,7 @@ use keyhost_secrets::shown_text;
 use crate::stderr::StderrLog;
 
 thread_local! {
-    /// The messages of this thread's last call.
+    /// The messages that the component logged during this thread's last call.
     static LOG: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
     /// The secrets that the component saw in this thread's last call.
     static SECRETS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };

@@ -37,8 +37,9 @@ impl HostedKms {
         self.component.as_ref().ok().map(KmsComponent::descriptor)
     }
 
-    /// Builds the protocol without the check of stored values, because a case's metadata may hold
-    /// values that only an earlier grant would approve.
+    /// Builds a `Protocol` that does not check the field values in stored metadata against the
+    /// `kms` grants, because a case's metadata may hold values that only an earlier grant would
+    /// approve.
     pub(super) fn build(&self, settings: &Settings) -> Result<Protocol, KmsFailure> {
         let mut protocol = self.configure(settings)?;
         protocol.approve_any_stored_value();
@@ -192,8 +193,8 @@ fn decision(metadata: String, made: String, usage: Usage) -> Decision {
     }
 }
 
-/// Classifies an unwrap error. An invalid version counts as invalid metadata, because a component
-/// may leave its validation to the host.
+/// Classifies an unwrap error. An invalid KMS key version counts as invalid metadata, because a
+/// component may leave it to the host to validate the version.
 fn unwrap_failure(error: Error) -> KmsFailure {
     match error {
         Error::Violation(Rule::Version, _) => failure(error, FailureKind::InvalidMetadata),

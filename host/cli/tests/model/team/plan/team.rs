@@ -1,4 +1,5 @@
-//! Plans the `keyhost team` commands, and merges between checkouts.
+//! Plans two kinds of step: `keyhost team` commands, and pulls from one checkout into
+//! another.
 
 use super::{Action, Planner, operator};
 use crate::team::case::{Actor, Change, Name, PEOPLE, RECOVERY_KEYS};
@@ -78,9 +79,10 @@ impl Planner {
             .flatten()
             .any(|side| !side.members.contains(person))
         {
-            // The person is missing from one side. If they were removed, the merge must be refused.
-            // If only one side added them, the outcome depends on which secrets they have, and the
-            // model does not predict it. In both cases the operator then merges.
+            // The person is not a member in one of the two conflicting key files. If they were
+            // removed, the merge must be refused. If only one side added them, the outcome depends
+            // on which secrets they have, and the model does not predict it. In both cases the
+            // operator, who is always a member, then merges.
             let is_removed = |[ours, theirs]: &[KeyFile; 2]| {
                 was_removed_by(ours, theirs, person) || was_removed_by(theirs, ours, person)
             };

@@ -78,7 +78,7 @@ fn an_invalid_description_is_refused_with_the_rule_that_it_violates() {
 }
 
 #[test]
-fn queries_and_versions_have_the_same_rules_in_both_interfaces() {
+fn url_query_and_key_version_rules_are_the_same_in_kms_v1_and_v2() {
     let mut named_in_body = urls("/keys/aes/encrypt", "/keys/aes/{version}/decrypt");
     named_in_body["wrap_fields"] = json!({ "id": "main" });
     #[rustfmt::skip]
@@ -322,7 +322,7 @@ fn a_version_that_replaces_a_number_need_not_follow_the_key_name() {
 }
 
 #[test]
-fn a_signer_accepts_no_unwrap_url_but_the_decrypt_of_its_vendor() {
+fn a_signer_accepts_only_its_vendors_decrypt_endpoint_as_the_unwrap_url() {
     #[rustfmt::skip]
     let cases = [
         ("oci", "/20180608/encrypt", "/20180608/synchronousDecrypt"),

@@ -23,13 +23,13 @@ fn unwrap_only(key: &str) -> Service {
 }
 
 #[test]
-fn binding_keeps_the_grants_of_other_workspaces_and_of_earlier_data() {
+fn bind_keeps_unused_grants_that_are_already_bound_or_unwrap_only() {
     let grants = [bound("prod"), bound("dev"), unwrap_only("earlier")];
     assert_eq!(bind(&grants, &[bound("prod")]), (grants.to_vec(), vec![]));
 }
 
 #[test]
-fn a_withdrawn_grant_stays_for_unwrap_only_if_it_has_wrap_fields() {
+fn only_a_withdrawn_grant_with_wrap_fields_is_kept_for_unwrapping() {
     let grants = [unbound("prod"), unbound("earlier"), Service::default()];
     let (kept, withdrawn) = bind(&grants, &[bound("prod")]);
     assert_eq!(kept, [bound("prod"), unwrap_only("earlier")]);

@@ -2,7 +2,8 @@ use serde_json::json;
 
 use super::*;
 
-/// Otherwise the component would reject the value, and a hard-coded key would go unnoticed.
+/// The component could reject a character of another class, and a hard-coded key would
+/// then go unnoticed.
 #[test]
 fn a_changed_character_differs_but_stays_in_its_class() {
     let classes: [fn(&u8) -> bool; 4] = [
@@ -23,7 +24,7 @@ fn a_changed_character_differs_but_stays_in_its_class() {
 }
 
 #[test]
-fn a_key_size_varies_to_another_valid_size() {
+fn the_variations_of_a_key_size_include_another_valid_size() {
     assert!(variations(&json!(128)).contains(&json!(256)));
     assert!(variations(&json!(256)).contains(&json!(128)));
 }

@@ -118,7 +118,7 @@ fn only_the_kms_hosts_of_a_vendor_are_accepted() {
 }
 
 #[test]
-fn an_oracle_key_may_come_from_a_file_beside_the_configuration() {
+fn an_oracle_cloud_key_may_come_from_a_file_beside_the_configuration() {
     let vector = &vectors("oci")[0];
     let directory = tempfile::tempdir().expect("directory");
     let path = directory.path().join("key.pem");

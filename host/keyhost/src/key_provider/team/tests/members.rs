@@ -7,7 +7,7 @@ use crate::key_provider::team::Team;
 use crate::key_provider::team::member::describe_services;
 
 #[test]
-fn a_service_is_stored_as_a_digest_unless_it_fits_on_a_line() {
+fn a_service_description_is_stored_as_a_digest_unless_it_is_one_short_printable_line() {
     let checkout = Checkout::new(&["alice"]);
     for (service, is_plain) in [
         ("https://kms.example.com transit/ci", true),
@@ -31,7 +31,7 @@ fn a_service_is_stored_as_a_digest_unless_it_fits_on_a_line() {
 }
 
 #[test]
-fn an_edited_provider_does_not_get_the_next_secret() {
+fn rotation_is_refused_if_a_provider_member_now_uses_another_service() {
     let checkout = Checkout::new(&["alice", KMS]);
     checkout.run(|_, key| key.rotate().expect("rotated"));
     *lock(&checkout.kms.service) = "another server".to_owned();
@@ -57,7 +57,7 @@ fn only_an_age_member_with_edited_recipients_is_reported() {
 }
 
 #[test]
-fn a_member_cannot_remove_their_own_key_through_a_shared_provider() {
+fn a_member_cannot_remove_their_own_key_even_if_a_provider_member_remains() {
     Checkout::new(&["alice", "bob", KMS]).run(|_, key| {
         let remove = |name: &str| key.remove(&[name.to_owned()], &|_| true);
         let error = remove("alice").err().expect("refused").to_string();

@@ -57,7 +57,7 @@ fn a_public_key_has_no_options_or_comment() {
 }
 
 #[test]
-fn generations_ascend_and_only_earlier_ones_share_a_number() {
+fn generation_numbers_never_decrease_and_the_current_one_is_unique() {
     for ([first, second, current], is_valid) in [
         (["1", "2", "3"], true),
         (["1", "1", "2"], true),
@@ -86,7 +86,7 @@ fn a_generation_number_has_only_digits() {
 }
 
 #[test]
-fn only_another_version_asks_for_an_upgrade() {
+fn only_a_header_with_another_version_number_suggests_upgrading_keyhost() {
     for (header, is_version) in [
         ("keyhost team key v2", true),
         ("keyhost team key v10", true),
@@ -111,7 +111,7 @@ fn a_missing_line_is_named() {
 }
 
 #[test]
-fn a_file_may_have_8_mib() {
+fn a_key_file_is_limited_to_8_mib() {
     let padded = |size: usize| format!("#{}\n{}", "x".repeat(size - file().len() - 2), file());
     assert_eq!(refusal(&padded(8 << 20)), None);
     let cause = refusal(&padded((8 << 20) + 1));
@@ -119,7 +119,7 @@ fn a_file_may_have_8_mib() {
 }
 
 #[test]
-fn a_provider_may_have_64_services() {
+fn a_provider_member_may_have_at_most_64_service_lines() {
     let with_services = |count| {
         let services = "service key_provider.kms.ci derivation\n".repeat(count);
         let provider = format!("provider key_provider.kms.ci\n{services}metadata {{}}");

@@ -1,4 +1,5 @@
-//! Which members an unlock tries, and what it costs the user.
+//! Tests which members keyhost tries when it unlocks a key file, and how many prompts and
+//! KMS requests that causes.
 
 use std::fs;
 use std::sync::atomic::Ordering::SeqCst;
@@ -29,7 +30,7 @@ fn listing_neither_prompts_nor_sends_a_request() {
 }
 
 #[test]
-fn a_file_without_key_members_causes_no_prompt() {
+fn a_file_without_age_or_ssh_members_causes_no_prompt() {
     let checkout = Checkout::new(&[KMS]);
     checkout.encrypt_identity();
     checkout.run(|_, key| key.verify(None).expect("unlocked"));
@@ -37,7 +38,7 @@ fn a_file_without_key_members_causes_no_prompt() {
 }
 
 #[test]
-fn a_failed_unlock_is_repeated_only_on_request() {
+fn a_failed_unlock_is_not_retried_until_the_failure_is_forgotten() {
     let checkout = Checkout::new(&[KMS]);
     checkout.kms.is_down.store(true, SeqCst);
     checkout.run(|providers, key| {
