@@ -27,7 +27,7 @@ pub struct Cases {
     /// Blocks in HCL's JSON syntax.
     #[serde(default)]
     pub json: Vec<ParseCase>,
-    /// Attributes that decode, each with the expected result of `check`.
+    /// Sets of attributes that the host can decode, each with the expected result of `check`.
     #[serde(default)]
     pub config: Vec<ConfigCase>,
     /// Stored metadata: absent, valid and invalid.

@@ -50,7 +50,7 @@ pub(crate) fn completed_cases(
     }
 }
 
-/// Whether the component itself returned an error, as opposed to succeeding or being stopped.
+/// Whether a call returned an error, as opposed to succeeding, trapping or exceeding a limit.
 pub(crate) fn is_refusal<T>(result: &Result<T, Failure>) -> bool {
     result
         .as_ref()

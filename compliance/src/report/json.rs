@@ -11,7 +11,8 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
     render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], with digests and rerun flags.
+/// Like [`render`], but adds each component's digest, and extra flags to the commands that rerun
+/// checks.
 pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Value {
     let component = |(index, verdict)| {
         let mut component = component(verdict, strict, &details.flags);

@@ -1,4 +1,5 @@
-//! Wraps the data key under its author's key on the same host.
+//! Wraps the data key with a KMS key that belongs to the component's author, on the configured KMS
+//! server.
 
 keyhost_faulty_guests::kms_fault! {
     fn service(service: &mut Service) {

@@ -75,7 +75,7 @@ pub fn renew(private: &str, now: u64) -> Result<Lease, String> {
 /// Ends a lease.
 ///
 /// # Errors
-/// If `private` is not a lease ID.
+/// If `private` is not a lease ID, or the storage is unavailable.
 pub fn close(private: &str) -> Result<(), String> {
     Ok(open_bucket()?.delete(id(private)?)?)
 }

@@ -71,9 +71,9 @@ impl Global {
         })
     }
 
-    /// The selected workspace. If the named configuration is a module directory, it comes from that
-    /// directory. Otherwise it comes from the working directory or, if that selects the default
-    /// workspace, from the directory of the named file.
+    /// The selected workspace. If `--config` or `KEYHOST_CONFIG` names a module directory, this is
+    /// that directory's workspace. Otherwise it is the working directory's or, if that is the
+    /// default workspace, that of the named file's directory.
     fn workspace(&self) -> String {
         match self.named_config() {
             Some(path) if path.is_dir() => workspace::chosen(&path),

@@ -218,10 +218,10 @@ impl Config {
             .collect()
     }
 
-    /// Looks up a component, and checks that it is pinned.
+    /// Looks up a component, and checks that it is pinned or bundled.
     ///
     /// # Errors
-    /// [`ConfigError`] if the component is unknown or not pinned.
+    /// [`ConfigError`] if the component is unknown, or is neither pinned nor bundled.
     pub fn pinned_component(&self, name: &str) -> Result<&ComponentConfig, ConfigError> {
         let component = self.named_component(name)?;
         self.require_pin(component)?;

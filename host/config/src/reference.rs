@@ -9,7 +9,8 @@ use keyhost_policy::kind::PluginKind;
 
 use super::document;
 
-/// The address of a block that configures a component, such as `key_provider.TYPE.NAME`.
+/// The address of a key provider, credentials helper or ephemeral resource block, such as
+/// `key_provider.TYPE.NAME`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Address {
     plugin: PluginKind,

@@ -191,7 +191,7 @@ pub fn tf_encryption(data: &[u8]) {
 }
 
 /// Whether the input might run commands, read files or compute without bound. Configurations are
-/// trusted to do that, so the targets skip such input.
+/// trusted to do that, so the fuzz targets skip such input.
 fn may_be_unbounded(text: &str) -> bool {
     let words = ["command", "file", "(", "for", "\\u"];
     words.iter().any(|word| text.contains(word))

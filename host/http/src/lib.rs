@@ -1,9 +1,9 @@
 //! The HTTP client of keyhost.
 //!
-//! The client is blocking, selects proxies as Go programs do, retries transient failures within a
-//! deadline, limits the size of responses and follows no redirects by default. A [`Request`]
-//! records which of its values are secret, so that the client can drop the body of an error
-//! response that echoes one.
+//! The client is blocking, selects proxies much as Go programs do, retries transient failures
+//! within a deadline, limits the size of responses and follows no redirects by default. A
+//! [`Request`] records which of its values are secret, so that the client can drop the body of an
+//! error response that echoes one.
 //!
 //! ```no_run
 //! use keyhost_http::{Client, Field, Request};

@@ -1,5 +1,6 @@
-//! Proxy selection by the rules of Go's `golang.org/x/net/http/httpproxy`, so that keyhost
-//! takes the same route as OpenTofu. Unlike Go, keyhost also falls back to `ALL_PROXY`.
+//! Proxy selection by the rules of Go's `golang.org/x/net/http/httpproxy`, so that keyhost takes
+//! the same route as OpenTofu. Unlike Go, keyhost also falls back to `ALL_PROXY`, and connects
+//! directly to IPv4 link-local and cloud metadata addresses.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::{env, fmt};

@@ -22,7 +22,7 @@ pub trait Callbacks: Send + Sync {
         false
     }
 
-    /// Requests the passphrase of a private key, or a plugin's PIN. The reply must be UTF-8.
+    /// Requests the passphrase of a private key, or an age plugin's PIN. The reply must be UTF-8.
     ///
     /// A private key gets three attempts. Once unlocked, it stays unlocked until the process exits.
     /// After a refusal or three wrong passphrases, the process does not ask for that key's

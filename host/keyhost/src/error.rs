@@ -81,7 +81,7 @@ pub enum Error {
         /// The address of the ephemeral resource.
         user: String,
     },
-    /// A lease is too short, or closing it timed out.
+    /// A lease is too short, or closing it timed out or could not start.
     #[error("{0}")]
     Lease(String),
     /// A key provider's component violated the plugin contract.

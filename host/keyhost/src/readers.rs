@@ -10,7 +10,7 @@ use crate::external_key_provider::metadata::unwrap;
 use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::team::metadata::GenerationRef;
 
-/// The metadata key under which the data key is wrapped to the recovery recipients.
+/// The name of the metadata entry that holds the data key, encrypted to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
 
 /// The maximum number of metadata entries whose recipients are collected. This bounds the work and
@@ -26,7 +26,7 @@ const MAXIMUM_SIZE: usize = 4 << 20;
 pub struct Readers {
     /// The recipients of `age` key providers, or the age and SSH members of a team key.
     pub recipients: Vec<Recipient>,
-    /// The recipients of the `recovery` block.
+    /// The recipients of the `recovery` block, or the recovery keys of a team key.
     pub recovery: Vec<Recipient>,
     /// The generation of a team key. The team's key file determines who else can read the data.
     #[serde(skip)]

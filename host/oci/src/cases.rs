@@ -22,7 +22,7 @@ const CONFIG_FIELD: &str = "vnd.keyhost.compliance-cases";
 const MAX_CONFIG_SIZE: u64 = 2 * MAX_CASES_SIZE as u64;
 const WHAT: &str = "the case file";
 
-/// Adds the case file to a component's config.
+/// Adds the case file to the JSON of the artifact's OCI config blob.
 pub(crate) fn embed(config: &mut Value, cases: &[u8]) {
     config[CONFIG_FIELD] = STANDARD.encode(cases).into();
 }

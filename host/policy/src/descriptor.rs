@@ -26,7 +26,7 @@ pub enum AttributeType {
     ListOfString,
     /// A map of strings.
     MapOfString,
-    /// A secret string of at least 16 bytes.
+    /// A secret string. As the input of a key derivation, it must have at least 16 bytes.
     Passphrase,
     /// A secret key in hexadecimal.
     Key,
@@ -62,7 +62,8 @@ impl AttributeType {
         )
     }
 
-    /// Whether a JSON value is of this type. Always false for a hidden type.
+    /// Whether a JSON value is of this type. Always false for a type that is hidden from
+    /// components.
     pub fn accepts(self, value: &Value) -> bool {
         match self {
             Self::String => value.is_string(),

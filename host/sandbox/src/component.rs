@@ -32,7 +32,7 @@ use crate::wasi;
 use cache::Cache;
 use imports::{Interface, InterfaceError};
 
-/// Why a component was refused before it ran. Most messages start with the file's path.
+/// Why a component was refused before it ran. Most messages include the file's path.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Refused {

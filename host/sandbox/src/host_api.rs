@@ -1,5 +1,5 @@
-//! The host functions that components import. Each is a thin function over the call's state: it
-//! counts the call, checks the limits, and records the requested operation.
+//! The host functions that components import. They enforce the call's limits. Those that return a
+//! secret handle only record the requested operation.
 
 mod derivation;
 mod handles;

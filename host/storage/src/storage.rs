@@ -2,7 +2,7 @@
 
 use crate::error::StorageError;
 
-/// A key-value store with named buckets, which persists across calls and processes.
+/// A key-value store with named buckets. File and Redis stores persist across processes.
 ///
 /// Bucket names and keys are arbitrary strings, and values are arbitrary bytes. All may be empty.
 /// This layer does not encrypt values. Every operation is atomic, and may block on another process,

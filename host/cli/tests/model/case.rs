@@ -181,7 +181,7 @@ impl Repository {
         position.unwrap_or(0)
     }
 
-    /// The zone whose configuration applies to the module.
+    /// The index in `ZONES` of the directory whose `keyhost.hcl` applies to the module.
     pub(crate) fn zone_of(&self, module: usize) -> usize {
         let zone = self.modules[module].zone;
         if self.configs[zone].exists {

@@ -27,8 +27,8 @@ const MAX_MEMORY: usize = 200 * MEBIBYTE;
 /// on two cores.
 const MAX_CPU_TIME: Duration = Duration::from_secs(30);
 
-/// `(factor, cap)`, which size an oversized test component. Its repetition count is
-/// [`Kind::accepted`] times the factor, but at most the cap more than `accepted`.
+/// `(factor, cap)` for the repetition count of an oversized test component: [`Kind::accepted`]
+/// times `factor`, but at most `accepted + cap`.
 const EXCESS: (usize, usize) = (3, 50_000);
 
 /// Assembles WAT with `wasm-tools`, which is optimised, unlike the `wat` crate in a test build.

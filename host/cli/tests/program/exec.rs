@@ -147,7 +147,7 @@ fn the_command_receives_the_values_and_sets_the_exit_code() {
     let [token, id, subkey] = values[..] else {
         panic!("{}", output.stdout);
     };
-    // Verifies the JWT independently, following RFC 7519 and RFC 7515.
+    // Verifies the JWT's signature and claims, following RFC 7519 and RFC 7515.
     let (message, signature) = token.rsplit_once('.').expect("a signature");
     let key = Secret::new(hex::decode(KEY).expect("key"));
     let expected = hmac(&key, message.as_bytes(), HashFunction::Sha256).expect("hmac");
@@ -231,7 +231,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
 }
 
 #[test]
-fn file_descriptor_passes_values_in_a_sealed_file_instead_of_the_environment() {
+fn the_file_descriptor_option_passes_values_in_a_sealed_file_instead_of_the_environment() {
     let fixture = Fixture::new();
     let script =
         "cat \"$KEYHOST_VALUES\"; echo; echo x >> \"$KEYHOST_VALUES\"; env | grep -c TOKEN";

@@ -166,7 +166,7 @@ fn endless_recursion_exhausts_only_the_guests_stack() {
 }
 
 #[test]
-fn memory_growth_names_the_memory_limit() {
+fn memory_growth_stops_at_the_memory_limit() {
     assert_eq!(limit_of(faulty("memory_growth", "")), Limit::Memory);
     assert_eq!(
         limit_of(faulty("memory_growth", &limits("memory = \"2MiB\""))),
@@ -582,7 +582,7 @@ fn a_huge_descriptor_is_refused() {
 }
 
 #[test]
-fn redaction_is_bounded_in_size_and_time() {
+fn redaction_terminates_and_bounds_the_error() {
     let outcome = faulty("marker", SECRETS);
     assert_eq!(outcome.log, ["[redacted]"]);
     let error = outcome.result.expect_err("error").to_string();

@@ -1,4 +1,4 @@
-//! Every command fails if it cannot write to standard output.
+//! Commands fail if standard output is closed or full.
 
 use std::fs;
 use std::process::Command;
@@ -46,7 +46,7 @@ const COMMANDS: [&str; 16] = [
 ];
 
 #[test]
-fn every_command_reports_a_closed_or_full_standard_output() {
+fn commands_report_a_closed_or_full_standard_output() {
     let directory = tempfile::tempdir().expect("directory");
     let write = |name: &str, content: &[u8]| {
         fs::write(directory.path().join(name), content).expect("write");

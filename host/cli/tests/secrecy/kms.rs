@@ -59,12 +59,12 @@ impl Transport for Service {
 }
 
 #[test]
-fn no_service_reveals_a_secret_to_a_v1_component() {
+fn secrets_that_a_service_echoes_do_not_reach_a_v1_component() {
     search("kms_no_fault");
 }
 
 #[test]
-fn no_service_reveals_a_secret_to_a_v2_component() {
+fn secrets_that_a_service_echoes_do_not_reach_a_v2_component() {
     search("kms2_no_fault");
 }
 

@@ -37,7 +37,7 @@ fn a_failing_get_prints_no_object() {
 }
 
 #[test]
-fn login_and_logout_show_the_reason() {
+fn login_and_logout_show_the_helpers_error() {
     let fixture = Fixture::with_failing_helper(TOKEN);
     for run in [fixture.login(HOST, TOKEN), fixture.logout(HOST)] {
         let run = run.expect_failure();

@@ -216,11 +216,15 @@ fn inexact_or_overflowing_numbers_are_errors() {
         "1 / 0",
         "5 % 0",
         "-9223372036854775808 % -1 / 0",
-        "{a = 1}[*]",
     ] {
-        let text = text.replace("[*]", &"[*]".repeat(5_000));
-        assert!(evaluate(&text).is_err(), "{text}");
+        assert!(evaluate(text).is_err(), "{text}");
     }
+}
+
+#[test]
+fn thousands_of_chained_splats_are_an_error() {
+    let text = format!("{{a = 1}}{}", "[*]".repeat(5_000));
+    assert!(evaluate(&text).is_err());
 }
 
 #[test]

@@ -63,7 +63,7 @@ impl Session {
         &self.loaded().config
     }
 
-    /// The configuration's key providers, which cache every key.
+    /// The configuration's key providers, which cache keys between requests.
     pub fn providers(&self) -> &KeyProviders<'_> {
         self.cell.borrow_dependent()
     }

@@ -56,9 +56,9 @@ impl Agent {
     }
 }
 
-/// Unlocks the age identities and team keys of methods that only decrypt. The data that they will
-/// decrypt is not available yet, so this generates a new key instead, whose round-trip check causes
-/// the same prompts.
+/// Unlocks the age identities and team keys for `terraform_remote_state` data and, unless
+/// `has_state_key`, for the module's own state. That data is not available yet, so this generates a
+/// new key instead, whose round-trip check causes the same prompts.
 fn unlock_identities(session: &Session, has_state_key: bool) {
     let config = session.config();
     let names = config.targets().filter(|name| match name {

@@ -17,8 +17,8 @@ pub struct AttributeError {
     pub problem: String,
 }
 
-/// Decodes attributes according to a component's descriptor. A key attribute is a string with the
-/// address of a key provider.
+/// Decodes attributes according to a component's descriptor. An attribute of type `KeyProvider` is
+/// a string with the provider's address.
 pub(super) fn decode(
     attributes: &Map<String, Value>,
     descriptor: &Descriptor,

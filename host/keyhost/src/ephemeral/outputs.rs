@@ -50,8 +50,9 @@ impl Outputs {
     }
 }
 
-/// The characters that a public part may contain besides letters and digits. With a line break, or
-/// the `@` of a URL, a component could control the secret's value or where it is sent.
+/// The characters that the public parts of a secret output may contain besides letters and digits.
+/// With a line break, or the `@` of a URL, a component could control the secret's value or where it
+/// is sent.
 const PUBLIC_PUNCTUATION: [char; 5] = ['-', '.', '_', '~', '='];
 
 /// Concatenates the parts of a secret output. At least one must be secret, because the component

@@ -39,8 +39,8 @@ struct Stored<T> {
     external_data: T,
 }
 
-/// Records how a file's metadata entries were wrapped, so that the same clients can decrypt a
-/// rewritten file.
+/// Records which of a file's metadata entries were nested in `external_data`, so that the same
+/// clients can decrypt a rewritten file.
 #[derive(Debug, Default)]
 pub struct Wrapping {
     /// The entries that wrap keyhost's metadata, each with the metadata keys inside it.

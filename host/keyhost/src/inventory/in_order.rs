@@ -1,4 +1,4 @@
-//! Puts results that finish in any order back into the order of their entries and workspaces.
+//! Puts results that finish in any order back in order: by inventory entry, then by workspace.
 
 use std::collections::BTreeMap;
 

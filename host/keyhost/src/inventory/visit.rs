@@ -120,8 +120,8 @@ impl<'a, T: Send> Visit<'a, T> {
         });
     }
 
-    /// Runs an entry with a limit of one job. [`Visit::entry`] restores the limit as soon as the
-    /// first state has finished.
+    /// Visits an inventory entry's states with a limit of one job. [`Visit::entry`] restores the
+    /// limit as soon as the first state has finished.
     fn first_state_alone(&self, entry: usize, verdict: Verdict) {
         self.slots.set_limit(1);
         self.entry(entry, verdict);

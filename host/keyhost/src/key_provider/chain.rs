@@ -1,6 +1,6 @@
 //! Evaluates a chain: a key provider and all providers that it refers to. Each provider is called
 //! after its dependencies, and adds its key to the derivation graph. No key is derived until the
-//! whole graph has been checked.
+//! whole graph has been checked, unless a component calls `reveal`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -255,8 +255,9 @@ impl Evaluation {
     ) -> Result<()> {
         let (address, trust) = (node.address.clone(), node.provider.trust());
         let key = response.key.add_to(&mut self.graph, inputs, trust);
-        // An untrusted component's decryption key must depend on every input. Otherwise forged
-        // metadata could select the one input that an attacker knows.
+        // A third-party component without `secrets` or `choose_keys` must use every input in its
+        // decryption key. Otherwise forged metadata could select the one input that an attacker
+        // knows.
         if let (Request::Stored(_), Trust::None) = (request, trust)
             && let Some(name) = self.graph.unused_input(key, inputs)
         {

@@ -72,9 +72,9 @@ impl Provider for ComponentProvider {
         Ok(Response { key, metadata })
     }
 
-    /// Identifies the service that new keys come from by a digest of the block's attributes.
-    /// Returns the string `derivation` for a component without network access, which cannot send a
-    /// key anywhere.
+    /// Returns a digest of the block's attributes, which identifies the service that new keys come
+    /// from. Returns the string `derivation` for a component without network access, which cannot
+    /// send a key anywhere.
     fn service(&self) -> String {
         if self.loaded.component.grants().network.is_empty() {
             return "derivation".to_owned();

@@ -49,7 +49,7 @@ pub enum MetadataError {
     Missing {
         /// The key that was looked for.
         key: String,
-        /// The keys that are present.
+        /// The metadata keys that are present.
         found: Vec<String>,
     },
     /// The metadata is not a valid JSON object.

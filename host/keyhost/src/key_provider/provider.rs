@@ -46,8 +46,8 @@ pub(super) trait Provider: Send + Sync {
     /// to detect that a member's block was edited.
     fn service(&self) -> String;
 
-    /// Whether a stored key also depends on the recovery entry in the metadata. Cache fingerprints
-    /// do not cover that entry, so the responses of such a provider are not cached.
+    /// Whether the key of existing data also depends on the recovery entry in the metadata. Cache
+    /// fingerprints do not cover that entry, so the responses of such a provider are not cached.
     fn reads_recovery_entry(&self) -> bool {
         false
     }

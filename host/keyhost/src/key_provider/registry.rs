@@ -68,7 +68,7 @@ impl fmt::Debug for Registry {
 
 type Configure = dyn Fn(Settings, &Arc<dyn Prompter>) -> Result<Box<dyn KeyProvider>> + Send + Sync;
 
-/// The attributes and the constructor of a native key provider.
+/// The attributes and the constructor of a native key provider or a KMS component.
 #[derive(Clone)]
 pub(crate) struct ProviderType {
     pub(super) descriptor: Arc<Descriptor>,

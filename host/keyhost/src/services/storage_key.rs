@@ -95,8 +95,8 @@ fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result
     Ok(SealedStorage::new(Arc::clone(storage), key))
 }
 
-/// Fails if `bucket` has entries but the key is gone. With a new key, those entries would look
-/// corrupt.
+/// Fails if `bucket` has entries but the store's encryption key is gone. With a new key, those
+/// entries would look corrupt.
 pub(super) fn require_key_for_entries(storage: &dyn Storage, bucket: &str) -> Result<()> {
     let has_key = || storage.exists(LOCATION.0, LOCATION.1);
     // Check for the key again, because another process may have just created it and stored the

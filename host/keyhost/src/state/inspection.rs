@@ -96,7 +96,7 @@ impl Inspection {
     }
 
     fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
-        // The entries that the agent writes wrap the key providers' metadata, which is usually also
+        // The agent's metadata entries contain the key providers' metadata, which is usually also
         // stored in other entries. Such copies are hidden.
         let lengths = envelope.metadata.values().map(|text| text.len() as u64);
         let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;

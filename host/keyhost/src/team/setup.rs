@@ -94,7 +94,8 @@ pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
     })
 }
 
-/// Notes on how converting the configuration at `path` can affect the rest of the repository.
+/// Notes on how converting the configuration at `path` to a team key can affect the rest of the
+/// repository.
 pub fn consequences(path: &Path) -> Vec<&'static str> {
     let (tree, mut survey) = (
         Lookup::new(Environment::current(), Some(path), true).tree(),

@@ -155,7 +155,7 @@ fn a_file_is_limited_to_a_thousand_generations() {
     });
 }
 
-/// Strips the whitespace that the format tells readers to ignore.
+/// Strips the whitespace that the key file format treats as insignificant.
 fn normalized(bytes: &[u8]) -> Vec<String> {
     let text = String::from_utf8_lossy(bytes);
     let lines = text

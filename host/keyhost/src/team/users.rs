@@ -13,8 +13,8 @@ use crate::unit::resolver::Unit;
 /// How a module's configurations relate to a key file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Use {
-    /// The module's own configuration, or that of a parent directory, decrypts its states with the
-    /// key file.
+    /// The key file decrypts the module's states without `--migrate-from parent`, through the
+    /// module's own configuration or that of a parent directory.
     Direct,
     /// Only the configuration of a parent directory has the key file, and the module uses that key
     /// only with `--migrate-from parent`.
@@ -49,7 +49,8 @@ impl TeamKey<'_> {
         path.canonicalize().ok() == self.path().canonicalize().ok()
     }
 
-    /// Whether a configuration decrypts states with the file. Returns `true` if that is unknown.
+    /// Whether a configuration decrypts states with this key file. Returns `true` if that is
+    /// unknown.
     fn is_used_by(&self, session: &Session, in_any_variant: bool) -> bool {
         let (providers, config) = (session.providers(), session.config());
         let Ok(target) = config.target(&TargetName::State) else {

@@ -20,7 +20,7 @@ pub(super) struct Blocks {
 }
 
 impl Blocks {
-    /// A name that neither the module nor an earlier declaration uses.
+    /// A name that no earlier declaration uses. Its prefix keeps it apart from the module's names.
     pub(super) fn unique_name(&self) -> String {
         format!("keyhost-{}", self.declarations.len())
     }

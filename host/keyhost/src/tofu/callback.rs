@@ -59,7 +59,8 @@ impl Callback {
             .transpose()
     }
 
-    /// Runs `data` through every parser between `tofu` and the agent, for fuzzing.
+    /// Runs `data` through the parsers between `tofu` and the agent, for fuzzing. `read_request`
+    /// has its own fuzz target.
     #[doc(hidden)]
     pub fn parse_messages(data: &[u8]) {
         let _ = String::from_utf8_lossy(data).parse::<Self>();

@@ -123,7 +123,8 @@ pub fn is_too_old(line: &str) -> bool {
     messages::version(line, "OpenTofu ").is_some_and(|version| version < MINIMUM_VERSION)
 }
 
-/// Checks the current workspace's local state, without using any key.
+/// Reports the current workspace's local state if it is unencrypted and no method accepts that.
+/// Uses no key.
 pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
     let finding = unencrypted_state(agent, directory, &agent.environment().workspace(directory))?;
     (!reads_unencrypted(agent, directory)).then_some(finding)

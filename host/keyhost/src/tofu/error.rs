@@ -57,7 +57,8 @@ pub enum TofuError {
         "{0} requested no key\nhelp: use OpenTofu 1.10 or later; Terraform cannot encrypt states"
     )]
     NoKeyRequested(String),
-    /// The command would run Terraform in the module that has this guard file.
+    /// The command would run Terraform in a module whose guard file requires encryption. Holds that
+    /// file's path.
     #[error(
         "Terraform cannot encrypt states, and {0} requires that\nhelp: run tofu instead, or delete the file to accept an unencrypted state"
     )]

@@ -1,4 +1,4 @@
-//! Starts deriving the key of a remote state before `tofu` has downloaded it.
+//! Starts deriving the key of a state in a remote backend before `tofu` has downloaded it.
 //!
 //! The cache remembers the public metadata that the state had last time. That metadata is only a
 //! guess, and a wrong guess merely wastes a derivation in the background.
@@ -34,8 +34,9 @@ struct RemoteState {
 }
 
 impl Agent {
-    /// Starts deriving the key that the command's remote state probably has. Call this just before
-    /// [`Agent::unlock`], so that both derivations run in parallel.
+    /// Starts deriving the probable key of the command's state, if it is in a remote backend. Call
+    /// this just before [`Agent::unlock`], so that this key and the new one are derived in
+    /// parallel.
     pub fn prefetch(&self, invocation: &Invocation) {
         // On one core, even a correct guess saves no time.
         if let Some(state) = self.remote_state(invocation)
@@ -48,7 +49,7 @@ impl Agent {
         }
     }
 
-    /// Saves the public metadata of the command's remote state in the cache, for the next
+    /// Caches the public metadata of the command's state, if its backend is remote, for the next
     /// [`Agent::prefetch`]. Call this after the command has succeeded.
     pub fn remember_metadata(&self, invocation: &Invocation) {
         if let Some(state) = self.remote_state(invocation)

@@ -26,8 +26,8 @@ const MAXIMUM_LINES: usize = 30;
 pub(super) struct Running {
     child: Child,
     program: String,
-    /// Standard error goes to a file. If this process died, a broken pipe would kill `tofu` before
-    /// it released its lock.
+    /// Standard error goes to a file, not a pipe. If keyhost died, a broken pipe would kill `tofu`
+    /// before `tofu` released its state lock.
     stderr: File,
 }
 

@@ -81,7 +81,7 @@ mod tests {
     use super::is_named_tofu;
 
     #[test]
-    fn a_version_may_follow_the_name() {
+    fn a_version_may_follow_tofu_in_the_program_name() {
         for name in ["tofu", "bin/tofu1.11.5", "tofu-1.12.0-rc1", "tofu_v1.11"] {
             assert!(is_named_tofu(name.as_ref()), "{name}");
         }

@@ -50,7 +50,7 @@ impl Runner<'_> {
         self.server.agent()
     }
 
-    /// The program for a module or unit that does not name its own.
+    /// The `tofu` program to run, unless the Terragrunt settings name another.
     pub(super) fn tofu(&self) -> OsString {
         program::chosen(self.program.as_deref(), self.agent().environment())
     }

@@ -80,8 +80,8 @@ pub fn standalone(
                 let mut attributes = vec![("command", command.clone().into())];
                 attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
                 let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
-                // The guard file refers to a method by a fixed name. Giving the state's primary
-                // method that name lets the file stay in the module.
+                // The guard file (`keyhost_override.tofu`) refers to a method by a fixed name.
+                // Giving the state's primary method that name lets the file stay in the module.
                 let is_first = target.name == TargetName::State && methods.is_empty();
                 let name = if is_guarded && is_first {
                     guard::METHOD_NAME

@@ -118,7 +118,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// A state target whose only method fails in both directions.
+    /// Adds a `state` target whose only method fails both to encrypt and to decrypt.
     pub(super) fn inaccessible_state(&mut self) -> Result<()> {
         let refuse = self.command(&TargetName::State, Role::Encrypt)?;
         let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, refuse.clone()));

@@ -95,7 +95,8 @@ impl Candidate {
             .unwrap_or_default()
     }
 
-    /// Whether `tofu` has run in this directory, or the `states` block declares a location for it.
+    /// Whether this directory has a local state, extra local workspaces or an initialized backend,
+    /// or the `states` block declares a location for it.
     pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
         let local = Backend::implicit(&self.source);
         !self.declared.locations.is_empty()
@@ -253,8 +254,9 @@ pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
 /// Returns every Terragrunt unit and every module with a backend or a local state in or below
 /// `directory`, except in other repositories and excluded directories.
 ///
-/// This runs no program, so it misses stacks that are not generated, and includes the sources of
-/// units. [`Inventory`](crate::inventory::Inventory) asks Terragrunt about both.
+/// This runs no program, so it misses stacks that Terragrunt has not generated yet, and includes
+/// modules that are only a unit's `source`. [`Inventory`](crate::inventory::Inventory) asks
+/// Terragrunt about both.
 ///
 /// # Errors
 /// If a directory cannot be read.

@@ -101,8 +101,8 @@ fn hash(unit: &Path) -> String {
     URL_SAFE_NO_PAD.encode(Sha1::digest(unit.as_os_str().as_encoded_bytes()))
 }
 
-/// Converts an absolute path to the form that a shell in `$PWD` uses, which keeps the symbolic
-/// links that it followed.
+/// Rewrites an absolute path to go through the same symbolic links as `$PWD`, as a shell would
+/// spell it.
 pub(crate) fn to_logical_path(path: &Path, environment: &Environment) -> PathBuf {
     let mut parents = Path::new(environment.get("PWD").unwrap_or_default()).ancestors();
     let logical_path = parents.find_map(|parent| {

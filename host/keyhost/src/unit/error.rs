@@ -149,8 +149,8 @@ pub enum UnitError {
         /// How the block differs from the configuration.
         cause: String,
     },
-    /// The command would let `tofu` write unencrypted data, although the module's configuration
-    /// requires encryption.
+    /// The command would let `tofu` read or write unencrypted data, although the module's
+    /// configuration requires encryption.
     #[error(
         "{} {rule}, but this command allows an unencrypted one\nhelp: start `keyhost exec` in that directory, or use the same settings in {}",
         shown(config),

@@ -1,4 +1,4 @@
-//! Loads each configuration of a command once, with the command's inputs.
+//! Loads a command's configurations with its inputs, and caches each by workspace and variables.
 
 use std::collections::BTreeMap;
 use std::fs;

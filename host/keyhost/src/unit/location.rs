@@ -193,7 +193,7 @@ impl Evidence<'_> {
         })
     }
 
-    /// Whether the command chose a value for one of these variables.
+    /// Whether `-var`, `TF_VAR_name` or a variables file in the inputs sets one of `variables`.
     fn is_given(&self, variables: &BTreeSet<String>) -> bool {
         let Module {
             inputs, context, ..

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plugin_prompt_reaches_the_terminal_only_after_a_default_reply() {
+    fn a_plugin_prompt_reaches_the_terminal_only_if_the_application_leaves_it_to_keyhost() {
         for (reply, text, confirmation, shown) in [
             (Reply::Answer(()), Some("application"), Some(true), 0),
             (Reply::Refuse, None, None, 0),

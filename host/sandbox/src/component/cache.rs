@@ -63,7 +63,7 @@ impl Cache {
         }
     }
 
-    /// A disabled cache: every component is compiled on each load.
+    /// A disabled cache: a component that is not bundled is compiled on each load.
     pub fn none() -> Self {
         Self {
             directory: None,

@@ -15,7 +15,8 @@ const FRAGMENT: usize = 16;
 /// whole word.
 const DISTINCTIVE: usize = 8;
 
-/// Whether `body` contains `secret` in one of its [`encodings`].
+/// Whether `body` contains `secret` in one of its [`encodings`]. A run of `FRAGMENT` letters and
+/// digits from an encoding also counts.
 pub(super) fn contains(body: &[u8], secret: &[u8]) -> bool {
     let encodings = encodings(jwt_signature(secret).unwrap_or(secret));
     // Compare only letters and digits, so that line wrapping and separators cannot hide a secret.

@@ -164,7 +164,7 @@ fn reader_repairs_a_file_that_was_not_closed() {
     let open = Database::open(fixture.path()).expect("the file is unlocked");
     let write = open.begin_write().expect("a write begins");
     write.commit().expect("commit");
-    // Copy the file while it is open, as killing the process now would leave it.
+    // Copy the file while it is open, to simulate a process that was killed at this point.
     let copy = Fixture::new();
     let bytes = fs::read(fixture.path()).expect("the file exists");
     fs::write(copy.path(), bytes).expect("the file is written");

@@ -65,7 +65,7 @@ fn get_is_atomic_during_concurrent_sets_and_deletes() {
 }
 
 #[test]
-fn keys_of_other_programs_are_neither_listed_nor_read() {
+fn malformed_key_names_are_not_listed_and_a_non_string_value_is_an_error() {
     let server = server::start(&[]);
     let storage = storage(&server.url("redis"));
     storage.set("b", "k", b"v").expect("write");

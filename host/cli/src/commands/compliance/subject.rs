@@ -1,4 +1,4 @@
-//! Implements the compliance suite's `Subject` on this host, with redaction turned off.
+//! Implements the compliance suite's `Subject` with keyhost's sandbox, with redaction turned off.
 
 mod calls;
 mod ephemeral;

@@ -1,5 +1,5 @@
-//! Tracks the leases from the main `keyhost exec` process, which runs the command and is the parent
-//! of the lease supervisor.
+//! Lease tracking in the main `keyhost exec` process, which runs the command and is the parent of
+//! the lease supervisor.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, Sender};

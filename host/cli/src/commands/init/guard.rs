@@ -57,7 +57,7 @@ fn report_missing(modules: &[PathBuf]) -> String {
     }
 }
 
-/// Writes the guard beside `config` unless it exists, and returns a report.
+/// Writes the guard file beside `config` unless one is already there, and returns a report.
 fn install(config: &Path) -> anyhow::Result<String> {
     let path = config.with_file_name(guard::FILE_NAME);
     if path.symlink_metadata().is_ok() {

@@ -6,7 +6,7 @@ use wit_bindgen_core::wit_parser::{Resolve, WorldId, WorldKey};
 
 use crate::contract::{self, Kind};
 
-/// The file name, and the prefix of C names that belong to no interface.
+/// The stem of the generated files' names, and the prefix of C names that belong to no interface.
 const WORLD: &str = "plugin";
 
 /// Prepended to the generated source.
@@ -60,7 +60,7 @@ mod tests {
     use super::Kind;
 
     #[test]
-    fn every_kind_has_a_header_and_a_source_with_short_names() {
+    fn every_kind_has_a_header_and_a_source_and_c_names_omit_the_wit_package() {
         for kind in Kind::all() {
             let files = super::generate(kind).expect("bindings");
             let (names, texts): (Vec<_>, Vec<_>) = files.iter().unzip();

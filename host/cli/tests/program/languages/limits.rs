@@ -1,4 +1,5 @@
-//! Interpreted guests fit in the default limits, and an error names the limit that a guest exceeds.
+//! Guests in every language, including Python and JavaScript, fit in the default limits, and an
+//! error names the limit that a guest exceeds.
 
 use keyhost::key_provider::metadata::Purpose;
 

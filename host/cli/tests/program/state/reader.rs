@@ -85,7 +85,7 @@ impl ParsedEnvelope {
 
 /// Validates the reader itself against real OpenTofu output.
 #[test]
-fn the_reader_decrypts_an_opentofu_state() {
+fn the_independent_implementation_decrypts_an_opentofu_state() {
     let (envelope, plaintext) = super::opentofu_state();
     let parsed = ParsedEnvelope::parse(envelope.as_bytes());
     let key = parsed.derive("key_provider.pbkdf2.old", super::OLD.as_bytes());

@@ -77,7 +77,7 @@ fn a_chained_key_stores_the_metadata_of_every_provider_and_round_trips() {
 /// The token store's key may be encrypted with the same method as states. If keyhost encrypted this
 /// state, an attacker could plant the result as the store's key, and would know that key.
 #[test]
-fn a_state_that_resembles_a_store_key_is_not_encrypted() {
+fn encrypt_refuses_a_state_that_resembles_the_token_stores_key() {
     let fixture = Fixture::new(STATIC);
     fixture.write("plain", r#"{"keyhost_storage_key":"00","version":4}"#);
     let stderr = expect_failure(fixture.run(&["encrypt", "plain"]), 1);

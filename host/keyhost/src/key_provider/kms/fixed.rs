@@ -12,8 +12,8 @@ use super::error::{Error, Rule};
 use super::fields::{names_algorithm, names_key, names_version, normalize, unquoted};
 use super::interface::Interface;
 
-/// Checks that a v2 component lists every unwrap field that selects the key or algorithm in
-/// `fixed_unwrap_fields`, and that those fields match the wrap request.
+/// Checks that a v2 component's `fixed_unwrap_fields` include every unwrap field that selects the
+/// key or algorithm, and that those fields match the wrap request.
 pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
     let wrap = service.wrap_values();
     let in_wrap = |name: &str| {
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stored_field_that_differs_from_the_wrap_request_is_refused() {
+    fn a_stored_key_id_or_mode_that_differs_from_the_wrap_request_is_refused() {
         let wrap = [("key_id", "main"), ("mode", "gcm"), ("op", "encrypt")];
         let stored = [
             ("keyId", "main"),
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn the_key_name_is_added_even_if_another_approved_field_is_present() {
+    fn a_missing_key_id_is_added_even_if_another_approved_field_is_present() {
         let sent = enforce(&[("key_id", "main"), ("mode", "gcm")], &[("mode", "gcm")]);
         assert_eq!(sent, Some(pairs(&[("mode", "gcm"), ("key_id", "main")])));
     }

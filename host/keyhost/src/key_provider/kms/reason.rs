@@ -32,8 +32,9 @@ const MIN_ENCODED_KEY: usize = 22;
 pub(super) enum Hidden<'a> {
     /// The key of a wrap request.
     Key(&'a Secret),
-    /// Anything that could encode a key or a token, because the host does not know the key yet.
-    /// Values from the service's description are public, and stay visible.
+    /// For an unwrap request: anything that could encode a key or a token, because the host does
+    /// not know the data key yet. Values from the service's description are public, and stay
+    /// visible.
     AnyKey(&'a Service),
     /// Anything that could be a token. Every value of a login counts as a credential, even an
     /// ordinary word such as a role's name. These values are therefore masked where possible,
@@ -131,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_withheld_when_it_is_encoded_twice_or_listed_as_bytes() {
+    fn a_reason_is_withheld_if_it_contains_a_key_encoded_twice_or_listed_as_bytes() {
         let key = Secret::new((200..232).collect());
         let twice = encode(&encode(&key, Encoding::Base64), Encoding::Base64);
         let twice = str::from_utf8(twice.expose()).expect("ASCII");

@@ -18,8 +18,8 @@ use super::summary::{self, Row};
 pub struct Upgrade {
     /// The changes, for the operator to read.
     pub summary: String,
-    /// The new value of the `kms` grant, if it changes. The upgrade binds each grant that records
-    /// no block attributes to the blocks that use it, and withdraws it if none does.
+    /// The new value of the `kms` grant, if it changes. A grant that records no block attributes is
+    /// replaced by one grant for each block that uses it, or withdrawn if no block does.
     pub grant: Option<Value>,
     /// Whether the new release rejects some block as it is written.
     pub needs_edit: bool,
@@ -130,8 +130,8 @@ fn lines(protocol: &Protocol) -> Vec<String> {
     summary::rows(protocol).iter().map(Row::text).collect()
 }
 
-/// A line diff of the two summaries. Unchanged lines are kept, to show which request a changed
-/// field belongs to.
+/// A line diff of the request summaries before and after the upgrade. Unchanged lines are kept, to
+/// show which request a changed field belongs to.
 fn diff(before: &Protocol, after: &Protocol) -> String {
     let (old, new) = (lines(before), lines(after));
     let (mut old, mut new) = (&old[..], &new[..]);

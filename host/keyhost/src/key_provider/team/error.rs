@@ -27,7 +27,7 @@ pub enum TeamError {
         /// The operating system's error.
         cause: String,
     },
-    /// The key file does not have the specified format.
+    /// The key file cannot be parsed.
     #[error(
         "{place} is not a valid team key file\n  {}",
         message::with_help(cause, Some(RESTORE))

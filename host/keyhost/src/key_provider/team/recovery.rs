@@ -49,8 +49,8 @@ pub(in crate::key_provider) fn add_entry(
     crate::recovery::insert(output, recovery)
 }
 
-/// Refuses a key in the `recovery` block that the file does not list, so that an old checkout
-/// cannot add a reader.
+/// Refuses a key in the `recovery` block that the team's key file does not list, so that an old
+/// checkout cannot add a reader.
 pub(crate) fn check_block(config: &Config, team: &Team) -> Result<()> {
     let contents = &team.file.contents;
     let is_listed = |key: &Key| {

@@ -89,7 +89,7 @@ struct Checkout {
 }
 
 impl Checkout {
-    /// Creates a key file whose members are `alice`, `bob` or addresses.
+    /// Creates a key file. Each of `members` is `alice`, `bob` or the address of a key provider.
     fn new(members: &[&str]) -> Self {
         let checkout = Self {
             directory: TempDir::new().expect("directory"),

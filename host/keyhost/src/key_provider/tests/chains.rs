@@ -84,8 +84,8 @@ fn address(name: &str) -> Address {
     format!("key_provider.{name}").parse().expect("address")
 }
 
-/// If a chain's second secret were overlooked, the members of its team key would get their own copy
-/// of the data key in the recovery entry, and could decrypt without that secret.
+/// A chain may combine a team key with another secret. If that secret were overlooked, the recovery
+/// entry would be encrypted to the team's members, who could then decrypt without it.
 #[test]
 fn a_block_adds_a_secret_unless_all_its_inputs_are_other_providers() {
     with_providers("", BLOCKS, |providers| {
@@ -147,7 +147,7 @@ fn a_components_service_description_includes_its_attributes_only_with_a_network_
 }
 
 #[test]
-fn a_key_with_a_large_derivation_graph_is_too_big_to_cache() {
+fn a_key_with_a_large_recipe_is_too_big_to_cache() {
     for (length, expected) in [(32, true), (1 << 20, false)] {
         let mut made = Made::default();
         made.concealed.push(Secret::new(vec![7; length]));

@@ -55,7 +55,8 @@ fn a_missing_team_key_is_an_error_that_names_the_next_step() {
     }
 }
 
-/// Suggested commands repeat these variables with their values, so a secret must not be among them.
+/// Suggested commands repeat each `--var` that the key file depends on, with its value, so a secret
+/// must not count as a dependency.
 #[test]
 fn a_key_file_depends_only_on_the_variables_in_its_path() {
     for (file, varies) in [("team", false), ("${var.env}", true)] {
@@ -72,7 +73,7 @@ fn a_key_file_depends_only_on_the_variables_in_its_path() {
 }
 
 #[test]
-fn conversion_is_recommended_only_for_age() {
+fn conversion_to_a_team_key_is_recommended_only_for_age() {
     let cases = [
         (age(r#"recipients_file = "team.txt""#), true),
         (encrypting_with("static", STATIC), false),
@@ -83,7 +84,7 @@ fn conversion_is_recommended_only_for_age() {
     }
 }
 
-/// The IDs of the members that a conversion starts with.
+/// The IDs of the initial members when `config` is converted to a team key.
 fn converted_members(config: &str) -> Result<Vec<String>, String> {
     let setup = with_providers(&directory(), config, |providers| {
         Setup::new(providers, config, "\"keyhost.team\"").map_err(|error| error.to_string())
@@ -102,7 +103,7 @@ fn conversion_takes_the_inline_recipients_and_the_file_beside_the_configuration(
 }
 
 #[test]
-fn conversion_refuses_readers_that_vary_but_not_credentials_that_do() {
+fn a_team_conversion_refuses_variables_in_recipients_but_not_in_credentials() {
     for file in ["${var.env}.txt", "${terraform.workspace}.txt"] {
         let result = converted_members(&age(&format!("recipients_file = \"{file}\"")));
         let error = result.expect_err("refused");

@@ -159,7 +159,7 @@ fn a_removal_needs_confirmation_while_a_provider_member_stays() {
 }
 
 #[test]
-fn a_merge_keeps_the_current_key_of_a_provider_from_either_side() {
+fn a_merge_keeps_a_provider_members_changed_key_from_either_side() {
     with_key(&two_providers(), &config(NEW), |key| {
         let old = contents(key);
         key.add(&[provider("static.ci")]).expect("added");
@@ -173,7 +173,7 @@ fn a_merge_keeps_the_current_key_of_a_provider_from_either_side() {
 }
 
 #[test]
-fn adding_a_member_verifies_without_a_new_generation() {
+fn verify_accepts_adding_a_member_without_a_new_generation() {
     with_key(&two_providers(), &config(OLD), |key| {
         key.add_recovery(&[public_key(SAFE)]).expect("added");
         let base = contents(key);

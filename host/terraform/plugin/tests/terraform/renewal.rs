@@ -27,7 +27,8 @@ fn a_slow_apply_renews_the_lease_and_closes_it_with_the_latest_private_state() {
     client.apply().expect_success();
     let calls = client.calls();
     assert_eq!(calls.count("renew"), 2, "{calls:#?}");
-    // The first close is the plan's. The second is the apply's, with the second renewal's state.
+    // The first close is the plan's. The second is the apply's, with the private state from the
+    // second renewal.
     let closes = calls.of("close");
     assert!(closes[0].ends_with(" 0"), "{closes:?}");
     assert!(closes[1].ends_with(" 2"), "{closes:?}");

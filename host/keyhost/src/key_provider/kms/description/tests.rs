@@ -254,7 +254,8 @@ fn a_header_has_1_to_256_characters() {
 
 #[test]
 fn a_request_has_at_most_32_fields_and_256_kib_of_values() {
-    // The `ciphertext` or the data key may be one more field, so 31 others always fit.
+    // An unwrap request also has a `ciphertext` field by default, so only 31 others fit in both
+    // requests.
     let many = |count| Value::from_iter((0..count).map(|index| (format!("f{index}"), "a")));
     let sized = |size: usize| json!({ "a": "a".repeat(size - 1), "b": "b" });
     for (case, fields, expected) in [
@@ -292,7 +293,7 @@ fn a_field_name_starts_with_a_letter_and_has_at_most_64_characters() {
 }
 
 #[test]
-fn the_field_token_is_reserved_only_where_the_credential_is_in_the_body() {
+fn a_field_named_token_is_reserved_only_if_the_credential_is_in_the_body() {
     for (scheme, field, expected) in [
         ("body-token", "token", Some(Rule::Fields)),
         ("body-token", "context", None),
@@ -304,7 +305,7 @@ fn the_field_token_is_reserved_only_where_the_credential_is_in_the_body() {
 }
 
 #[test]
-fn a_key_that_the_wrap_body_names_must_be_fixed_for_unwrap() {
+fn a_key_id_in_the_wrap_fields_must_also_be_a_fixed_unwrap_field() {
     for (fixed, expected) in [
         (json!({ "id": "main" }), None),
         (json!({}), Some(Rule::FixedFields)),
@@ -316,7 +317,7 @@ fn a_key_that_the_wrap_body_names_must_be_fixed_for_unwrap() {
 }
 
 #[test]
-fn a_version_that_replaces_a_number_need_not_follow_the_key_name() {
+fn the_version_placeholder_may_replace_a_literal_version_in_the_wrap_url() {
     let changes = urls("/versions/1/encrypt", "/versions/{version}/decrypt");
     assert_eq!(violation(&changes, Interface::V2), None);
 }

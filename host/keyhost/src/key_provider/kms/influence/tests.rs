@@ -2,8 +2,8 @@ use serde_json::json;
 
 use super::*;
 
-/// The component could reject a character of another class, and a hard-coded key would
-/// then go unnoticed.
+/// The component could reject a character of another class. `reaches_request` would then be
+/// inconclusive, and miss a component that ignores the attribute and hard-codes the KMS key.
 #[test]
 fn a_changed_character_differs_but_stays_in_its_class() {
     let classes: [fn(&u8) -> bool; 4] = [
@@ -31,7 +31,7 @@ fn the_variations_of_a_key_size_include_another_valid_size() {
 
 /// A component may require a fixed prefix and suffix, as in a resource name.
 #[test]
-fn a_string_varies_at_its_end_in_its_middle_and_at_its_start() {
+fn the_variations_of_a_string_change_its_last_middle_or_first_character() {
     assert_eq!(
         variations(&json!("xx-x-xx")),
         ["xx-x-xa", "xx-a-xx", "ax-x-xx"]

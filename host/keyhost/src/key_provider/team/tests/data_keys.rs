@@ -22,7 +22,7 @@ fn with_field(metadata: &StoredMetadata, field: &str, value: Value) -> StoredMet
 }
 
 #[test]
-fn a_recovery_entry_exists_if_a_member_or_a_recovery_key_can_read_it() {
+fn a_recovery_entry_needs_a_public_key_member_or_a_recovery_key() {
     for (member, has_recovery_key, expected) in [
         ("alice", false, true),
         ("alice", true, true),

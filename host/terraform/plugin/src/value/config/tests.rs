@@ -90,7 +90,7 @@ fn reads_numbers_of_every_encoding() {
 }
 
 #[test]
-fn lists_unknown_attributes() {
+fn lists_the_attributes_whose_values_are_unknown() {
     let refined = rmpv::Value::Ext(REFINED, vec![0x81, 0x01, 0xc2]);
     let config = decode(&object(&[
         ("name", UNKNOWN),
