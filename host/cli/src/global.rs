@@ -270,7 +270,7 @@ impl Global {
         })
     }
 
-    /// The generator of a `TF_ENCRYPTION` that calls this program.
+    /// A `TF_ENCRYPTION` generator whose output makes `tofu` call this executable.
     pub(crate) fn tofu_encryption(&self) -> anyhow::Result<Encryption> {
         Ok(Encryption::new(self.program()?))
     }

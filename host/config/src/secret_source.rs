@@ -34,7 +34,8 @@ const STDERR_TAIL_SIZE: usize = 600;
 pub struct KeySecret {
     /// The variable's name.
     pub variable: String,
-    /// The value, from the variable's `command` or `file` unless `is_given` is set.
+    /// The value from the variable's `command` or `file`, or the override from the environment or
+    /// the command line.
     pub value: Secret,
     /// Whether the source is a command. A command may prompt the user, so the value may be
     /// mistyped.

@@ -128,7 +128,8 @@ struct OpenBao {
     mount: String,
     key_name: String,
     associated_data: String,
-    /// The ciphertexts that this provider generated with associated data.
+    /// The ciphertexts that this provider generated with associated data. `stored_key` never
+    /// retries these without it, so the round-trip check detects a server that ignores it.
     bound: Mutex<HashSet<String>>,
 }
 

@@ -76,7 +76,7 @@ pub enum Refused {
 /// How to load one component.
 #[derive(Clone, Debug)]
 pub struct Request<'a> {
-    /// The file.
+    /// The path of the component's file.
     pub path: &'a Path,
     /// The bundled component to load. If `None`, the file is read.
     pub official: Option<&'static Official>,

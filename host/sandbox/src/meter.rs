@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_growth_traps_unless_the_guest_declared_the_maximum() {
+    fn failed_growth_traps_unless_a_memory_exceeds_its_declared_maximum() {
         let mut meter = Meter::new(Arc::default());
         let over = meter.memory_growing(0, 65_536, Some(0));
         assert!(!over.expect("no trap"));

@@ -23,8 +23,8 @@ pub fn tool(name: &str) -> PathBuf {
 
 /// A built example. `cargo test` builds the examples unless it is given `--test`.
 pub fn example(name: &str) -> PathBuf {
-    // Do not derive the path from the test executable, which is in Cargo's build directory. That
-    // can be outside the target directory, where the examples are.
+    // Examples are in the target directory. `current_exe()` cannot locate it, because Cargo's
+    // `build.build-dir` setting can put test executables elsewhere.
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let examples = repository().join(target).join("debug/examples");
     built(examples.join(name), "cargo build --workspace --examples")

@@ -1,4 +1,4 @@
-//! One test for each thing that the sandbox denies or limits. Most use a small faulty guest.
+//! The sandbox enforces its limits and refuses invalid components. Most tests use a faulty guest.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_turned_back_does_not_stop_renewing() {
+    fn a_renewal_is_still_due_after_the_wall_clock_is_set_back() {
         let start = Instant::now();
         let renewal = Schedule::plan(NOW + 300, NOW, start);
         assert!(renewal.is_due(NOW - 86_400, start + seconds(240)));

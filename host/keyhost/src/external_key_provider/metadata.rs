@@ -217,8 +217,8 @@ mod tests {
         }
     }
 
-    /// OpenTofu's built-in provider reads the unwrapped entry, and the agent reads the wrapped one.
-    /// Both are still written after the provider and the method are renamed.
+    /// OpenTofu's built-in provider reads the plain entry, and the agent reads the copy nested in
+    /// `external_data`. Both are still written after the provider and the method are renamed.
     #[test]
     fn metadata_is_written_for_both_opentofu_and_the_agent() {
         let agent_entry = |key: &str| {

@@ -45,7 +45,8 @@ pub trait EphemeralResources: Send + Sync + 'static {
     fn renew(&self, type_name: &str, private: &[u8]) -> Result<Lease, Vec<Diagnostic>>;
 
     /// Closes a lease, given its latest private state, possibly in a different process from the one
-    /// that opened it. Called exactly once per lease; a failed close is not retried.
+    /// that opened it. Each process calls this at most once per lease, and does not retry a failed
+    /// close.
     ///
     /// # Errors
     ///

@@ -42,7 +42,7 @@ fn a_session_is_renewed_during_the_apply_and_closed_afterwards() {
     }
     apply.finish().expect_success();
     records.dedup();
-    // The command runs for seven seconds, and the lease lasts three.
+    // The provisioner runs for 7 s and the lease lasts 3 s, so it is renewed at least twice.
     assert!(records.len() >= 3, "renewed {} times", records.len() - 1);
     client.assert_nothing_open();
     let token = fs::read_to_string(client.work().join("token")).expect("token");

@@ -43,7 +43,7 @@ impl Definitions {
         }
     }
 
-    /// Estimates a section's cost in each instance of its component.
+    /// Estimates the cost that a section adds each time its component is instantiated.
     pub(super) fn estimate(
         &mut self,
         payload: &Payload<'_>,

@@ -36,6 +36,8 @@ pub(crate) struct Config {
 }
 
 impl Config {
+    /// Decodes a resource's configuration.
+    ///
     /// # Errors
     ///
     /// If the value is malformed or not an object, or an attribute has the wrong type.

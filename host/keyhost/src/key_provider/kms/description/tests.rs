@@ -223,11 +223,8 @@ fn the_published_schema_matches_the_allowlists() {
 }
 
 #[test]
-fn enclosing_objects_and_media_types_must_be_a_listed_pair() {
-    const WRAP: &str = "application/vnd.ibm.kms.key_action_wrap+json";
-    const UNWRAP: &str = "application/vnd.ibm.kms.key_action_unwrap+json";
+fn the_enclosing_objects_of_wrap_and_unwrap_must_be_an_allowed_pair() {
     let objects = |wrap, unwrap| json!({ "wrap_object": wrap, "unwrap_object": unwrap });
-    let types = |wrap, unwrap| json!({ "wrap_media_type": wrap, "unwrap_media_type": unwrap });
     for (changes, expected) in [
         (objects("Key", "Key"), None),
         (objects("encryptRequest", "decryptRequest"), None),
@@ -235,6 +232,17 @@ fn enclosing_objects_and_media_types_must_be_a_listed_pair() {
         (objects("labels", "labels"), Some(Rule::KeyField)),
         (json!({ "response_object": "data" }), None),
         (json!({ "response_object": "Key" }), None),
+    ] {
+        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+    }
+}
+
+#[test]
+fn the_media_types_of_wrap_and_unwrap_must_be_an_allowed_pair() {
+    const WRAP: &str = "application/vnd.ibm.kms.key_action_wrap+json";
+    const UNWRAP: &str = "application/vnd.ibm.kms.key_action_unwrap+json";
+    let types = |wrap, unwrap| json!({ "wrap_media_type": wrap, "unwrap_media_type": unwrap });
+    for (changes, expected) in [
         (types(WRAP, UNWRAP), None),
         (types(UNWRAP, WRAP), Some(Rule::Headers)),
         (types("text/plain", "text/plain"), Some(Rule::Headers)),
