@@ -57,7 +57,9 @@ impl Terminal {
             tcgetattr(&self.device).is_ok_and(|now| now.local_modes != self.settings.local_modes);
         // Restore only in the foreground, because the kernel stops a background process that
         // changes the settings.
-        if is_changed && tcgetpgrp(&self.device).ok() == process_group::current() {
+        let is_foreground =
+            tcgetpgrp(&self.device).is_ok_and(|group| Some(group) == process_group::current());
+        if is_changed && is_foreground {
             let _ = tcsetattr(&self.device, OptionalActions::Flush, &self.settings);
         }
     }

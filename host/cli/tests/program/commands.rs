@@ -51,23 +51,31 @@ fn the_process_leaves_no_core_file() {
     child.wait().expect("wait");
 }
 
+/// The command prefix that runs a program in a new PID namespace.
+const UNSHARE: [&str; 4] = ["unshare", "--map-root-user", "--pid", "--kill-child"];
+
+fn in_pid_namespace(program: &str) -> Command {
+    let mut command = Command::new(UNSHARE[0]);
+    command.args(&UNSHARE[1..]).arg(program);
+    command
+}
+
+fn can_create_pid_namespace() -> bool {
+    let probe = in_pid_namespace("true").output();
+    probe.is_ok_and(|output| output.status.success())
+}
+
 /// keyhost looks up a program's process group to kill it. Here the group's leader is outside the
 /// namespace, so Linux reports the group as 0.
 #[test]
 fn a_misbehaving_program_is_stopped_in_a_pid_namespace() {
-    let in_namespace = |program: &str| {
-        let mut command = Command::new("unshare");
-        command.args(["--map-root-user", "--pid", "--fork", program]);
-        command
-    };
-    let probe = in_namespace("true").output();
-    if !probe.is_ok_and(|output| output.status.success()) {
+    if !can_create_pid_namespace() {
         return skipped("`unshare` cannot create a PID namespace");
     }
     let directory = tempfile::tempdir().expect("directory");
     let text = "encryption {\n key_provider \"external\" \"e\" { command = [\"yes\"] }\n}";
     fs::write(directory.path().join("keyhost.hcl"), text).expect("write");
-    let mut command = in_namespace(env!("CARGO_BIN_EXE_keyhost"));
+    let mut command = in_pid_namespace(env!("CARGO_BIN_EXE_keyhost"));
     command.env_clear().env("PATH", "/usr/bin:/bin");
     command.current_dir(directory.path());
     let output = run(command.args(["provide", "key_provider.external.e"]), b"");
@@ -77,6 +85,34 @@ fn a_misbehaving_program_is_stopped_in_a_pid_namespace() {
         "{}",
         output.stderr
     );
+}
+
+/// Inside the namespace, neither keyhost's process group nor the foreground one has an ID. keyhost
+/// must not take them to be equal, because the kernel stops a background job that restores the
+/// terminal's settings.
+#[test]
+fn a_background_job_in_a_pid_namespace_exits_at_its_time_limit() {
+    if !can_create_pid_namespace() {
+        return skipped("`unshare` cannot create a PID namespace");
+    }
+    let directory = tempfile::tempdir().expect("directory");
+    let text = r#"encryption {
+  key_provider "external" "e" {
+    command = ["sh", "-c", "trap '' TTOU; stty -echo < /dev/tty; sleep 60"]
+  }
+}"#;
+    fs::write(directory.path().join("keyhost.hcl"), text).expect("write");
+    let script = r#""$@" <<< null & wait $!; echo "status $?"; kill -KILL $!"#;
+    let mut command = Command::new("python3");
+    command.env_clear().env("PATH", "/usr/bin:/bin");
+    command.current_dir(directory.path());
+    command.args(["-c", "import pty, sys; pty.spawn(sys.argv[1:])"]);
+    command.args(["bash", "-mc", script, "bash"]).args(UNSHARE);
+    command.args([env!("CARGO_BIN_EXE_keyhost"), "external"]);
+    command.args(["--time-limit=3s", "key_provider.external.e"]);
+    let output = run(&mut command, b"").stdout;
+    assert!(output.contains("no key after 3s"), "{output}");
+    assert!(output.contains("status 1\r"), "{output}");
 }
 
 #[test]
