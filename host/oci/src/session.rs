@@ -205,10 +205,12 @@ impl Session {
                 ErrorKind::RateLimited,
                 format!("{host} is rate limiting requests ({status})"),
             )
-            .with_help(match transport::retry_after(&response) {
-                Some(seconds @ 2..) => format!("try again in {seconds} seconds"),
-                _ => "try again later".to_owned(),
-            }),
+            .with_help(
+                match transport::retry_after(&response).map(|delay| delay.as_secs()) {
+                    Some(seconds @ 2..) => format!("try again in {seconds} seconds"),
+                    _ => "try again later".to_owned(),
+                },
+            ),
             other => {
                 let message = format!("{host} responded with {status} to the request for {what}");
                 let mut error = Error::new(ErrorKind::Registry, message);

@@ -21,6 +21,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 const MAX_REDIRECTS: usize = 10;
 const MAX_ATTEMPTS: u32 = 3;
+/// The delay if the server requests none. Registries limit requests per second, so a shorter one
+/// could use up the attempts within that second.
+const DEFAULT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The longest delay before a retry. If a server asks for more, the request is not retried.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(10);
 
@@ -125,9 +128,9 @@ impl Transport {
         request: &Request<'_>,
         authorization: Option<&HeaderValue>,
     ) -> Result<Response> {
-        for attempts in 1..MAX_ATTEMPTS {
+        for _ in 1..MAX_ATTEMPTS {
             let response = self.send_once(request, authorization)?;
-            let delay = retry::delay(attempts, header(&response, "retry-after"));
+            let delay = retry_after(&response).unwrap_or(DEFAULT_RETRY_DELAY);
             if !retry::is_transient(response.status()) || delay > MAX_RETRY_DELAY {
                 return Ok(response);
             }
@@ -215,9 +218,9 @@ pub(crate) fn header<'a>(response: &'a Response, name: &str) -> Option<&'a str> 
     response.headers().get(name)?.to_str().ok()
 }
 
-/// The delay that the `Retry-After` header requests, in seconds.
-pub(crate) fn retry_after(response: &Response) -> Option<u64> {
-    retry::parse_retry_after(header(response, "retry-after")?).map(|delay| delay.as_secs())
+/// The delay that the `Retry-After` header requests.
+pub(crate) fn retry_after(response: &Response) -> Option<Duration> {
+    retry::parse_retry_after(header(response, "retry-after")?)
 }
 
 pub(crate) fn location(response: &Response) -> Result<Url> {

@@ -1,5 +1,7 @@
 use std::cell::Cell;
 
+use std::time::{Duration, Instant};
+
 use keyhost_oci::{Artifact, Credentials, ErrorKind};
 use serde_json::json;
 
@@ -143,6 +145,19 @@ fn retries_a_short_rate_limit_and_reports_a_persistent_one() {
         registry.on("/blobs/", response(429, header, ""));
         assert_fails(registry.download(&anonymous), ErrorKind::RateLimited, help);
     }
+}
+
+#[test]
+fn retries_outlast_a_rate_limit_of_one_second_without_retry_after() {
+    let registry = Registry::with_component();
+    let mut first = None;
+    registry.intercept(move |request| {
+        let is_limited = request.path.contains("/blobs/")
+            && first.get_or_insert_with(Instant::now).elapsed() < Duration::from_secs(1);
+        is_limited.then(|| response(429, "", ""))
+    });
+    let downloaded = registry.download(&Credentials::default());
+    downloaded.expect("a later attempt");
 }
 
 #[test]

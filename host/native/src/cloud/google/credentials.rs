@@ -16,7 +16,7 @@ use crate::cloud::token_source::TokenSource;
 use crate::cloud::worker::Worker;
 use crate::provider::{Error, Result};
 
-const MAX_ATTEMPTS: u32 = 3;
+const MAX_ATTEMPTS: u32 = 4;
 const LOG_IN: &str = "run `gcloud auth application-default login`, or set GOOGLE_CREDENTIALS";
 
 type Build =
