@@ -64,10 +64,33 @@ mod tests {
     }
 
     #[test]
-    fn adds_no_digest_inside_a_comment() {
-        let text = "component \"a\" {\n  path = \"a.wasm\" /* one\n  two */\n}\n";
-        let expected = text.replace("*/\n", &format!("*/\n  sha256 = \"{}\"\n", digest()));
-        assert_eq!(pin(text, "f.hcl"), expected);
+    fn adds_the_digest_after_the_comments_that_follow_the_path() {
+        for comments in [
+            "/* one\n  two */",
+            "/* one */ /* two\n */ // three",
+            "/*/ one\n */",
+            "# from build/*.wasm",
+        ] {
+            let block = |digest: &str| {
+                format!(
+                    "component \"a\" {{\n\tpath = \"a.wasm\" {comments}\n{digest}\tlimits {{}}\n}}\n"
+                )
+            };
+            let expected = block(&format!("\tsha256 = \"{}\"\n", digest()));
+            assert_eq!(pin(&block(""), "f.hcl"), expected);
+        }
+    }
+
+    #[test]
+    fn one_line_json_stays_on_one_line() {
+        for text in [
+            r#"{"component": {"a": {"path": "a.wasm"}}}"#,
+            r#"{"component": {"a": { "path": "a.wasm", "limits": {} }}}"#,
+        ] {
+            let properties = format!(r#""a.wasm", "sha256": "{}""#, digest());
+            let expected = text.replace(r#""a.wasm""#, &properties);
+            assert_eq!(pin(text, "f.json"), expected);
+        }
     }
 
     #[test]

@@ -50,15 +50,24 @@ pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
     let block = &component(&body, name)?.body;
     if !block.has_attribute("sha256") {
         let path = block.get_attribute("path")?.span()?;
-        let rest_of_line = text[path.end..].split_inclusive('\n').next()?;
-        // After a `/*`, the next line may be inside the comment.
-        if !block.prefer_oneline() && !rest_of_line.contains("/*") {
+        if !block.prefer_oneline() {
             let line = format!("{}sha256 = {digest}\n", indentation(text, path.start));
-            let end = path.end + rest_of_line.len();
-            return Some(replace(text, end..end, &line));
+            let start = next_line(text, path.end)?;
+            return Some(replace(text, start..start, &line));
         }
     }
     set(text, name, None, "sha256", digest)
+}
+
+/// The offset of the first line after the attribute that ends at `end` and its trailing comments,
+/// which may span several lines.
+fn next_line(text: &str, end: usize) -> Option<usize> {
+    let mut rest = &text[end..];
+    while let Some(comment) = rest.trim_start_matches([' ', '\t']).strip_prefix("/*") {
+        (_, rest) = comment.split_once("*/")?;
+    }
+    let (_, rest) = rest.split_once('\n')?;
+    Some(text.len() - rest.len())
 }
 
 pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {

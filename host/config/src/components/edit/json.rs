@@ -44,8 +44,14 @@ pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
     match block.get("sha256") {
         Some(property) => property.set_value(input(digest)),
         None => {
-            let index = block.get("path")?.property_index() + 1;
-            block.insert(index, "sha256", input(digest));
+            // `CstObject::insert` would reformat the object, so append the property to the source
+            // text of the path, with the whitespace that precedes `path`.
+            let property = block.get("path")?;
+            let trivia = property.previous_siblings().take_while(CstNode::is_trivia);
+            let space = trivia.fold(String::new(), |after, node| format!("{node}{after}"));
+            let space = if space.is_empty() { " " } else { &space };
+            let path = property.value()?.as_string_lit()?;
+            path.set_raw_value(format!("{path},{space}\"sha256\": {digest}"));
         }
     }
     Some(root.to_string())
