@@ -74,7 +74,7 @@ pub(super) fn merge(inherited: &Source, over: &str) -> Result<String, ConfigErro
     );
     let inside = body.blocks.iter().flat_map(|block| &block.body.blocks);
     let inside: hcl::Body = inside.map(to_hcl_block).collect();
-    hcl::format::to_string(&inside)
+    crate::template::format(inside)
         .map_err(|error| ConfigError::new(format!("failed to generate {TF_ENCRYPTION}: {error}")))
 }
 
@@ -174,6 +174,20 @@ method "aes_gcm" "ours" {}
 "#;
         for text in [hcl, json] {
             assert_eq!(merge(text, GENERATED).expect(text), expected);
+        }
+    }
+
+    #[test]
+    fn template_markers_in_merged_strings_stay_escaped() {
+        for string in [
+            r#""$${a} %%%{b}""#,
+            r#""$${a} %$${b}""#,
+            r#""%%{a} $$${b}""#,
+        ] {
+            let value = format!("[{string}, {{ {string} = {string} }}]");
+            let text = format!("key_provider \"a\" \"b\" {{\n  c = {value}\n}}\n");
+            let merged = merge(&text, GENERATED).expect("merged");
+            assert_eq!(merged.matches(string).count(), 3, "{merged}");
         }
     }
 

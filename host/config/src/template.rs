@@ -1,5 +1,8 @@
 //! Escapes and quotes strings for HCL, so that they are not evaluated as templates.
 
+use std::mem::take;
+
+use hcl::{Body, Expression, Identifier, ObjectKey, Structure, TemplateExpr};
 use keyhost_secrets::shown_text::is_invisible;
 use serde_json::Value;
 
@@ -24,22 +27,68 @@ pub fn escape_value(value: &Value) -> Value {
 
 /// Quotes a string for HCL's native syntax.
 pub fn quote(text: &str) -> String {
-    quote_literal(&escape(text))
+    format!("\"{}\"", escape_characters(&escape(text)))
 }
 
-/// Quotes a string for a file that has no templates, such as OpenTofu's CLI configuration.
-///
-/// Invisible characters are escaped, so that a reviewer sees them. JSON's quoting would not do:
-/// HCL has no `\b`, `\f` or surrogate pairs.
+/// Quotes a string for OpenTofu's CLI configuration. Its parser evaluates no templates, but after
+/// `${` it reads up to the matching brace without decoding escapes.
 pub fn quote_literal(text: &str) -> String {
-    let mut quoted = String::from('"');
-    for character in text.chars() {
-        match (character, u32::from(character)) {
-            ('"' | '\\' | '\n' | '\r' | '\t', _) => quoted.extend(character.escape_default()),
-            _ if !is_invisible(character) => quoted.push(character),
-            (_, code @ ..=0xffff) => quoted += &format!("\\u{code:04x}"),
-            (_, code) => quoted += &format!("\\U{code:08x}"),
+    format!("\"{}\"", escape_characters(text).replace("${", "\\u0024{"))
+}
+
+/// Formats a body, with its string values quoted as by [`quote`]. The `hcl` crate's own quoting
+/// misses a `${` or `%{` that follows another `$` or `%`, which then starts a template sequence.
+///
+/// # Errors
+/// If the `hcl` crate cannot format the body.
+pub fn format(mut body: Body) -> hcl::Result<String> {
+    quote_in_body(&mut body);
+    hcl::format::to_string(&body)
+}
+
+fn quote_in_body(body: &mut Body) {
+    for structure in body {
+        match structure {
+            Structure::Attribute(attribute) => quote_in_expression(&mut attribute.expr),
+            Structure::Block(block) => quote_in_body(&mut block.body),
         }
     }
-    quoted + "\""
+}
+
+/// Replaces each string by a template, whose text the `hcl` crate writes unchanged.
+fn quote_in_expression(expression: &mut Expression) {
+    match expression {
+        Expression::String(text) => {
+            *expression = TemplateExpr::QuotedString(escape_characters(&escape(text))).into();
+        }
+        Expression::Array(items) => items.iter_mut().for_each(quote_in_expression),
+        Expression::Object(object) => {
+            for (mut key, mut item) in take(object) {
+                // The `hcl` crate writes a key without quotes if it is an identifier.
+                if let ObjectKey::Expression(key) = &mut key
+                    && !matches!(key, Expression::String(text) if Identifier::new(&**text).is_ok())
+                {
+                    quote_in_expression(key);
+                }
+                quote_in_expression(&mut item);
+                object.insert(key, item);
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Escapes quotes and backslashes, and also invisible characters, so that a reviewer sees them.
+/// JSON's escapes would not do: HCL has no `\b`, `\f` or surrogate pairs.
+fn escape_characters(text: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
+        match (character, u32::from(character)) {
+            ('"' | '\\' | '\n' | '\r' | '\t', _) => escaped.extend(character.escape_default()),
+            _ if !is_invisible(character) => escaped.push(character),
+            (_, code @ ..=0xffff) => escaped += &format!("\\u{code:04x}"),
+            (_, code) => escaped += &format!("\\U{code:08x}"),
+        }
+    }
+    escaped
 }

@@ -158,6 +158,6 @@ pub(super) fn reference(address: &str) -> Result<Expression> {
     Ok(traversal.build().into())
 }
 
-pub(super) fn format(body: &Body) -> Result<String> {
-    hcl::format::to_string(body).map_err(failure)
+pub(super) fn format(body: Body) -> Result<String> {
+    keyhost_config::template::format(body).map_err(failure)
 }

@@ -175,7 +175,7 @@ impl Encryption {
         }
         let mut blocks = Blocks::default();
         probe(self, agent, &mut blocks)?;
-        blocks::format(&blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
+        blocks::format(blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
     }
 
     /// Like [`Encryption::render`], for `tofu state` in `module`, which may be a scratch module for
@@ -252,7 +252,7 @@ impl Encryption {
         };
         if self.scope == Scope::Backend {
             writer.inaccessible_state()?;
-            return blocks::format(&writer.blocks.into_body()).map(Zeroizing::new);
+            return blocks::format(writer.blocks.into_body()).map(Zeroizing::new);
         }
         // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
         // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
@@ -275,7 +275,7 @@ impl Encryption {
                 (_, migration) => writer.target(&target, migration, false)?,
             }
         }
-        blocks::format(&writer.blocks.into_body()).map(Zeroizing::new)
+        blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
     }
 
     fn removes_encryption(&self, name: &TargetName) -> bool {
@@ -313,7 +313,7 @@ fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
 /// # Errors
 /// If the HCL cannot be formatted.
 pub fn refusal(reason: &str) -> Result<String> {
-    blocks::format(&Body::from([Block::builder("keyhost_error")
+    blocks::format(Body::from([Block::builder("keyhost_error")
         .add_label(keyhost_secrets::message::one_line(reason))
         .build()]))
 }

@@ -98,7 +98,7 @@ pub fn standalone(
         let encryption = Block::builder("encryption").add_structures(body).build();
         body = Body::from([Block::builder("terraform").add_block(encryption).build()]);
     }
-    blocks::format(&body)
+    blocks::format(body)
 }
 
 /// The value of `keyhost external --for`, if the provider treats this target unlike the state.
