@@ -1,9 +1,10 @@
 //! Real servers on free loopback ports.
 
-use std::net::{TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddrV4, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use rustix::net::{self, AddressFamily, SocketType};
 use tempfile::TempDir;
 
 use crate::paths::tool;
@@ -78,6 +79,11 @@ impl Drop for Server {
 
 /// A loopback port that nothing listens on.
 pub fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("free port");
-    listener.local_addr().expect("address").port()
+    // Bind without listening. A process that another test is starting can inherit the socket, and
+    // an inherited listener would accept connections before the real server has started.
+    let socket = net::socket(AddressFamily::INET, SocketType::STREAM, None).expect("socket");
+    net::sockopt::set_socket_reuseaddr(&socket, true).expect("SO_REUSEADDR");
+    net::bind(&socket, &SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).expect("free port");
+    let address = net::getsockname(&socket).expect("address");
+    SocketAddrV4::try_from(address).expect("IPv4").port()
 }
