@@ -1,5 +1,5 @@
 //! Which failures are retried, and after what delay. Code that cannot use [`Client`](crate::Client)
-//! applies the same rules through the public functions.
+//! shares these rules through the public functions.
 
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, SystemTime};
@@ -31,7 +31,9 @@ impl Retry {
         }
         let response = outcome.as_ref().ok();
         let header = response.and_then(|response| response.header("retry-after"));
-        Some(delay(attempts, header))
+        // `Retry-After` can only lengthen the delay.
+        let requested = header.and_then(parse_retry_after);
+        Some(backoff(attempts).max(requested.unwrap_or_default()))
     }
 }
 
@@ -40,15 +42,9 @@ pub fn is_transient(status: StatusCode) -> bool {
     matches!(status.as_u16(), 408 | 429 | 500 | 502..=599)
 }
 
-/// The delay after `attempts` failed attempts, counting from 1. A `Retry-After` header can only
-/// lengthen it.
-pub fn delay(attempts: u32, retry_after: Option<&str>) -> Duration {
-    let requested = retry_after.and_then(parse_retry_after);
-    backoff(attempts).max(requested.unwrap_or_default())
-}
-
-/// Exponential backoff, with jitter so that parallel jobs do not all retry at the same moment.
-fn backoff(attempts: u32) -> Duration {
+/// The delay after `attempts` failed attempts, counting from 1. It grows exponentially, and has
+/// jitter so that parallel jobs do not all retry at the same moment.
+pub fn backoff(attempts: u32) -> Duration {
     let ceiling = FIRST_BACKOFF.saturating_mul(2_u32.saturating_pow(attempts - 1));
     let random = RandomState::new().hash_one(attempts).to_le_bytes()[0];
     ceiling.min(MAXIMUM_BACKOFF) * (256 + u32::from(random)) / 512

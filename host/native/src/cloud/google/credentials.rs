@@ -140,7 +140,7 @@ async fn fetch(
         match credentials.access_token().await {
             Ok(token) => return Ok((credentials, token.token.into())),
             Err(error) if error.is_transient() && attempts < MAX_ATTEMPTS => {
-                tokio::time::sleep(retry::delay(attempts, None)).await;
+                tokio::time::sleep(retry::backoff(attempts)).await;
             }
             Err(error) => return Err(failure::explain(&error, &file)),
         }
