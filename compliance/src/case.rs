@@ -1,6 +1,8 @@
 //! A component's case file: the behavior that its author expects, as data. It mirrors the
 //! `TestConfiguration` of OpenTofu's compliance suite.
 
+mod declared;
+
 use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
@@ -11,11 +13,13 @@ use toml::de::{DeTable, Deserializer, ValueDeserializer};
 use crate::kms::Exchange;
 use crate::subject::{Keys, hexadecimal};
 
+pub(crate) use declared::{Declaration, Declared};
+
 /// A case file: `NAME.compliance.toml` beside `NAME.wasm`.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Cases {
-    /// The version of this format: 1.
+    /// The version of this format: 1 or 2. Version 2 must declare what version 1 only gets notes about.
     pub version: u32,
     /// Keys that references resolve to, by address such as
     /// `key_provider.test.a`.
@@ -177,6 +181,8 @@ pub struct CaseFile {
     /// Example exchanges with the service of a KMS component.
     #[schemars(default, rename = "exchange")]
     pub exchanges: Vec<Exchange>,
+    #[schemars(default)]
+    pub(crate) declared: Declared,
 }
 
 impl CaseFile {
@@ -201,16 +207,28 @@ impl CaseFile {
             Some(value) => Vec::deserialize(ValueDeserializer::from(value)).map_err(located)?,
             None => Vec::new(),
         };
+        let declared = table.get_mut().remove("declared");
+        let declared_at = declared.as_ref().map(|value| value.span().start);
+        let declared = declared.map(|value| Declared::deserialize(ValueDeserializer::from(value)));
+        let declared = declared.transpose().map_err(located)?.unwrap_or_default();
         let cases = Cases::deserialize(Deserializer::from(table)).map_err(located)?;
-        match cases.version {
-            1 => Ok(Self { cases, exchanges }),
-            other => Err(at(0, &format!("unsupported version {other}; expected 1"))),
+        match (cases.version, declared_at) {
+            (1, Some(offset)) => Err(at(offset, "[declared] needs version = 2")),
+            (1 | 2, _) => Ok(Self {
+                cases,
+                exchanges,
+                declared,
+            }),
+            (other, _) => Err(at(
+                0,
+                &format!("unsupported version {other}; expected 1 or 2"),
+            )),
         }
     }
 }
 
 impl Cases {
-    /// Like [`CaseFile::parse`], but discards the example KMS exchanges.
+    /// Like [`CaseFile::parse`], but discards the example KMS exchanges and the declarations.
     pub fn parse(file: &str, text: &str) -> Result<Self, CaseError> {
         Ok(CaseFile::parse(file, text)?.cases)
     }
@@ -228,7 +246,12 @@ mod tests {
     #[test]
     fn errors_have_a_line_and_a_column() {
         for (text, place) in [
-            ("version = 2", "f:1:1: "),
+            ("version = 3", "f:1:1: "),
+            (
+                "version = 1\n[declared]",
+                "f:2:1: [declared] needs version = 2",
+            ),
+            ("version = 2\n[declared]\nselect_key = []", "f:3:1: "),
             ("version = 1\nhlc = []", "f:2:1: "),
             ("version = 1\n[provide]\nkey_length = \"x\"", "f:3:14: "),
             (
@@ -248,6 +271,7 @@ mod tests {
         for name in [
             "keys",
             "exchange",
+            "selects_key",
             "hcl",
             "json",
             "config",

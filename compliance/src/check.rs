@@ -1,5 +1,6 @@
 //! Checks and their results.
 
+use keyhost_secrets::message::sanitized_line;
 use serde::Serialize;
 
 use crate::context::Context;
@@ -23,7 +24,7 @@ pub struct Check {
 pub(crate) type CheckResult = Result<(Vec<Finding>, String), String>;
 
 /// How many findings of a check are reported, so that a report stays small enough to read.
-const MAXIMUM_FINDINGS: usize = 10;
+pub(crate) const MAXIMUM_FINDINGS: usize = 10;
 
 /// The maximum length of each string in a finding, in characters.
 const MAXIMUM_TEXT_LENGTH: usize = 1_000;
@@ -112,7 +113,7 @@ impl Check {
 /// A problem that a check found.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The name of the case, or the input.
+    /// The name of the case, the input, or a generated block as HCL on several lines.
     pub case: String,
     /// The expected result.
     pub expected: String,
@@ -121,21 +122,48 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// The strings come from an untrusted component or case file, and are made safe to print.
     pub(crate) fn new(
         case: impl Into<String>,
         expected: impl Into<String>,
         actual: impl Into<String>,
     ) -> Self {
-        let truncate = |text: String| match text.char_indices().nth(MAXIMUM_TEXT_LENGTH) {
-            Some((end, _)) => format!("{}…", &text[..end]),
-            None => text,
-        };
         Self {
-            case: truncate(case.into()),
-            expected: truncate(expected.into()),
-            actual: truncate(actual.into()),
+            case: shown(&case.into()),
+            expected: shown(&expected.into()),
+            actual: shown(&actual.into()),
         }
     }
+
+    /// A finding about a block. `hcl` has several lines, and must already be safe to print.
+    pub(crate) fn of_block(hcl: &str, expected: &str, actual: impl Into<String>) -> Self {
+        Self {
+            case: truncate(hcl, 4 * MAXIMUM_TEXT_LENGTH),
+            ..Self::new("", expected, actual)
+        }
+    }
+}
+
+fn truncate(text: &str, length: usize) -> String {
+    match text.char_indices().nth(length) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Untrusted text as one line that cannot control a terminal or corrupt a report.
+pub(crate) fn shown(text: &str) -> String {
+    sanitized_line(&truncate(text, MAXIMUM_TEXT_LENGTH))
+}
+
+/// Something that a check observed or did not cover. A note never fails a component.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Note {
+    /// The ID of the check.
+    pub check: &'static str,
+    /// One line of text.
+    pub text: String,
 }
 
 /// The outcome of a check.

@@ -1,14 +1,21 @@
 //! The state that all checks of a component share. If a check's prerequisite is missing, a method
 //! returns a `String` error, which becomes the reason for skipping the check.
 
+mod blocks;
+
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::case::{Cases, EphemeralCase, HelperCase, ProvideCase};
+use crate::case::{CaseFile, Cases, Declaration, Declared, EphemeralCase, HelperCase, ProvideCase};
+use crate::check::shown;
+use crate::generated::{Exploration, Probe};
+use crate::hosted::HostedComponent;
 use crate::subject::{Descriptor, Failure, FailureKind, Kind, Provided, Settings, Subject, Syntax};
+use crate::suites::generated::Changes;
+use crate::suites::upgrade::Previous;
 
 /// The maximum size of a block in a case file, in bytes. Case files are untrusted, and decoding can
 /// take quadratic time.
@@ -20,8 +27,21 @@ pub(crate) struct Context<'a> {
     pub(crate) options: Options,
     /// The results for hostile metadata, computed once and shared by several checks.
     pub(crate) hostile: OnceLock<Result<Vec<HostileResult>, String>>,
+    /// What happens to data when attributes change, shared by several checks.
+    pub(crate) changes: OnceLock<Changes>,
+    /// The release that the component is compared with.
+    pub(crate) previous: Option<&'a Previous<'a>>,
     /// `None` if the component has no case file.
     cases: Option<&'a Cases>,
+    /// `None` unless the case file has version 2.
+    declared: Option<&'a Declared>,
+    /// Whether the component runs in keyhost's sandbox, which generated blocks need.
+    is_hosted: bool,
+    /// `None` if the component is not hosted, or has no valid descriptor.
+    probe: Option<Probe<'a>>,
+    exploration: OnceLock<Exploration>,
+    /// The notes of the running check.
+    notes: Mutex<Vec<String>>,
     started: Instant,
 }
 
@@ -31,7 +51,7 @@ pub(crate) type HostileResult = (String, Result<(), Failure>);
 /// The options of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// The seed for generating hostile metadata.
+    /// The seed for generating blocks and hostile metadata.
     pub seed: u64,
     /// The minimum number of hostile inputs.
     pub hostile_inputs: usize,
@@ -66,9 +86,53 @@ impl<'a> Context<'a> {
             descriptor: subject.describe(),
             options,
             hostile: OnceLock::new(),
+            changes: OnceLock::new(),
+            previous: None,
             cases,
+            declared: None,
+            is_hosted: false,
+            probe: None,
+            exploration: OnceLock::new(),
+            notes: Mutex::default(),
             started: Instant::now(),
         }
+    }
+
+    pub(crate) fn hosted(
+        component: &'a HostedComponent,
+        file: Option<&'a CaseFile>,
+        options: Options,
+    ) -> Self {
+        let cases = file.map(|file| &file.cases);
+        Self {
+            declared: file
+                .filter(|file| file.cases.version >= 2)
+                .map(|file| &file.declared),
+            is_hosted: true,
+            probe: Probe::new(component, cases, options),
+            ..Self::new(component, cases, options)
+        }
+    }
+
+    /// Adds a note to the running check.
+    pub(crate) fn note(&self, text: &str) {
+        self.notes
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(shown(text));
+    }
+
+    pub(crate) fn take_notes(&self) -> Vec<String> {
+        std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn declared(&self) -> Option<&'a Declared> {
+        self.declared
+    }
+
+    pub(crate) fn declares(&self, declaration: Declaration, name: &str) -> bool {
+        self.declared
+            .is_some_and(|declared| declared.list(declaration).contains(name))
     }
 
     /// Whether the timeout has passed. Long checks test this between calls.

@@ -37,7 +37,7 @@ pub struct Exchange {
     /// The response body, a JSON object. `$KEY` is replaced with the data key.
     #[serde(deserialize_with = "json_object")]
     #[schemars(with = "String")]
-    response: Map<String, Value>,
+    pub(crate) response: Map<String, Value>,
     /// How the service encodes `$KEY`, according to its API reference.
     pub(crate) encoding: Option<Encoding>,
 }

@@ -1,9 +1,12 @@
 //! Black-box tests for a built component: OpenTofu's compliance suite, and checks that need a
 //! sandbox.
 //!
-//! The suite does not depend on a runtime. It calls a component through [`Subject`], which a host
-//! implements, and reads the expected behavior from a [`case`] file. [`runner::run`] runs each
-//! [`check`], and [`report`] formats the results.
+//! [`Harness`] loads a `.wasm` file and runs the suite on it, for example from an author's test. It
+//! reads the expected behavior from a [`case`] file, runs each [`check`], and generates further
+//! blocks. [`report`] formats the results.
+//!
+//! Another host can run the checks that need no generated blocks: it implements [`Subject`] and
+//! calls [`runner::run`].
 
 pub mod case;
 pub mod check;
@@ -16,7 +19,11 @@ pub mod subject;
 pub mod upgrade;
 
 mod context;
+mod generated;
+mod harness;
+mod hosted;
 mod mutate;
 mod suites;
 
+pub use harness::{Grant, Harness, HarnessError, Report};
 pub use subject::Subject;

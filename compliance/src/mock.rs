@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::SocketAddrV4;
 use std::str::FromStr;
 
+use keyhost_policy::host_name::HostName;
+
 /// The placeholder for the mock's URL in a case file.
 const PLACEHOLDER: &str = "{{mock}}";
 
@@ -29,6 +31,14 @@ impl Mock {
     /// The only address that components may reach.
     pub fn address(&self) -> SocketAddrV4 {
         self.address
+    }
+
+    /// The address as a `network` grant names it.
+    pub(crate) fn host(&self) -> String {
+        let address = self.address.to_string();
+        address
+            .parse::<HostName>()
+            .map_or(address, |host| host.to_string())
     }
 }
 

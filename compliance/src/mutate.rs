@@ -1,7 +1,11 @@
 //! Generates hostile metadata by mutating metadata that the component returned. The output depends
 //! only on that metadata and the seed.
 
+mod nested;
+
 use serde_json::{Map, Value, json};
+
+pub(crate) use nested::{inner_variants, leaves, shape};
 
 /// Boundary values, as JSON.
 const VALUES: &str = r#"
@@ -49,19 +53,30 @@ impl Mutator {
         self.next().to_le_bytes()[0]
     }
 
-    fn below(&mut self, bound: usize) -> usize {
+    /// A number below `bound`.
+    pub(crate) fn below(&mut self, bound: usize) -> usize {
         usize::try_from(self.next() % bound.max(1) as u64).unwrap_or(0)
     }
 
     /// Lazily generates at least `count` inputs: variants of the whole document, then every field
     /// with every boundary value, then random mutations.
-    pub(crate) fn inputs(mut self, count: usize) -> impl Iterator<Item = String> {
-        let (documents, fields) = (document_variants(&self.fields), self.fields.clone());
-        let known = documents.len() + fields.len() * (VALUES.split_whitespace().count() + 4);
-        let changed = (0..fields.len()).flat_map(move |position| field_variants(&fields, position));
-        let random = std::iter::repeat_with(move || self.random());
+    pub(crate) fn inputs(self, count: usize) -> impl Iterator<Item = String> {
+        let documents = document_variants(&self.fields);
+        let known = documents.len() + self.fields.len() * (VALUES.split_whitespace().count() + 4);
+        let (changed, random) = (self.field_inputs(), self.random_inputs());
         let random = random.take(count.saturating_sub(known));
         documents.into_iter().chain(changed).chain(random)
+    }
+
+    /// Every top-level field with every boundary value.
+    pub(crate) fn field_inputs(&self) -> impl Iterator<Item = String> + use<> {
+        let fields = self.fields.clone();
+        (0..fields.len()).flat_map(move |position| field_variants(&fields, position))
+    }
+
+    /// Endless random mutations.
+    pub(crate) fn random_inputs(mut self) -> impl Iterator<Item = String> {
+        std::iter::repeat_with(move || self.random())
     }
 
     fn random(&mut self) -> String {

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use crate::case::Cases;
-use crate::check::{Check, Finding, Judgement, Outcome};
+use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, shown};
 use crate::context::Context;
 use crate::subject::Subject;
 use crate::suites;
@@ -38,26 +38,50 @@ pub fn select(names: &[String]) -> Result<Vec<Check>, UnknownName> {
 }
 
 /// Runs the checks that apply to a component. If its descriptor is invalid, only the `descriptor`
-/// suite runs and the other checks are skipped.
+/// suite runs and the other checks are skipped. The `generated` and `upgrade` suites need
+/// [`Harness`](crate::Harness).
 pub fn run(
     subject: &dyn Subject,
     cases: Option<&Cases>,
     checks: &[Check],
     options: Options,
 ) -> Vec<Judgement> {
-    let context = Context::new(subject, cases, options);
-    let applies = |check: &&Check| check.kind.is_none_or(|kind| kind == subject.kind());
-    let checks = checks.iter().filter(applies);
-    let checks = checks.filter(|check| check.suite() != "kms" || subject.kms().is_some());
-    let run_one = |check: &Check| {
-        let started = Instant::now();
-        Judgement {
-            check: *check,
-            outcome: outcome(check, &context),
-            milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
-        }
+    run_in(&Context::new(subject, cases, options), checks).0
+}
+
+pub(crate) fn run_in(context: &Context<'_>, checks: &[Check]) -> (Vec<Judgement>, Vec<Note>) {
+    let subject = context.subject;
+    let applies = |check: &&Check| match check.suite() {
+        _ if check.kind.is_some_and(|kind| kind != subject.kind()) => false,
+        "kms" => subject.kms().is_some(),
+        "upgrade" => context.previous.is_some(),
+        _ => true,
     };
-    checks.map(run_one).collect()
+    let (mut judgements, mut all_notes) = (Vec::new(), Vec::new());
+    for check in checks.iter().filter(applies) {
+        let started = Instant::now();
+        let (outcome, notes) = run_one(check, context);
+        all_notes.extend(notes);
+        judgements.push(Judgement {
+            check: *check,
+            outcome,
+            milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        });
+    }
+    (judgements, all_notes)
+}
+
+pub(crate) fn run_one(check: &Check, context: &Context<'_>) -> (Outcome, Vec<Note>) {
+    let outcome = outcome(check, context);
+    let mut texts = context.take_notes();
+    let more = texts.len().saturating_sub(MAXIMUM_FINDINGS);
+    texts.truncate(MAXIMUM_FINDINGS);
+    texts.extend((more > 0).then(|| format!("{more} more notes")));
+    let notes = texts.into_iter().map(|text| Note {
+        check: check.id,
+        text,
+    });
+    (outcome, notes.collect())
 }
 
 /// See [`run`].
@@ -89,8 +113,8 @@ fn outcome(check: &Check, context: &Context<'_>) -> Outcome {
         return Outcome::Failed(vec![timeout]);
     }
     match result {
-        Err(reason) => Outcome::Skipped(reason),
-        Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(summary),
+        Err(reason) => Outcome::Skipped(shown(&reason)),
+        Ok((findings, summary)) if findings.is_empty() => Outcome::Passed(shown(&summary)),
         Ok((findings, _)) if check.fails => Outcome::Failed(findings),
         Ok((findings, _)) => Outcome::Warned(findings),
     }

@@ -1,5 +1,8 @@
 //! The checks, one file for each suite.
 
+pub(crate) mod generated;
+pub(crate) mod upgrade;
+
 mod build;
 mod completeness;
 mod credentials;
@@ -27,10 +30,12 @@ pub fn checks() -> Vec<Check> {
         (None, completeness::CHECKS),
         (Some(Kind::KeyProvider), hostile_metadata::CHECKS),
         (Some(Kind::KeyProvider), kms::CHECKS),
+        (None, generated::CHECKS),
         (None, secrecy::CHECKS),
         (None, limits::CHECKS),
         (Some(Kind::CredentialsHelper), credentials::CHECKS),
         (Some(Kind::EphemeralResource), ephemeral::CHECKS),
+        (None, upgrade::CHECKS),
     ];
     let of_suite = |(kind, checks): (Option<Kind>, &[Check])| {
         let checks = checks.iter().copied();

@@ -1,4 +1,5 @@
-//! Checks that a new release of a key provider reads the metadata that an old one wrote.
+//! Checks that a new release of a key provider reads the metadata that an old one wrote for the
+//! blocks of its case file.
 
 use std::collections::BTreeMap;
 
@@ -28,21 +29,30 @@ pub fn check(old: Release<'_>, new: Release<'_>, options: Options) -> Outcome {
         Context::new(old.0, old.1, options),
         Context::new(new.0, new.1, options),
     );
-    let samples = match samples(&old) {
-        Ok(samples) => samples,
-        Err(reason) => return Outcome::Skipped(format!("for the installed release, {reason}")),
-    };
-    let results = new
-        .until_timeout(&samples)
-        .filter_map(|sample| compare(&old, &new, sample));
-    let results: Vec<_> = results.collect();
-    let count = results.len();
-    match completed(results.into_iter().filter_map(Result::err), "") {
+    match compare_samples(&old, &new) {
+        Err(reason) => Outcome::Skipped(reason),
         Ok((findings, _)) if !findings.is_empty() => Outcome::Failed(findings),
         _ if new.has_timed_out() => Outcome::Skipped("the check timed out".to_owned()),
-        _ if count == 0 => Outcome::Skipped("no case works with both releases".to_owned()),
-        _ => Outcome::Passed(format!("{count} samples")),
+        Ok((_, 0)) => Outcome::Skipped("no case works with both releases".to_owned()),
+        Ok((_, count)) => Outcome::Passed(format!("{count} samples")),
     }
+}
+
+/// The findings for the samples of the old release, and how many could be compared.
+pub(crate) fn compare_samples(
+    old: &Context<'_>,
+    new: &Context<'_>,
+) -> Result<(Vec<Finding>, usize), String> {
+    let samples = samples(old).map_err(|reason| format!("for the old release, {reason}"))?;
+    let results = new
+        .until_timeout(&samples)
+        .filter_map(|sample| compare(old, new, sample));
+    let results: Vec<_> = results.collect();
+    let count = results.len();
+    Ok((
+        completed(results.into_iter().filter_map(Result::err), "")?.0,
+        count,
+    ))
 }
 
 /// Collects fresh metadata from the old release, and the valid metadata of its cases. Fails if

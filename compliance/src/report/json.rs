@@ -11,11 +11,11 @@ pub fn render(verdicts: &[Verdict], strict: bool) -> Value {
     render_with(verdicts, strict, &Details::default())
 }
 
-/// Like [`render`], but adds each component's digest, and extra flags to the commands that rerun
+/// Like [`render`], but adds each component's digest and notes, and extra flags to the commands that rerun
 /// checks.
 pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Value {
     let component = |(index, verdict)| {
-        let mut component = component(verdict, strict, &details.flags);
+        let mut component = component(verdict, strict, details, index);
         if let Some(digest) = details.digest(index) {
             component["sha256"] = digest.into();
         }
@@ -25,15 +25,20 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Val
     json!({ "version": 1, "components": components })
 }
 
-fn component(verdict: &Verdict, strict: bool, flags: &[String]) -> Value {
+fn component(verdict: &Verdict, strict: bool, details: &Details, index: usize) -> Value {
     match &verdict.result {
         Err(reason) => {
             json!({ "component": verdict.component, "passed": false, "refused": reason })
         }
         Ok(judgements) => {
-            let checks = judgements
-                .iter()
-                .map(|judgement| check(verdict, judgement, flags));
+            let checks = judgements.iter().map(|judgement| {
+                let mut check = check(verdict, judgement, &details.flags);
+                let notes = details.notes(index, judgement.check.id);
+                if !notes.is_empty() {
+                    check["notes"] = notes.into();
+                }
+                check
+            });
             let checks: Vec<_> = checks.collect();
             json!({ "component": verdict.component, "passed": verdict.passed(strict), "checks": checks })
         }

@@ -37,7 +37,14 @@ pub fn render_with(
             }
             Ok(judgements) => {
                 for judgement in judgements {
-                    suite.add_test_case(test_case(verdict, judgement, strict, &details.flags));
+                    let notes = details.notes(index, judgement.check.id);
+                    suite.add_test_case(test_case(
+                        verdict,
+                        judgement,
+                        strict,
+                        &details.flags,
+                        &notes,
+                    ));
                 }
             }
         }
@@ -46,7 +53,13 @@ pub fn render_with(
     report.to_string()
 }
 
-fn test_case(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[String]) -> TestCase {
+fn test_case(
+    verdict: &Verdict,
+    judgement: &Judgement,
+    strict: bool,
+    flags: &[String],
+    notes: &[&str],
+) -> TestCase {
     let status = match &judgement.outcome {
         Outcome::Failed(findings) => failure(verdict, judgement, findings, flags),
         Outcome::Warned(findings) if strict => failure(verdict, judgement, findings, flags),
@@ -60,8 +73,12 @@ fn test_case(verdict: &Verdict, judgement: &Judgement, strict: bool, flags: &[St
     let mut case = TestCase::new(judgement.check.id, status);
     case.set_classname(judgement.check.suite());
     case.set_time(Duration::from_millis(judgement.milliseconds));
+    let mut output: String = notes.iter().map(|note| format!("note: {note}\n")).collect();
     if let Outcome::Warned(findings) = &judgement.outcome {
-        case.set_system_out(describe(findings));
+        output += &describe(findings);
+    }
+    if !output.is_empty() {
+        case.set_system_out(output);
     }
     case
 }

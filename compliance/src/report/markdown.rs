@@ -52,7 +52,7 @@ pub fn render_with(verdicts: &[Verdict], strict: bool, details: &Details) -> Str
             markdown += &format!("\n- {}: `sha256:{digest}`\n", code(&verdict.component));
         }
     }
-    let findings = text::findings(verdicts, &details.flags, |_, label| label.to_owned());
+    let findings = text::findings(verdicts, details, |_, label| label.to_owned());
     if !findings.is_empty() {
         let (text, more) = match findings.char_indices().nth(MAXIMUM_FINDINGS_LENGTH) {
             Some((end, _)) => (

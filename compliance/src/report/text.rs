@@ -4,6 +4,7 @@ use super::details::Details;
 use super::verdict::{Verdict, suites};
 use crate::check::{Finding, Outcome};
 
+const BOLD: &str = "1";
 const RED: &str = "1;31";
 const GREEN: &str = "1;32";
 const YELLOW: &str = "1;33";
@@ -36,21 +37,21 @@ pub fn render_with(
     }
     format!(
         "{}{}{}{digests}{}\n",
-        findings(verdicts, &details.flags, paint),
+        findings(verdicts, details, paint),
         table(verdicts),
         not_applicable(verdicts),
         paint(colour, &summary(verdicts, strict)),
     )
 }
 
-/// The failures and warnings, each with the command that reruns its check.
+/// The failures and warnings, each with the command that reruns its check, and the notes.
 pub(super) fn findings(
     verdicts: &[Verdict],
-    flags: &[String],
+    details: &Details,
     paint: impl Fn(&str, &str) -> String,
 ) -> String {
     let mut text = String::new();
-    for verdict in verdicts {
+    for (index, verdict) in verdicts.iter().enumerate() {
         let component = &verdict.component;
         let judgements = match &verdict.result {
             Ok(judgements) => judgements,
@@ -82,10 +83,23 @@ pub(super) fn findings(
                     expected,
                     actual,
                 } = finding;
+                let case = case.replace('\n', "\n    ");
                 text +=
                     &format!("  - {case}\n      expected: {expected}\n      got:      {actual}\n");
             }
-            text += &format!("  rerun: {}\n\n", verdict.reproduce(judgement, flags));
+            text += &format!(
+                "  rerun: {}\n\n",
+                verdict.reproduce(judgement, &details.flags)
+            );
+        }
+        for id in judgements.iter().map(|judgement| judgement.check.id) {
+            let notes = details.notes(index, id).join("\n  - ");
+            if !notes.is_empty() {
+                text += &format!(
+                    "{} {id} of {component}\n  - {notes}\n\n",
+                    paint(BOLD, "NOTE")
+                );
+            }
         }
     }
     text

@@ -1,16 +1,24 @@
-//! Checks the component against mutations of its own metadata, as an attacker could write them.
+//! Checks the component against mutations of its valid metadata, as an attacker could write them.
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rayon::prelude::*;
 
+use super::generated::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
-use crate::context::{Context, HostileResult, with_decryption};
-use crate::mutate::Mutator;
-use crate::subject::{Failure, FailureKind};
+use crate::context::{Context, HostileResult, Options, with_decryption};
+use crate::mutate::{Mutator, inner_variants, shape};
+use crate::subject::{Failure, FailureKind, Settings};
 
 /// How many inputs are held in memory at once.
 const BATCH_SIZE: usize = 64;
+
+/// The maximum number of inputs for nested fields and for other formats than the current one.
+const MAXIMUM_FOR_FORMATS: usize = 3_000;
+
+/// The minimum number of random mutations of each valid metadata.
+const MINIMUM_RANDOM: usize = 4;
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -61,13 +69,10 @@ fn check(
 /// If each component had its own threads, together they could exhaust the host's pool of
 /// WebAssembly instances.
 fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
-    let (settings, first) = context.first_response()?;
-    let Some(metadata) = first.decision.metadata else {
-        return Ok(Vec::new());
-    };
-    let settings = with_decryption(&settings);
-    let run = |text: String| {
-        let decide = || context.subject.decide(&settings, Some(&text)).map(drop);
+    context.first_response()?;
+    let sources = sources(context);
+    let run = |(settings, text): (&Settings, String)| {
+        let decide = || context.subject.decide(settings, Some(&text)).map(drop);
         let result = catch_unwind(AssertUnwindSafe(decide)).unwrap_or_else(|_| {
             Err(Failure {
                 kind: FailureKind::Trap,
@@ -76,8 +81,7 @@ fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
         });
         (preview(&text), result)
     };
-    let mut inputs =
-        Mutator::new(context.options.seed, &metadata).inputs(context.options.hostile_inputs);
+    let mut inputs = inputs(context, &sources);
     let mut results = Vec::new();
     // With large metadata, generating all inputs at once would exhaust memory.
     while !context.has_timed_out() {
@@ -91,6 +95,86 @@ fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
         results.par_extend(pending.map(run));
     }
     Ok(results)
+}
+
+/// Valid metadata with its block: that of every valid case, and of the generated blocks that write
+/// other fields.
+fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
+    let mut sources = context.stored_metadata();
+    let mut seen: BTreeSet<_> = sources.iter().map(|(_, text)| shape(text, false)).collect();
+    if let Some(Generated { probe, blocks, .. }) = context.generated() {
+        sources.extend(blocks.trials().iter().filter_map(|trial| {
+            let metadata = trial.written()?.metadata.clone()?;
+            let is_new = seen.insert(shape(&metadata, false));
+            Some((
+                trial
+                    .block
+                    .settings(probe.descriptor)
+                    .ok()
+                    .filter(|_| is_new)?,
+                metadata,
+            ))
+        }));
+    }
+    let sources = sources.into_iter();
+    sources
+        .map(|(settings, metadata)| (with_decryption(&settings), metadata))
+        .collect()
+}
+
+/// Every field of each format with every boundary value, and then random mutations of every source.
+fn inputs<'a>(
+    context: &Context<'_>,
+    sources: &'a [(Settings, String)],
+) -> impl Iterator<Item = (&'a Settings, String)> + use<'a> {
+    let Options {
+        seed,
+        hostile_inputs,
+        ..
+    } = context.options;
+    let mut seen = BTreeSet::new();
+    let formats = sources
+        .iter()
+        .filter(|(_, metadata)| seen.insert(shape(metadata, true)));
+    let formats: Vec<_> = formats.collect();
+    let share = MAXIMUM_FOR_FORMATS / formats.len().max(1);
+    let variants = move |(index, (settings, metadata)): (usize, &'a (Settings, String))| {
+        let mutator = Mutator::new(seed, metadata);
+        let later = (index > 0)
+            .then(|| mutator.field_inputs())
+            .into_iter()
+            .flatten();
+        let first = (index == 0)
+            .then(|| mutator.inputs(0))
+            .into_iter()
+            .flatten();
+        (settings, first, inner_variants(metadata).chain(later))
+    };
+    let (mut count, mut is_cut) = (0, false);
+    for (_, first, rest) in formats.iter().copied().enumerate().map(variants) {
+        let rest = rest.take(share + 1).count();
+        is_cut |= rest > share;
+        count += first.count() + rest.min(share);
+    }
+    if is_cut {
+        context.note("not covered: the run is bounded, and left out some fields of the metadata");
+    }
+    let planned = formats.into_iter().enumerate().map(variants);
+    let planned = planned.flat_map(move |(settings, first, rest)| {
+        first
+            .chain(rest.take(share))
+            .map(move |text| (settings, text))
+    });
+    let each = hostile_inputs
+        .saturating_sub(count)
+        .div_ceil(sources.len().max(1));
+    let random = sources.iter().flat_map(move |(settings, metadata)| {
+        let texts = Mutator::new(seed, metadata).random_inputs();
+        texts
+            .take(each.max(MINIMUM_RANDOM))
+            .map(move |text| (settings, text))
+    });
+    planned.chain(random)
 }
 
 /// The start of an input, escaped for display.

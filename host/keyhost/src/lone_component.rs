@@ -8,6 +8,7 @@ use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::secret::{KeyPair, Secret};
+use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
 use crate::configured::Configured;
@@ -18,6 +19,8 @@ use crate::key_provider::weakness::KeyError;
 use crate::key_provider::{metadata, secret_attribute};
 
 pub use crate::key_provider::derived::DerivedKeys;
+#[doc(hidden)]
+pub use crate::key_provider::graph::outline::Outline;
 
 /// A decoded configuration block, including its secrets.
 #[derive(Clone, Debug, Default)]
@@ -117,6 +120,31 @@ impl<'a> LoneComponent<'a> {
         Ok((outputs?, lease))
     }
 
+    /// Like [`LoneComponent::open`], but describes how the outputs are computed instead of returning
+    /// them, so that two openings can be compared even if an output is random.
+    #[doc(hidden)]
+    pub fn describe_opening(
+        &self,
+        settings: &Settings,
+        now: u64,
+    ) -> Result<(String, Lease), CallError> {
+        let configured = self.configured(settings)?;
+        let response = self.component.open(&configured.given(), now)?;
+        let (opened, made) = (response.answer, response.made);
+        let concealed = made
+            .concealed
+            .iter()
+            .map(|secret| Digest::of(secret.expose()));
+        let text = format!(
+            "{:?}",
+            (&opened, &made.steps, &made.texts, Vec::from_iter(concealed))
+        );
+        let lease = opened.lease.clone();
+        Outputs::of(self.descriptor, opened, &configured.secret_strings(made))
+            .map_err(CallError::contract)?;
+        Ok((text, lease))
+    }
+
     fn configured(&self, settings: &Settings) -> Result<Configured, CallError> {
         let address = Address::new(self.component.kind(), &self.descriptor.id, "");
         let mut configured = Configured::new(address, self.component, self.descriptor);
@@ -170,6 +198,12 @@ impl Provided {
     /// A human-readable description of the key's derivation.
     pub fn explain(&self) -> String {
         self.graph.explain(self.key)
+    }
+
+    /// What identifies the key, without deriving it.
+    #[doc(hidden)]
+    pub fn outline(&self) -> Outline {
+        self.graph.outline(self.key)
     }
 
     /// Derives the key, reusing recent derivations from `derived`.

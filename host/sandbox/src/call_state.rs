@@ -69,6 +69,14 @@ impl State {
         }
     }
 
+    /// The error that ends a call because an argument of a host function is out of range.
+    pub(crate) fn invalid_argument(&self, error: impl Into<wasmtime::Error>) -> wasmtime::Error {
+        if let Some(observer) = &self.sandbox.observer {
+            observer.invalid_argument();
+        }
+        error.into()
+    }
+
     /// Logs a guest's message.
     pub(crate) fn record(&mut self, level: Level, message: &str) -> Result<(), LimitExceeded> {
         let length = message.len().max(MINIMUM_MESSAGE_COST);

@@ -16,7 +16,7 @@ use wasmtime_wasi_http::{
 
 use crate::observer::Observer;
 use crate::sandbox::Sandbox;
-use client::{MAXIMUM_REQUESTS, RequestError, authorize, send};
+use client::{MAXIMUM_REQUESTS, RequestError, authorize, collect, send};
 
 pub(crate) use client::MAXIMUM_BODY;
 
@@ -32,6 +32,7 @@ pub(crate) struct Network {
 struct Hooks {
     /// The granted hosts.
     hosts: Vec<String>,
+    withholds_requests: bool,
     sent: u32,
     /// The time until the call's deadline.
     remaining_time: Duration,
@@ -46,6 +47,7 @@ impl Network {
         context.set_field_size_limit(MAXIMUM_HEADERS);
         let hooks = Hooks {
             hosts: sandbox.grants.network.clone(),
+            withholds_requests: sandbox.withholds_requests,
             sent: 0,
             remaining_time: Duration::ZERO,
             component: sandbox.component.clone(),
@@ -86,11 +88,18 @@ impl WasiHttpHooks for Hooks {
         _: Box<dyn Future<Output = Result<(), Error>> + Send>,
     ) -> Box<dyn Future<Output = SendResult> + Send> {
         self.sent += 1;
+        let deadline = Instant::now() + self.remaining_time;
+        if self.withholds_requests {
+            let observer = self
+                .observer
+                .clone()
+                .filter(|_| self.sent <= MAXIMUM_REQUESTS);
+            return Box::new(withhold(request, observer, deadline));
+        }
         let host = match self.sent {
             ..=MAXIMUM_REQUESTS => authorize(&self.hosts, request.uri()),
             _ => Err(RequestError::TooMany),
         };
-        let deadline = Instant::now() + self.remaining_time;
         let (component, log) = (self.component.clone(), Arc::clone(&self.log));
         let observer = self.observer.clone();
         Box::new(async move {
@@ -118,4 +127,21 @@ impl WasiHttpHooks for Hooks {
             Ok((response, Box::new(std::future::ready(Ok(()))) as Box<_>))
         })
     }
+}
+
+/// Shows a request to the observer, and fails it as if the server were unreachable.
+async fn withhold(
+    request: Request<WasiBody>,
+    observer: Option<Arc<dyn Observer>>,
+    deadline: Instant,
+) -> SendResult {
+    if let (Some(observer), Some(request)) = (observer, collect(request, deadline).await) {
+        let headers = request.headers().iter().map(|(name, value)| {
+            let value = String::from_utf8_lossy(value.as_bytes());
+            (name.to_string(), value.into_owned())
+        });
+        let (method, url) = (request.method().as_str(), request.uri().to_string());
+        observer.unsent_request(method, &url, &Vec::from_iter(headers), request.body());
+    }
+    Err(Error::DestinationUnavailable)
 }

@@ -8,4 +8,23 @@ pub trait Observer: Send + Sync {
 
     /// An HTTP request of the component got a response. May run on any thread.
     fn response(&self, status: u16);
+
+    /// Called with the bytes that `random-bytes` is about to return, which it may change.
+    #[doc(hidden)]
+    fn random_bytes(&self, _bytes: &mut [u8]) {}
+
+    /// The host ends the call, because an argument of a host function is out of range.
+    #[doc(hidden)]
+    fn invalid_argument(&self) {}
+
+    /// An offline component tried to send this request. May run on any thread.
+    #[doc(hidden)]
+    fn unsent_request(
+        &self,
+        _method: &str,
+        _url: &str,
+        _headers: &[(String, String)],
+        _body: &[u8],
+    ) {
+    }
 }

@@ -27,6 +27,8 @@ pub(crate) struct Sandbox {
     /// Whether the component can make HTTP requests. If so, WASI's clocks are real and its
     /// randomness ignores `seed`.
     pub(crate) is_online: bool,
+    /// Whether HTTP requests go to the observer and then fail, instead of being sent.
+    pub(crate) withholds_requests: bool,
     pub(crate) observer: Option<Arc<dyn Observer>>,
 }
 

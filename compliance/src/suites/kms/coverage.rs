@@ -7,34 +7,17 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{incomplete, kms, round_trip};
+use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, completed_cases, not_applicable};
 use crate::context::Context;
 use crate::kms::Server;
-use crate::subject::{Kms, Settings, Syntax};
+use crate::subject::{Kms, Settings};
 
-/// The decoded blocks of all valid cases, each with its metadata if the case has any.
+/// The decoded blocks of all valid cases, each with its metadata if it has any.
 fn valid_cases(context: &Context<'_>) -> Result<Vec<(Settings, Option<String>)>, String> {
-    let (cases, (settings, first)) = (context.cases()?, context.first_response()?);
-    let mut valid = vec![(Ok(settings), first.decision.metadata)];
-    for case in cases
-        .metadata
-        .iter()
-        .filter(|case| case.valid || case.metadata.is_none())
-    {
-        valid.push((context.settings(&case.attributes), case.metadata.clone()));
-    }
-    for case in cases.config.iter().filter(|case| case.valid_build) {
-        valid.push((context.settings(&case.attributes), None));
-    }
-    for (syntax, cases) in [(Syntax::Hcl, &cases.hcl), (Syntax::Json, &cases.json)] {
-        for case in cases.iter().filter(|case| case.valid && case.valid_build) {
-            valid.push((context.decode(syntax, &case.text), None));
-        }
-    }
-    let decoded = valid.into_iter();
-    Ok(decoded
-        .filter_map(|(settings, metadata)| Some((settings.ok()?, metadata)))
-        .collect())
+    let (settings, first) = context.first_response()?;
+    let first = (settings, first.decision.metadata);
+    Ok([first].into_iter().chain(context.valid_cases()).collect())
 }
 
 fn description(kms: &dyn Kms, settings: &Settings) -> Result<Value, String> {
@@ -165,6 +148,7 @@ pub(super) fn attribute_use(context: &Context<'_>) -> CheckResult {
         .iter()
         .flat_map(|(settings, _)| settings.attributes.keys());
     let (mut findings, mut count) = (Vec::new(), 0);
+    let names = names.filter(|name| !context.declares(Declaration::NoEffect, name));
     for name in names.collect::<BTreeSet<_>>() {
         let mut values = Vec::new();
         for value in cases

@@ -16,6 +16,9 @@ pub(crate) struct Compliance {
     /// The case file [default: NAME.compliance.toml beside NAME.wasm]
     #[arg(long, value_name = "FILE")]
     pub(crate) cases: Option<PathBuf>,
+    /// Also check that the component decrypts what this earlier release encrypted
+    #[arg(long, value_name = "OLD_WASM")]
+    pub(crate) against: Option<PathBuf>,
     /// Run only these suites or checks, such as provide or provide/round-trip
     #[arg(long, value_name = "NAME")]
     pub(crate) suite: Vec<String>,
@@ -31,7 +34,7 @@ pub(crate) struct Compliance {
     /// Number of components to test in parallel
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) jobs: usize,
-    /// Random seed for the hostile-metadata suite
+    /// Random seed for generated blocks and hostile metadata
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub(crate) seed: u64,
     /// Memory budget for each component

@@ -3,6 +3,7 @@
 //! Only this graph applies them to the bytes of secrets.
 
 mod explain;
+pub(crate) mod outline;
 
 use std::collections::BTreeSet;
 

@@ -70,7 +70,8 @@ impl State {
     /// on the secret input would reveal something about it to the component.
     fn derive(&mut self, input: &Resource<Key>, kdf: Kdf) -> wasmtime::Result<Resource<Key>> {
         self.count_call()?;
-        kdf.validate()?;
+        kdf.validate()
+            .map_err(|error| self.invalid_argument(error))?;
         kdf.check_budget()?;
         self.meter.check(Limit::KeyLength, kdf.length.into())?;
         self.meter.spend(Limit::KeyDerivation, kdf.work())?;

@@ -3,7 +3,7 @@
 use keyhost_policy::limits::Limit;
 use keyhost_secrets::crypto::encoding;
 use wasmtime::component::Resource;
-use wasmtime::ensure;
+use wasmtime::format_err;
 
 use crate::bindings::imports::keyhost::plugin::outputs::{Encoding, HashFunction, Host};
 use crate::call_state::State;
@@ -60,10 +60,11 @@ impl Host for State {
 
 impl State {
     fn check_length(&mut self, function: &str, length: u32) -> wasmtime::Result<()> {
-        ensure!(
-            length >= MINIMUM_LENGTH,
-            "the length for {function} must be at least {MINIMUM_LENGTH} bytes, not {length}"
-        );
+        if length < MINIMUM_LENGTH {
+            return Err(self.invalid_argument(format_err!(
+                "the length for {function} must be at least {MINIMUM_LENGTH} bytes, not {length}"
+            )));
+        }
         Ok(self.meter.check(Limit::KeyLength, length.into())?)
     }
 }

@@ -57,16 +57,26 @@ pub(super) async fn send(
     request: Request<WasiBody>,
     deadline: Instant,
 ) -> Result<Response<Vec<u8>>, RequestError> {
-    let (head, body) = request.into_parts();
-    let body = match tokio::time::timeout_at(deadline.into(), body.collect()).await {
-        Ok(Ok(body)) => body.to_bytes(),
-        _ => return Err(RequestError::Incomplete { host }),
+    let Some(request) = collect(request, deadline).await else {
+        return Err(RequestError::Incomplete { host });
     };
-    let request = Request::from_parts(head, body.to_vec());
     match tokio::task::spawn_blocking(move || exchange(request, deadline)).await {
         Ok(response) => response.map_err(RequestError::Failed),
         Err(_) => Err(RequestError::Incomplete { host }),
     }
+}
+
+/// Reads the whole body of a request. Returns `None` if it is too large or too late.
+pub(super) async fn collect(
+    request: Request<WasiBody>,
+    deadline: Instant,
+) -> Option<Request<Vec<u8>>> {
+    let (head, body) = request.into_parts();
+    let body = tokio::time::timeout_at(deadline.into(), body.collect()).await;
+    Some(Request::from_parts(
+        head,
+        body.ok()?.ok()?.to_bytes().to_vec(),
+    ))
 }
 
 /// Returns the URI's host if it is granted, and the request uses HTTPS or a loopback address.

@@ -120,6 +120,7 @@ impl Component {
                 redacts: true,
                 seed: None,
                 is_online,
+                withholds_requests: false,
                 observer: None,
             },
         })
@@ -169,6 +170,16 @@ impl Component {
     #[must_use]
     pub fn with_observer(mut self, observer: Arc<dyn Observer>) -> Self {
         self.sandbox.observer = Some(observer);
+        self
+    }
+
+    /// Sends none of the component's HTTP requests: each goes to the observer, and then fails. Its
+    /// clocks and randomness become deterministic, so that its requests can be compared.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn offline(mut self) -> Self {
+        self.sandbox.withholds_requests = self.contents.interface.imports_network();
+        self.sandbox.is_online = false;
         self
     }
 

@@ -70,8 +70,15 @@ fn nanoseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// A wall clock that always reads the Unix epoch.
-pub(super) struct StoppedClock;
+/// A wall clock that always reads the same time.
+pub(super) struct StoppedClock(Duration);
+
+impl StoppedClock {
+    pub(super) const EPOCH: Self = Self(Duration::ZERO);
+
+    /// For a component that normally has a real clock, and may subtract from its time.
+    pub(super) const PLAUSIBLE: Self = Self(Duration::from_secs(1_800_000_000));
+}
 
 impl HostWallClock for StoppedClock {
     fn resolution(&self) -> Duration {
@@ -79,6 +86,6 @@ impl HostWallClock for StoppedClock {
     }
 
     fn now(&self) -> Duration {
-        Duration::ZERO
+        self.0
     }
 }

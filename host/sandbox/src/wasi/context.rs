@@ -34,8 +34,10 @@ impl RestrictedWasi {
             .monotonic_clock(clock.clone())
             .stdout(output.stream(Level::Debug))
             .stderr(output.stream(Level::Info));
-        if !sandbox.is_online {
-            context.wall_clock(StoppedClock);
+        if sandbox.withholds_requests {
+            context.wall_clock(StoppedClock::PLAUSIBLE);
+        } else if !sandbox.is_online {
+            context.wall_clock(StoppedClock::EPOCH);
         }
         // WASI's generators are not seeded for a component that makes HTTP requests, because the
         // nonce of a signed request must not repeat, even during decryption.

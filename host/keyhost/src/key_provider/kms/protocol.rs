@@ -122,11 +122,18 @@ impl Protocol {
     /// that the component used.
     pub fn unwrap_request(&self, stored: &str) -> Result<(String, String, Usage), Error> {
         let (mut parts, usage) = self.stored_parts(stored)?;
+        let (url, body) = self.unwrap_request_of(&mut parts)?;
+        Ok((url, body, usage))
+    }
+
+    /// The URL and body of the unwrap request with these stored values.
+    #[doc(hidden)]
+    pub fn unwrap_request_of(&self, parts: &mut StoredParts) -> Result<(String, String), Error> {
         if let Some(approved) = &self.approved_values {
             approved.enforce(&self.service, &mut parts.fields)?;
         }
         let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
-        Ok((url, body::unwrap(&self.service, &parts.fields)?, usage))
+        Ok((url, body::unwrap(&self.service, &parts.fields)?))
     }
 
     /// The values that the component extracts from stored metadata, before the host validates them.

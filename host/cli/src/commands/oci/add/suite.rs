@@ -1,8 +1,8 @@
 //! Runs the compliance suite on a downloaded component.
 
 use anyhow::{Context, anyhow, ensure};
-use keyhost_compliance::check::Outcome;
-use keyhost_compliance::report::Verdict;
+use keyhost_compliance::Report;
+use keyhost_compliance::check::{Finding, Outcome};
 use keyhost_oci::{Artifact, Grant, GrantPlan};
 
 use crate::cli::oci::Add;
@@ -46,7 +46,7 @@ pub(super) fn run(
         help = "pass --mock URL to test it against a local server, or --skip-compliance to add it untested";
     }
     for tested in compliance::test(global, &options)? {
-        files::print(report(&tested.verdict)?)?;
+        files::print(report(&tested)?)?;
         ensure!(
             tested.verdict.passed(false),
             "the component failed the compliance suite\nhelp: {help}"
@@ -55,8 +55,14 @@ pub(super) fn run(
     Ok(())
 }
 
-fn report(verdict: &Verdict) -> anyhow::Result<String> {
-    let results = verdict
+/// The case of a finding, with the lines of a generated block indented.
+pub(super) fn case(finding: &Finding) -> String {
+    finding.case.replace('\n', "\n  ")
+}
+
+fn report(report: &Report) -> anyhow::Result<String> {
+    let results = report
+        .verdict
         .result
         .as_ref()
         .map_err(|cause| anyhow!("cannot run the compliance suite: {cause}"))?;
@@ -79,12 +85,26 @@ fn report(verdict: &Verdict) -> anyhow::Result<String> {
         let (label, count) = &mut counts[index];
         *count += 1;
         if let Some(finding) = finding {
-            let (check, case) = (result.check.id, &finding.case);
+            let (check, case) = (result.check.id, case(finding));
             details += &format!(
                 "  {check} {label} for {case}: expected {}, got {}\n",
                 finding.expected, finding.actual
             );
         }
+    }
+    // The line about the key summarizes the notes of that check.
+    for note in report
+        .notes
+        .iter()
+        .filter(|note| note.check != "generated/changed-block")
+    {
+        details += &format!("  note: {}\n", note.text);
+    }
+    if !report.selects_key.is_empty() {
+        let names = report.selects_key.join(", ");
+        details += &format!(
+            "These attributes select the key, so changing one makes existing data unreadable: {names}\n"
+        );
     }
     let counts = counts.iter().filter(|(_, count)| *count > 0);
     let counts: Vec<_> = counts

@@ -10,9 +10,10 @@ use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::sha256::Digest;
 
+use super::suite;
 use super::target::Target;
-use crate::cli::Global;
 use crate::cli::oci::Add;
+use crate::cli::{Compliance, Global};
 use crate::commands::compliance;
 use crate::commands::oci::described::{Described, Staged};
 use crate::commands::oci::progress;
@@ -131,16 +132,22 @@ pub(super) fn check_metadata(
                     .map(|cases| new.staged.save_cases(&cases))
                     .transpose()?,
             };
-            let old = (
-                &*installed.staged.path,
-                installed.cases(previous).or(cases.clone()),
+            let old_cases = installed.cases(previous).or(cases.clone());
+            let mut flags = Compliance::with_defaults(&new.staged.path)?;
+            flags.mock.clone_from(&command.mock);
+            flags.grant.extend(
+                previous
+                    .grants
+                    .choose_keys
+                    .then(|| "choose_keys".to_owned()),
             );
-            compliance::upgrade::check(
-                global,
-                old,
-                (&new.staged.path, cases),
-                command.mock.as_ref(),
-            )?
+            let (outcome, notes) = compliance::harness(global, &flags)?.check_upgrade(
+                (&installed.staged.path, old_cases.as_deref()),
+                (&new.staged.path, cases.as_deref()),
+                (target.config.as_ref(), previous),
+            );
+            notes.iter().for_each(|note| stderr::warning(&note.text));
+            outcome
         }
     };
     match outcome {
@@ -158,7 +165,7 @@ pub(super) fn check_metadata(
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
             let causes = findings
                 .iter()
-                .map(|finding| format!("\n  {}: {}", finding.case, finding.actual));
+                .map(|finding| format!("\n  {}: {}", suite::case(finding), finding.actual));
             bail!(
                 "the new release cannot read the metadata of the installed one, so nothing was added{}\n\
                  help: report this to the publisher, or add it with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`",

@@ -1,10 +1,8 @@
 //! A KMS component under test. Its requests go to the suite, never to the network.
 
+use crate::kms::{Exchange, Replay, Server, StoredParts};
+use crate::subject::{Decision, Failure, FailureKind, Kms, KmsFailure, Provided, Settings};
 use keyhost::key_provider::kms::{Error, KmsComponent, Protocol, Response, Rule, Transport};
-use keyhost_compliance::kms::{Exchange, Replay, Server, StoredParts};
-use keyhost_compliance::subject::{
-    Decision, Failure, FailureKind, Kms, KmsFailure, Provided, Settings,
-};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::plugins::component::{Component, Usage};
 use keyhost_secrets::secret::Secret;
@@ -12,7 +10,7 @@ use serde_json::Value;
 
 use super::calls::{self, failed};
 
-pub(super) struct HostedKms {
+pub(crate) struct HostedKms {
     component: Result<KmsComponent, Error>,
     replay: Replay,
     is_first_interface: bool,
@@ -29,6 +27,11 @@ impl HostedKms {
             replay: Replay::new(exchanges),
             is_first_interface: !component.contents().interface.is_kms_v2(),
         }
+    }
+
+    /// `None` if the component is not a valid KMS component.
+    pub(crate) fn component(&self) -> Option<&KmsComponent> {
+        self.component.as_ref().ok()
     }
 
     /// The component's descriptor, extended with the attributes that the host adds to every KMS

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use crate::subject::{Failure, FailureKind, Keys, Settings, Syntax};
 use keyhost::lone_component::Settings as HostSettings;
-use keyhost_compliance::subject::{Failure, FailureKind, Keys, Settings, Syntax};
 use keyhost_config::Config;
 use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::inputs::Inputs;
@@ -85,7 +85,7 @@ fn decode_block(
 }
 
 /// Converts the suite's settings to the host's.
-pub(super) fn host_settings(settings: &Settings) -> HostSettings {
+pub(crate) fn host_settings(settings: &Settings) -> HostSettings {
     let secret = |bytes: &Vec<u8>| Secret::new(bytes.clone());
     let secrets = settings.secrets.iter();
     let keys = settings.keys.iter().map(|(name, keys)| {

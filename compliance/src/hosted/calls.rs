@@ -4,14 +4,12 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use keyhost_compliance::subject::{Failure, FailureKind};
+use crate::subject::{Failure, FailureKind};
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_sandbox::fault::Fault;
 use keyhost_sandbox::observer::Observer;
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::shown_text;
-
-use crate::stderr::StderrLog;
 
 thread_local! {
     /// The messages that the component logged during this thread's last call.
@@ -48,22 +46,22 @@ pub(super) fn take_visible_secrets() -> Vec<Vec<u8>> {
     SECRETS.take()
 }
 
-/// Records messages for the checks, and also prints them if `stderr` is set.
+/// Records messages for the checks, and passes them on if `copy` is set.
 pub(super) struct ThreadLog {
-    pub(super) stderr: Option<Arc<StderrLog>>,
+    pub(super) copy: Option<Arc<dyn LogSink>>,
 }
 
 impl LogSink for ThreadLog {
     fn record(&self, component: &str, level: Level, message: &str) {
-        if let Some(stderr) = &self.stderr {
-            stderr.record(component, level, &shown_text::sanitize(message));
+        if let Some(copy) = &self.copy {
+            copy.record(component, level, &shown_text::sanitize(message));
         }
         LOG.with_borrow_mut(|log| log.push(message.to_owned()));
     }
 }
 
 /// Takes the messages of this thread's last call.
-pub(super) fn take_log() -> Vec<String> {
+pub(crate) fn take_log() -> Vec<String> {
     LOG.take()
 }
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use crate::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
 use keyhost::clock::WallClock;
 use keyhost::lone_component::{LoneComponent, Settings};
-use keyhost_compliance::subject::{Ephemeral, Failure, FailureKind, Lease, Opened};
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease as HostLease;
@@ -16,7 +16,7 @@ use super::calls::{call, failed};
 
 /// The initial time of the manual clock, in seconds since the Unix epoch. Any time that is not near
 /// zero will do.
-const START: u64 = 1_800_000_000;
+pub(crate) const START: u64 = 1_800_000_000;
 
 pub(super) struct HostedEphemeral<'a> {
     component: Component,
@@ -32,9 +32,7 @@ impl<'a> HostedEphemeral<'a> {
         descriptor: &'a Descriptor,
         settings: Settings,
     ) -> Result<Self, Failure> {
-        let key = random::bytes(KEY_LENGTH).map_err(failed(FailureKind::Failure))?;
-        let storage = SealedStorage::new(Arc::new(MemoryStorage::default()), Secret::new(key));
-        let bucket = storage.bucket("ephemeral");
+        let bucket = temporary_bucket()?;
         Ok(Self {
             component: component.clone().with_bucket(bucket.clone()),
             descriptor,
@@ -43,6 +41,22 @@ impl<'a> HostedEphemeral<'a> {
             clock: WallClock::standing(START),
         })
     }
+}
+
+/// An empty store that lasts as long as its handles.
+pub(crate) fn temporary_bucket() -> Result<Bucket, Failure> {
+    let key = random::bytes(KEY_LENGTH).map_err(failed(FailureKind::Failure))?;
+    let storage = SealedStorage::new(Arc::new(MemoryStorage::default()), Secret::new(key));
+    Ok(storage.bucket("ephemeral"))
+}
+
+pub(crate) fn records(bucket: &Bucket) -> Vec<(String, Vec<u8>)> {
+    let keys = bucket.keys().unwrap_or_default().into_iter();
+    let record = |key: String| {
+        let value = bucket.get(&key).ok().flatten()?;
+        Some((key, value.expose().to_vec()))
+    };
+    keys.filter_map(record).collect()
 }
 
 fn lease(lease: HostLease) -> Lease {
@@ -75,12 +89,7 @@ impl Ephemeral for HostedEphemeral<'_> {
     }
 
     fn records(&self) -> Vec<(String, Vec<u8>)> {
-        let keys = self.bucket.keys().unwrap_or_default().into_iter();
-        let record = |key: String| {
-            let value = self.bucket.get(&key).ok().flatten()?;
-            Some((key, value.expose().to_vec()))
-        };
-        keys.filter_map(record).collect()
+        records(&self.bucket)
     }
 
     fn now(&self) -> u64 {

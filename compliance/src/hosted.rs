@@ -1,4 +1,4 @@
-//! Implements the compliance suite's `Subject` with keyhost's sandbox, with redaction turned off.
+//! Implements [`Subject`] with keyhost's sandbox, with redaction turned off.
 
 mod calls;
 mod ephemeral;
@@ -6,21 +6,19 @@ mod kms;
 mod settings;
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 
-use keyhost::lone_component::{DerivedKeys, LoneComponent, Provided as HostProvided};
-use keyhost_compliance::Subject;
-use keyhost_compliance::kms::Exchange;
-use keyhost_compliance::subject::{
+use crate::Subject;
+use crate::kms::Exchange;
+use crate::subject::{
     Change, Decision, Descriptor, Ephemeral, Failure, FailureKind, Keys, Kind, Kms, KmsFailure,
     Provided, Settings, Syntax,
 };
+use keyhost::lone_component::{DerivedKeys, LoneComponent, Provided as HostProvided};
 use keyhost_policy::descriptor::{AttributeType, Descriptor as HostDescriptor};
-use keyhost_policy::grants::Grants;
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
-use keyhost_policy::limits::Limits;
+use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
@@ -28,13 +26,15 @@ use keyhost_sandbox::plugins::component::Component;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change as HostChange};
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::shown_text;
 
-use crate::files;
-use crate::stderr::StderrLog;
 use calls::{Recorder, ThreadLog, call, failed};
 use ephemeral::HostedEphemeral;
-use kms::HostedKms;
-use settings::host_settings;
+
+pub(crate) use calls::take_log;
+pub(crate) use ephemeral::{START, records, temporary_bucket};
+pub(crate) use kms::HostedKms;
+pub(crate) use settings::host_settings;
 
 /// A component under test.
 pub(crate) struct HostedComponent {
@@ -48,34 +48,6 @@ pub(crate) struct HostedComponent {
     recorder: Arc<Recorder>,
 }
 
-/// Loads a component for testing, with the default limits. Its log messages are recorded for the
-/// checks, and also printed if `stderr` is given.
-pub(crate) fn load(
-    engine: &Engine,
-    cache: &Cache,
-    path: &Path,
-    grants: Grants,
-    stderr: Option<Arc<StderrLog>>,
-) -> Result<HostedComponent, Refused> {
-    let limits = Limits::default();
-    let request = Request {
-        grants,
-        ..Request::new(path, None, &limits)
-    };
-    let (name, log) = (files::shown(path), Arc::new(ThreadLog { stderr }));
-    let component = Component::load(engine, cache, &name, &request, log)?.without_redaction();
-    let recorder = Arc::new(Recorder::default());
-    let component = component.with_observer(recorder.clone());
-    Ok(HostedComponent {
-        descriptor: call(|| component.describe_unchecked()),
-        seeded: component.clone().with_seed(seed()),
-        component,
-        derived: DerivedKeys::default(),
-        kms: None,
-        recorder,
-    })
-}
-
 /// Chooses the seed for a component's random bytes, which must be the same in all calls that a
 /// check compares. The seed is itself random, because a component could recognize a fixed seed and
 /// behave well only under test.
@@ -86,6 +58,38 @@ fn seed() -> u64 {
 }
 
 impl HostedComponent {
+    /// Loads a component. Its log messages are recorded for the checks, and copied to `log`.
+    pub(crate) fn load(
+        engine: &Engine,
+        cache: &Cache,
+        request: &Request<'_>,
+        log: Option<Arc<dyn LogSink>>,
+    ) -> Result<Self, Refused> {
+        let (name, log) = (
+            shown_text::path(request.path),
+            Arc::new(ThreadLog { copy: log }),
+        );
+        let component = Component::load(engine, cache, &name, request, log)?.without_redaction();
+        let recorder = Arc::new(Recorder::default());
+        let component = component.with_observer(recorder.clone());
+        Ok(Self {
+            descriptor: call(|| component.describe_unchecked()),
+            seeded: component.clone().with_seed(seed()),
+            component,
+            derived: DerivedKeys::default(),
+            kms: None,
+            recorder,
+        })
+    }
+
+    pub(crate) fn component(&self) -> &Component {
+        &self.component
+    }
+
+    pub(crate) fn hosted_kms(&self) -> Option<&HostedKms> {
+        self.kms.as_ref()
+    }
+
     pub(crate) fn digest(&self) -> Digest {
         self.component.contents().digest
     }
@@ -106,7 +110,7 @@ impl HostedComponent {
         self.component.contents().interface.imports_network()
     }
 
-    fn descriptor(&self) -> Result<&HostDescriptor, Failure> {
+    pub(crate) fn descriptor(&self) -> Result<&HostDescriptor, Failure> {
         self.descriptor.as_ref().map_err(Clone::clone)
     }
 
@@ -133,7 +137,7 @@ impl Subject for HostedComponent {
     }
 
     fn log(&self) -> Vec<String> {
-        calls::take_log()
+        take_log()
     }
 
     fn visible_secrets(&self) -> Vec<Vec<u8>> {

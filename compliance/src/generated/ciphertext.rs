@@ -1,0 +1,313 @@
+//! Generates other responses that a KMS could send to a wrap request, in the format of the example.
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use serde_json::Value;
+
+use super::request::unquoted;
+use crate::mutate::{Mutator, leaves};
+
+/// The lengths of longer ciphertexts in bytes: one for each padding in base64, and that of a large
+/// RSA key with a header.
+const LENGTHS: [usize; 4] = [60, 61, 200, 1_100];
+
+/// The numbers that replace a version. The example usually has 1.
+const VERSIONS: [&str; 3] = ["2", "10", "307"];
+
+/// The length below which a value is not varied, because it could also be part of another field.
+const SHORTEST: usize = 3;
+
+/// The maximum number of returned values that are varied.
+const MAXIMUM_RETURNED: usize = 8;
+
+/// A value of the wrap response that the component sends back in the unwrap request.
+pub(crate) struct Returned {
+    /// The name of its field in the response.
+    pub(crate) field: String,
+    pub(crate) text: String,
+}
+
+/// Another wrap response.
+pub(crate) struct Variant {
+    /// The field that was changed.
+    pub(crate) field: String,
+    /// How it was changed, such as "a longer value".
+    pub(crate) change: &'static str,
+    pub(crate) response: Value,
+    /// The values that the unwrap request must have.
+    pub(crate) expected: Vec<String>,
+}
+
+/// Finds the `stored` values of an unwrap request in the wrap response. The ciphertext is first.
+pub(crate) fn returned(response: &Value, stored: &[&String]) -> Vec<Returned> {
+    let mut found: Vec<Returned> = Vec::new();
+    for (pointer, value) in leaves(response) {
+        let whole = unquoted(value);
+        // A key version may be the end of a URL.
+        let parts = [whole.as_str(), whole.rsplit('/').next().unwrap_or_default()];
+        let is_stored = |part: &&str| !part.is_empty() && stored.iter().any(|other| other == part);
+        if let Some(text) = parts.into_iter().find(is_stored) {
+            let field = pointer.rsplit('/').next().unwrap_or_default().to_owned();
+            found.push(Returned {
+                field,
+                text: text.to_owned(),
+            });
+        }
+    }
+    found.sort_by_key(|it| {
+        let field = it.field.to_lowercase();
+        let names = ["cipher", "value", "wrapped", "encrypted", "blob"];
+        let is_named = names.iter().any(|name| field.contains(name));
+        std::cmp::Reverse((is_named, it.text.len()))
+    });
+    found.truncate(MAXIMUM_RETURNED);
+    found
+}
+
+/// Variants of `response` in which the returned values are longer or have other characters or
+/// versions. `fixed` holds the values that the request itself determines.
+pub(crate) fn variants(
+    response: &Value,
+    returned: &[Returned],
+    (fixed, is_url_safe): (&[String], bool),
+    seed: u64,
+) -> Vec<Variant> {
+    let mut random = Mutator::new(seed, "{}");
+    let mut variants = Vec::new();
+    for (index, Returned { field, text }) in returned.iter().enumerate() {
+        let mut add = |change, rewrite: &dyn Fn(&str) -> String| {
+            let mut response = response.clone();
+            rewrite_leaves(&mut response, returned, rewrite);
+            let expected = returned.iter().map(|it| rewrite(&it.text)).collect();
+            variants.push(Variant {
+                field: field.clone(),
+                change,
+                response,
+                expected,
+            });
+        };
+        for number in versions(text)
+            .filter(|number| !fixed.iter().any(|it| it == number))
+            .take(2)
+        {
+            for other in VERSIONS.into_iter().filter(|other| *other != number) {
+                add("another version", &|text| renumber(text, number, other));
+            }
+        }
+        let payload = payload(text);
+        if payload.len() < SHORTEST || versions(payload).any(|it| it.len() + 1 >= payload.len()) {
+            continue;
+        }
+        let encoding = Encoding::of(payload, is_url_safe);
+        let own = encoding.length(payload);
+        let longer = LENGTHS
+            .map(|length| own + length)
+            .into_iter()
+            .filter(|_| index == 0);
+        let lengths = [own, own].into_iter().chain(longer).enumerate();
+        for (round, length) in lengths {
+            // The first bytes are zeros, or the two characters in which base64 alphabets differ.
+            let start = if round == 1 {
+                [0; 3]
+            } else {
+                [0xfb, 0xff, 0xbf]
+            };
+            let bytes = start
+                .into_iter()
+                .chain(std::iter::repeat_with(|| random.byte()));
+            let other = encoding.encode(&Vec::from_iter(bytes.take(length)));
+            let changed = text.replacen(payload, &other, 1);
+            let change = if length == own {
+                "other characters"
+            } else {
+                "a longer value"
+            };
+            add(change, &|it| {
+                if it == text {
+                    changed.clone()
+                } else {
+                    it.to_owned()
+                }
+            });
+        }
+    }
+    variants
+}
+
+/// Rewrites the returned values wherever the response has them, and every field that is a number
+/// or a version alone, so that the response stays consistent.
+fn rewrite_leaves(response: &mut Value, returned: &[Returned], rewrite: &dyn Fn(&str) -> String) {
+    let pointers: Vec<_> = leaves(response)
+        .into_iter()
+        .map(|(pointer, _)| pointer)
+        .collect();
+    for pointer in pointers {
+        let Some(leaf) = response.pointer_mut(&pointer) else {
+            continue;
+        };
+        let whole = unquoted(leaf);
+        let is_returned = |text: &str| returned.iter().any(|it| it.text == text);
+        let is_version = versions(&whole).any(|it| it.len() + 1 >= whole.len());
+        let changed = match whole.rsplit_once('/') {
+            _ if is_returned(&whole) || is_version => rewrite(&whole),
+            Some((start, end)) if is_returned(end) => format!("{start}/{}", rewrite(end)),
+            _ => continue,
+        };
+        *leaf = match leaf.is_string() {
+            true => changed.into(),
+            false => changed.parse().unwrap_or_default(),
+        };
+    }
+}
+
+fn is_separator(character: char) -> bool {
+    ":.$,;|#@".contains(character)
+}
+
+/// The digits of a part such as `1` or `v1`.
+fn version(part: &str) -> Option<&str> {
+    let digits = part.strip_prefix(['v', 'V']).unwrap_or(part);
+    let is_number = (1..=4).contains(&digits.len()) && digits.bytes().all(|it| it.is_ascii_digit());
+    is_number.then_some(digits)
+}
+
+fn versions(text: &str) -> impl Iterator<Item = &str> {
+    text.split(is_separator).filter_map(version)
+}
+
+fn renumber(text: &str, from: &str, to: &str) -> String {
+    let parts = text.split_inclusive(is_separator).map(|part| {
+        match version(part.trim_end_matches(is_separator)) {
+            Some(digits) if digits == from => part.replacen(from, to, 1),
+            _ => part.to_owned(),
+        }
+    });
+    parts.collect()
+}
+
+/// The part of a value that is encoded bytes: the ciphertext of a JWE, or else the last part.
+fn payload(text: &str) -> &str {
+    let parts: Vec<_> = text.split(is_separator).collect();
+    let part = match parts[..] {
+        [header, _, _, ciphertext, _] if header.starts_with("ey") => ciphertext,
+        _ => parts.last().copied().unwrap_or_default(),
+    };
+    let is_encoded = part
+        .bytes()
+        .all(|it| it.is_ascii_alphanumeric() || b"+/-_=".contains(&it));
+    // A UUID has a layout, and a path or URL has a meaning.
+    let is_uuid = part.len() == 36 && part.matches('-').count() == 4;
+    if is_encoded && !is_uuid && !text.contains("://") {
+        part
+    } else {
+        ""
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Encoding {
+    Hex { is_upper: bool },
+    Base64 { is_url_safe: bool, is_padded: bool },
+}
+
+impl Encoding {
+    /// Guesses from an example. `is_url_safe` decides if the example fits both base64 alphabets.
+    fn of(example: &str, is_url_safe: bool) -> Self {
+        if example.len().is_multiple_of(2) && example.bytes().all(|it| it.is_ascii_hexdigit()) {
+            let is_upper = example.contains(|it: char| it.is_ascii_uppercase());
+            return Self::Hex { is_upper };
+        }
+        let is_unpadded = !example.len().is_multiple_of(4);
+        let is_url_safe = example.contains(['-', '_'])
+            || !example.contains(['+', '/']) && (is_url_safe || is_unpadded);
+        let is_padded = example.contains('=') || !is_url_safe && !is_unpadded;
+        Self::Base64 {
+            is_url_safe,
+            is_padded,
+        }
+    }
+
+    /// The number of bytes that `example` encodes.
+    fn length(self, example: &str) -> usize {
+        match self {
+            Self::Hex { .. } => example.len() / 2,
+            Self::Base64 { .. } => example.trim_end_matches('=').len() * 3 / 4,
+        }
+    }
+
+    fn encode(self, bytes: &[u8]) -> String {
+        match self {
+            Self::Hex { is_upper: true } => hex::encode_upper(bytes),
+            Self::Hex { .. } => hex::encode(bytes),
+            Self::Base64 {
+                is_url_safe,
+                is_padded,
+            } => {
+                let text = if is_url_safe { URL_SAFE } else { STANDARD }.encode(bytes);
+                if is_padded {
+                    text
+                } else {
+                    text.trim_end_matches('=').to_owned()
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+    use serde_json::{Value, json};
+
+    use super::{Variant, returned, variants};
+
+    fn of(response: &Value, stored: &[&str], fixed: &[String]) -> Vec<Variant> {
+        let stored: Vec<_> = stored.iter().map(|it| (*it).to_owned()).collect();
+        let returned = returned(response, &Vec::from_iter(&stored));
+        variants(response, &returned, (fixed, false), 1)
+    }
+
+    #[test]
+    fn a_version_changes_everywhere_in_the_response_unless_the_request_fixes_it() {
+        let ciphertext = "vault:v1:ZXhhbXBsZQ==";
+        let response = json!({ "data": { "ciphertext": ciphertext, "key_version": 1 } });
+        let rotated =
+            json!({ "data": { "ciphertext": "vault:v10:ZXhhbXBsZQ==", "key_version": 10 } });
+        let has_rotated = |fixed| {
+            of(&response, &[ciphertext], fixed)
+                .iter()
+                .any(|it| it.response == rotated)
+        };
+        assert!(has_rotated(&[]));
+        assert!(!has_rotated(&["1".to_owned()]));
+    }
+
+    #[test]
+    fn a_variant_keeps_the_encoding_of_the_example() {
+        let decoders: [(&str, fn(&str) -> bool); 3] = [
+            ("ZXhhbXBsZQ==", |text| STANDARD.decode(text).is_ok()),
+            ("ZXhhbXBsZQ", |text| URL_SAFE_NO_PAD.decode(text).is_ok()),
+            ("00ff10", |text| hex::decode(text).is_ok()),
+        ];
+        for (example, decodes) in decoders {
+            let variants = of(&json!({ "ciphertext": example }), &[example], &[]);
+            assert!(variants.iter().any(|it| it.expected[0].len() > 1_000));
+            for Variant {
+                response, expected, ..
+            } in variants
+            {
+                assert_eq!(response["ciphertext"], expected[0]);
+                assert!(decodes(&expected[0]), "{}", expected[0]);
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_ciphertext_gets_longer() {
+        let response = json!({ "iv": "aXZpdml2aXY=", "value": "dmFs" });
+        for variant in of(&response, &["aXZpdml2aXY=", "dmFs"], &[]) {
+            assert_eq!(variant.response["iv"].as_str().map(str::len), Some(12));
+        }
+    }
+}

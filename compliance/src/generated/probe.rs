@@ -1,0 +1,287 @@
+//! Calls a component with a generated block, and reduces its decisions to comparable data.
+//!
+//! The component is offline: the host records its HTTP requests and fails them.
+
+mod key;
+mod kms;
+mod recorder;
+mod values;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use keyhost::lone_component::{LoneComponent, Settings as HostSettings};
+use keyhost_policy::descriptor::{Attribute, Descriptor};
+use keyhost_policy::kind::PluginKind;
+use keyhost_sandbox::fault::Fault;
+use keyhost_sandbox::plugins::component::Component;
+use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::sha256::Digest;
+
+use super::block::Block;
+use super::request::Request;
+use crate::case::Cases;
+use crate::context::Options;
+use crate::hosted::{self, HostedComponent};
+use kms::KmsProbe;
+use recorder::Recorder;
+
+pub(crate) use key::{KeySource, Recipe};
+pub(crate) use recorder::Salt;
+
+/// The cost of a call that ran into a limit on time, instructions or host calls.
+const RUNAWAY_COST: u64 = 100;
+
+/// A component that is ready for generated blocks.
+pub(crate) struct Probe<'a> {
+    component: Component,
+    /// For a KMS component, this includes the attributes that the host adds.
+    pub(crate) descriptor: &'a Descriptor,
+    /// The attributes that the component declares.
+    pub(crate) attributes: Vec<Attribute>,
+    kms: Option<KmsProbe<'a>>,
+    /// The hosts to ask a credentials helper about.
+    hosts: Vec<String>,
+    pub(crate) seed: u64,
+    spent: AtomicU64,
+    /// When to stop generating, so that the other checks finish within the timeout.
+    deadline: Option<Instant>,
+}
+
+/// What a component decided for an accepted block.
+#[derive(Clone)]
+pub(crate) struct Response {
+    /// A digest of what a user depends on: the key, the requests, the token or the lease.
+    pub(crate) effect: Digest,
+    /// A digest of the rest: the metadata, the log and error messages.
+    pub(crate) remarks: Digest,
+    /// The new key of a key provider. `None` if it takes a response that the suite lacks.
+    pub(crate) written: Option<Written>,
+}
+
+/// A new key, and the metadata that would be stored with the data.
+#[derive(Clone)]
+pub(crate) struct Written {
+    pub(crate) metadata: Option<String>,
+    pub(crate) key: KeySource,
+}
+
+/// Why a call gave no result.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    /// The component rejected the block as invalid.
+    #[error("{0}")]
+    Rejected(String),
+    /// The component accepted the block, and then returned an error.
+    #[error("{0}")]
+    Failed(String),
+    /// The call exceeded one of the host's limits.
+    #[error("{0}")]
+    Limit(String),
+    /// The host refused an argument that is outside a function's documented range.
+    #[error("{0}")]
+    Argument(String),
+    /// The component trapped.
+    #[error("{0}")]
+    Trap(String),
+}
+
+impl<'a> Probe<'a> {
+    /// Returns `None` if the component has no valid descriptor.
+    pub(crate) fn new(
+        hosted: &'a HostedComponent,
+        cases: Option<&Cases>,
+        options: Options,
+    ) -> Option<Self> {
+        let descriptor = hosted.descriptor().ok()?;
+        let kms = match hosted.hosted_kms() {
+            Some(kms) => Some(KmsProbe::new(kms)?),
+            None => None,
+        };
+        let mut attributes = descriptor.attributes.clone();
+        attributes.retain(|attribute| kms.as_ref().is_none_or(|kms| kms.sees(attribute)));
+        Some(Self {
+            component: hosted.component().clone().offline(),
+            descriptor,
+            attributes,
+            kms,
+            hosts: values::hosts(cases),
+            seed: options.seed,
+            spent: AtomicU64::new(0),
+            deadline: Instant::now().checked_add(options.time / 2),
+        })
+    }
+
+    pub(crate) fn kind(&self) -> PluginKind {
+        self.component.kind()
+    }
+
+    pub(crate) fn is_kms(&self) -> bool {
+        self.kms.is_some()
+    }
+
+    /// Whether the component makes its own HTTP requests, so that only its first ones are seen.
+    pub(crate) fn uses_network(&self) -> bool {
+        self.component.contents().interface.imports_network()
+    }
+
+    /// Whether the component can read the values of secrets.
+    pub(crate) fn sees_secrets(&self) -> bool {
+        self.component.contents().interface.imports_secrets()
+    }
+
+    /// The host names that a credentials helper is asked about, as possible attribute values.
+    pub(super) fn hosts(&self) -> &[String] {
+        &self.hosts
+    }
+
+    /// The cost of all calls so far. A cheap call costs 1.
+    pub(super) fn spent(&self) -> u64 {
+        self.spent.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn is_late(&self) -> bool {
+        self.deadline
+            .is_some_and(|deadline| Instant::now() > deadline)
+    }
+
+    fn spend(&self, units: u64) {
+        self.spent.fetch_add(units, Ordering::Relaxed);
+    }
+
+    /// A block as HCL.
+    pub(crate) fn hcl(&self, block: &Block) -> String {
+        block.hcl(self.kind(), self.descriptor)
+    }
+
+    /// Asks the component whether it accepts a block.
+    pub(crate) fn check(&self, block: &Block) -> Result<(), Refusal> {
+        if let Some(kms) = &self.kms {
+            return kms.configure(self, block).map(drop);
+        }
+        let call = self.call(block, self.seed, None)?;
+        call.run(|| call.lone().check(&call.settings))
+    }
+
+    /// Validates a block and then uses it, as a user's first command does.
+    pub(crate) fn run(&self, block: &Block) -> Result<Response, Refusal> {
+        if let Some(kms) = &self.kms {
+            return kms.run(self, block);
+        }
+        self.check(block)?;
+        let call = self.call(block, self.seed, None)?;
+        match self.kind() {
+            PluginKind::KeyProvider => key::write(&call),
+            PluginKind::CredentialsHelper => values::tokens(&call),
+            PluginKind::EphemeralResource => values::lease(&call),
+        }
+    }
+
+    /// Requests a new key from a provider that derives it, with other random bytes.
+    pub(crate) fn write(&self, block: &Block, salt: Salt) -> Result<Response, Refusal> {
+        let seed = self.seed.wrapping_add(salt.number());
+        key::write(&self.call(block, seed, Some(salt))?)
+    }
+
+    /// Asks a key provider how to recover the key of stored metadata. `block` must be accepted.
+    pub(crate) fn read(&self, block: &Block, metadata: Option<&str>) -> Result<KeySource, Refusal> {
+        match &self.kms {
+            Some(kms) => kms.read(self, block, metadata.unwrap_or_default()),
+            // Another seed, so that the random bytes of the new key cannot simply be drawn again.
+            None => key::read(&self.call(block, !self.seed, None)?, metadata),
+        }
+    }
+
+    fn call(&self, block: &Block, seed: u64, salt: Option<Salt>) -> Result<Call<'_>, Refusal> {
+        let settings = block.settings(self.descriptor).map_err(Refusal::Rejected)?;
+        let recorder = Arc::new(Recorder::new(salt));
+        let component = self.component.clone().with_seed(seed);
+        Ok(Call {
+            probe: self,
+            component: component.with_observer(recorder.clone()),
+            settings: hosted::host_settings(&settings),
+            recorder,
+        })
+    }
+
+    fn classify(&self, error: CallError) -> Refusal {
+        match error {
+            CallError::Guest {
+                kind: ErrorKind::InvalidConfiguration,
+                message,
+            } => Refusal::Rejected(message),
+            CallError::Guest { .. } => Refusal::Failed(error.to_string()),
+            CallError::Fault(Fault::Limit(exceeded)) => {
+                use keyhost_policy::limits::Limit::{Deadline, Fuel, HostCalls};
+                if matches!(exceeded.limit, Deadline | Fuel | HostCalls) {
+                    self.spend(RUNAWAY_COST);
+                }
+                Refusal::Limit(exceeded.to_string())
+            }
+            CallError::Fault(Fault::Budget(exceeded)) => Refusal::Limit(exceeded.to_string()),
+            other => Refusal::Trap(other.to_string()),
+        }
+    }
+}
+
+/// The calls for one block, and what the host recorded during them.
+struct Call<'a> {
+    probe: &'a Probe<'a>,
+    component: Component,
+    settings: HostSettings,
+    recorder: Arc<Recorder>,
+}
+
+impl Call<'_> {
+    fn lone(&self) -> LoneComponent<'_> {
+        LoneComponent::new(&self.component, self.probe.descriptor)
+    }
+
+    fn run<T>(&self, call: impl FnOnce() -> Result<T, CallError>) -> Result<T, Refusal> {
+        self.probe.spend(1);
+        hosted::take_log();
+        let result = call();
+        self.recorder.remark(hosted::take_log());
+        result.map_err(|error| match self.probe.classify(error) {
+            Refusal::Trap(message) if self.recorder.had_invalid_argument() => {
+                Refusal::Argument(message)
+            }
+            other => other,
+        })
+    }
+
+    /// Like [`Call::run`], but an error of the component's own is a result.
+    fn try_run<T>(
+        &self,
+        call: impl FnOnce() -> Result<T, CallError>,
+    ) -> Result<Option<T>, Refusal> {
+        match self.run(call) {
+            Ok(result) => Ok(Some(result)),
+            Err(Refusal::Rejected(message) | Refusal::Failed(message)) => {
+                self.recorder.remark([message]);
+                Ok(None)
+            }
+            Err(other) => Err(other),
+        }
+    }
+
+    /// The requests that the component has tried to send, if any.
+    fn request(&self) -> Option<Request> {
+        self.recorder.request()
+    }
+
+    /// Builds the response from a description of the calls' results.
+    fn response(&self, results: &str, written: Option<Written>) -> Response {
+        let metadata = written.as_ref().map(|written| &written.metadata);
+        Response {
+            effect: digest(&(results, self.request())),
+            remarks: digest(&(metadata, self.recorder.remarks())),
+            written,
+        }
+    }
+}
+
+fn digest(value: &impl std::fmt::Debug) -> Digest {
+    Digest::of(format!("{value:?}").as_bytes())
+}

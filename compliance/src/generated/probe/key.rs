@@ -1,0 +1,133 @@
+//! Asks a key provider for keys, and compares them without deriving them.
+
+use std::sync::Arc;
+
+use keyhost::key_provider::metadata::{self, MetadataError};
+use keyhost::lone_component::{DerivedKeys, Outline, Provided};
+use keyhost_secrets::crypto::kdf::Algorithm;
+
+use super::{Call, Refusal, Response, Written};
+use crate::generated::request::Request;
+
+/// The number of instructions that costs as much as one more call.
+const FUEL_PER_UNIT: u64 = 20_000_000;
+
+/// The number of PBKDF2 iterations that costs as much as one more call.
+const WORK_PER_UNIT: u64 = 20_000;
+
+/// How a key is obtained.
+#[derive(Clone, PartialEq)]
+pub(crate) enum KeySource {
+    /// The host derives it.
+    Recipe(Recipe),
+    /// A service returns it.
+    Request(Request),
+}
+
+/// A key that the host has not computed.
+#[derive(Clone)]
+pub(crate) struct Recipe(Arc<(Outline, Provided)>);
+
+/// Whether two recipes give the same key.
+impl PartialEq for Recipe {
+    fn eq(&self, other: &Self) -> bool {
+        let (own, others) = (self.outline(), other.outline());
+        // Bytes that a component computed may equal the result of any recipe.
+        let must_compute =
+            (own.has_chosen_bytes || others.has_chosen_bytes) && own.length == others.length;
+        own.digest == others.digest || must_compute && self.has_same_bytes(other)
+    }
+}
+
+impl Recipe {
+    pub(crate) fn outline(&self) -> &Outline {
+        &self.0.0
+    }
+
+    /// Why the host would refuse to encrypt with the key.
+    pub(crate) fn weakness(&self) -> Option<String> {
+        self.0.1.weakness()
+    }
+
+    /// The derivation and the length of the key, for the user.
+    pub(crate) fn explain(&self) -> String {
+        format!(
+            "{} bytes from {}",
+            self.outline().length,
+            self.0.1.explain()
+        )
+    }
+
+    fn has_same_bytes(&self, other: &Self) -> bool {
+        let derived = DerivedKeys::default();
+        matches!((self.0.1.key(&derived), other.0.1.key(&derived)), (Ok(a), Ok(b)) if a == b)
+    }
+
+    /// Whether the recipes differ in a cost, a hash or a length, and not in what the key is for.
+    pub(crate) fn differs_in_parameters(&self, other: &Self) -> bool {
+        let (own, others) = (self.outline(), other.outline());
+        let labels = |outline: &Outline| -> Vec<Vec<u8>> {
+            let derivations = outline.derivations.iter();
+            let labels = derivations.filter_map(|kdf| match &kdf.algorithm {
+                Algorithm::Hkdf { info, .. } => Some(info.clone()),
+                _ => None,
+            });
+            labels.collect()
+        };
+        let parameters = |outline: &Outline| -> Vec<_> {
+            let derivations = outline.derivations.iter();
+            // Only a key that may encrypt is known to have a random salt rather than a label.
+            let salt = |salt: &[u8]| outline.meets_minimums.then_some(salt.len());
+            let parameters =
+                derivations.map(|kdf| (kdf.algorithm.clone(), kdf.length, salt(&kdf.salt)));
+            parameters.collect()
+        };
+        labels(own) == labels(others)
+            && (own.length != others.length || parameters(own) != parameters(others))
+    }
+}
+
+/// Returns `None` if the component failed because its request did.
+fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refusal> {
+    let provided = match call.run(|| call.lone().provide(&call.settings, stored)) {
+        Ok(provided) => provided,
+        Err(Refusal::Failed(message)) if call.request().is_some() => {
+            call.recorder.remark([message]);
+            return Ok(None);
+        }
+        Err(refusal) => return Err(refusal),
+    };
+    let outline = provided.outline();
+    // Only a component that reveals a key makes the host derive it.
+    let work = if call.probe.sees_secrets() {
+        outline.work
+    } else {
+        0
+    };
+    call.probe
+        .spend(provided.usage.fuel / FUEL_PER_UNIT + work / WORK_PER_UNIT);
+    Ok(Some(Recipe(Arc::new((outline, provided)))))
+}
+
+pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
+    let Some(recipe) = provide(call, None)? else {
+        return Ok(call.response("", None));
+    };
+    let metadata = recipe.0.1.metadata.clone();
+    if let Some(text) = &metadata
+        && let Err(error @ MetadataError::Limit { .. }) =
+            metadata::check("of the new key", text, call.component.limits())
+    {
+        return Err(Refusal::Limit(error.to_string()));
+    }
+    let digest = recipe.outline().digest.to_string();
+    let key = KeySource::Recipe(recipe);
+    Ok(call.response(&digest, Some(Written { metadata, key })))
+}
+
+pub(super) fn read(call: &Call<'_>, metadata: Option<&str>) -> Result<KeySource, Refusal> {
+    Ok(match provide(call, metadata)? {
+        Some(recipe) => KeySource::Recipe(recipe),
+        None => KeySource::Request(call.request().unwrap_or_default()),
+    })
+}

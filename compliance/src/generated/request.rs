@@ -1,0 +1,122 @@
+//! A request for a key, reduced to the parts that decide which key a service returns.
+
+use std::collections::BTreeSet;
+
+use keyhost::key_provider::kms::{Service, StoredParts};
+use keyhost_secrets::sha256::Digest;
+use serde_json::Value;
+
+/// The size above which only a digest of a request body is kept, in bytes.
+const LONGEST_BODY: usize = 1 << 10;
+
+/// An unwrap request to a KMS, or the requests that a network component tried to send.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Request {
+    /// The URLs, separated by spaces.
+    pub(crate) url: String,
+    /// The other values, each with a name such as "the field `context`".
+    pub(crate) parts: Vec<(String, String)>,
+    /// The values that a KMS component took from the metadata.
+    pub(crate) stored: Vec<String>,
+    /// The fields of the same block's wrap request, by name.
+    pub(crate) wrap_fields: Vec<(String, String)>,
+}
+
+impl PartialEq for Request {
+    fn eq(&self, other: &Self) -> bool {
+        self.url == other.url && self.parts == other.parts
+    }
+}
+
+impl Request {
+    pub(super) fn of_kms(service: &Service, url: String, body: &str, stored: StoredParts) -> Self {
+        let body: Value = serde_json::from_str(body).unwrap_or_default();
+        let body = service
+            .unwrap_object
+            .as_ref()
+            .map_or(&body, |name| &body[name]);
+        let fields = body.as_object().into_iter().flatten();
+        let fields = fields.map(|(name, value)| (format!("the field `{name}`"), unquoted(value)));
+        let key_id = service.key_id.iter();
+        let key_id = key_id.map(|(_, id)| ("the expected key ID".to_owned(), id.clone()));
+        let headers = service.headers.iter().map(header);
+        let mut parts: Vec<_> = fields.chain(headers).chain(key_id).collect();
+        parts.sort();
+        let values = stored.fields.into_iter().map(|(_, value)| value);
+        let wrap_fields = service.wrap_values().into_iter();
+        Self {
+            url,
+            parts,
+            stored: values.chain(stored.version).collect(),
+            wrap_fields: wrap_fields
+                .map(|(name, value)| (name, unquoted(&value)))
+                .collect(),
+        }
+    }
+
+    /// Appends a request of a network component.
+    pub(super) fn add_http(
+        &mut self,
+        method: &str,
+        url: &str,
+        headers: &[(String, String)],
+        body: &[u8],
+    ) {
+        self.url += &format!(
+            "{}{method} {url}",
+            if self.url.is_empty() { "" } else { " " }
+        );
+        self.parts.extend(headers.iter().map(header));
+        let body = match body.len() {
+            0 => return,
+            ..=LONGEST_BODY => String::from_utf8_lossy(body).into_owned(),
+            _ => Digest::of(body).to_string(),
+        };
+        self.parts.push(("the body".to_owned(), body));
+    }
+
+    /// The host, the path segments and the query values of the URLs.
+    pub(crate) fn segments(&self) -> BTreeSet<&str> {
+        let segments = self.url.split([' ', '/', ':', '?', '&', '=']);
+        segments.filter(|segment| !segment.is_empty()).collect()
+    }
+
+    /// Whether a value is anywhere in the request.
+    pub(crate) fn has(&self, value: &str) -> bool {
+        let in_url =
+            self.segments().contains(value) || value.contains('/') && self.url.contains(value);
+        in_url || self.parts.iter().any(|(_, other)| other == value)
+    }
+
+    /// Names the first part in which another request differs.
+    pub(crate) fn difference(&self, other: &Self) -> String {
+        if self.url != other.url {
+            return format!("goes to {} instead of {}", other.url, self.url);
+        }
+        let only_in = |one: &Self, two: &Self| {
+            let mut parts = one.parts.iter();
+            parts
+                .find(|part| !two.parts.contains(part))
+                .map(|(name, _)| name.clone())
+        };
+        let name = only_in(self, other).or_else(|| only_in(other, self));
+        format!(
+            "differs in {}",
+            name.as_deref().unwrap_or("the order of its parts")
+        )
+    }
+}
+
+fn header((name, value): &(String, String)) -> (String, String) {
+    (
+        format!("the header `{}`", name.to_lowercase()),
+        value.clone(),
+    )
+}
+
+/// A string without its quotes, or the JSON of any other value.
+pub(crate) fn unquoted(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}

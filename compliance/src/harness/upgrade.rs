@@ -1,0 +1,103 @@
+//! Runs the upgrade check on an operator's configuration, for `keyhost add`.
+
+use std::path::Path;
+
+use keyhost_config::Config;
+use keyhost_config::components::ComponentConfig;
+use keyhost_config::reference::Address;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message;
+use serde_json::Value;
+
+use super::Harness;
+use super::cases::LoadedCases;
+use crate::check::{Note, Outcome};
+use crate::context::Context;
+use crate::generated::{Block, Probe, made_up_secret};
+use crate::runner;
+use crate::subject::Settings;
+use crate::suites::upgrade::{CHECKS, Previous};
+
+/// The paths of a component and of its case file.
+type Release<'a> = (&'a Path, Option<&'a Path>);
+
+impl Harness {
+    /// Checks that `new` recovers the keys of `old`, also for the blocks in `config` that use the
+    /// `installed` component. Their secrets are never read: test secrets stand in for them.
+    #[doc(hidden)]
+    pub fn check_upgrade(
+        &self,
+        old: Release<'_>,
+        new: Release<'_>,
+        (config, installed): (Option<&Config>, &ComponentConfig),
+    ) -> (Outcome, Vec<Note>) {
+        let load = |(path, cases): Release<'_>| {
+            let mock = self.mock.as_ref();
+            let cases = cases.map(|path| LoadedCases::read(path, mock)?.parse(mock));
+            let cases = cases.transpose().map_err(|error| error.to_string())?;
+            Ok::<_, String>((
+                self.load_previous(path, cases.as_ref(), &installed.limits)?,
+                cases,
+            ))
+        };
+        let ((old, old_cases), (new, new_cases)) = match (load(old), load(new)) {
+            (Ok(old), Ok(new)) => (old, new),
+            (Err(reason), _) | (_, Err(reason)) => {
+                return (
+                    Outcome::Skipped(message::sanitized_line(&reason)),
+                    Vec::new(),
+                );
+            }
+        };
+        let old = Context::hosted(&old, old_cases.as_ref(), self.options);
+        let mut blocks = Vec::new();
+        if let (Some(config), Some(probe)) = (config, old.probe()) {
+            let addresses = config.addresses(PluginKind::KeyProvider);
+            for address in addresses.filter(|address| address.kind() == installed.name) {
+                blocks.push((address.to_string(), block(config, address, &old, probe)));
+            }
+        }
+        let previous = Previous {
+            context: old,
+            blocks,
+        };
+        let mut context = Context::hosted(&new, new_cases.as_ref(), self.options);
+        context.previous = Some(&previous);
+        runner::run_one(&CHECKS[0], &context)
+    }
+}
+
+/// An operator's block, with test secrets. A component that reads a secret may require a format, so
+/// it gets a value from its case file.
+fn block(
+    config: &Config,
+    address: &Address,
+    old: &Context<'_>,
+    probe: &Probe<'_>,
+) -> Result<Block, String> {
+    let attributes = config.decode_plain(address, probe.descriptor);
+    let attributes = attributes.map_err(|error| message::one_line(&error.to_string()))?;
+    let settings = Settings {
+        attributes,
+        ..Settings::default()
+    };
+    let mut block = Block::of(&settings, probe.descriptor);
+    let examples = old.valid_blocks();
+    for (name, _) in config.written_attributes(address) {
+        let Some(attribute) = probe.attributes.iter().find(|it| it.name == name) else {
+            continue;
+        };
+        let example = examples.iter().find_map(|example| example.get(&name));
+        let value: Option<Value> = match attribute.kind.is_hidden() {
+            true => Some(
+                example
+                    .filter(|_| probe.sees_secrets())
+                    .cloned()
+                    .unwrap_or_else(|| made_up_secret(&name, 0)),
+            ),
+            false => settings.attributes.get(&name).cloned(),
+        };
+        block.set(&name, value);
+    }
+    Ok(block)
+}

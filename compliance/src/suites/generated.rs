@@ -1,0 +1,180 @@
+//! Checks properties on blocks that the suite generates, so that a mistake is found even if the
+//! author wrote no case for it.
+
+mod changed_block;
+mod ciphertext;
+mod effect;
+mod keys;
+mod traps;
+mod values;
+
+use crate::case::Declaration;
+use crate::check::{Check, CheckResult, Finding, not_applicable};
+use crate::context::Context;
+use crate::generated::{Block, Budget, Exploration, Probe};
+use crate::subject::Kind;
+
+pub(crate) use changed_block::Changes;
+
+pub(super) const CHECKS: &[Check] = &[
+    Check::new(
+        "generated/no-trap",
+        "No block makes the component trap.",
+        |context| with_blocks(context, traps::check),
+    ),
+    Check::new(
+        "generated/values",
+        "Each attribute has a second value, and different values have different effects.",
+        |context| with_blocks(context, values::check),
+    ),
+    Check::new(
+        "generated/effect",
+        "Each attribute has an effect in some block, so that no setting is silently ignored.",
+        |context| with_blocks(context, effect::check),
+    ),
+    Check::new(
+        "generated/may-encrypt",
+        "For every accepted block, the key has a new salt and depends on every secret.",
+        |context| with_blocks(context, keys::may_encrypt),
+    )
+    .only(Kind::KeyProvider),
+    Check::new(
+        "generated/round-trip",
+        "For every accepted block and any salt, the metadata reproduces the key.",
+        |context| with_blocks(context, keys::round_trip),
+    )
+    .only(Kind::KeyProvider),
+    Check::new(
+        "generated/changed-block",
+        "Data stays readable after an attribute changes: the cost, hash and length come from the metadata.",
+        |context| with_blocks(context, changed_block::check),
+    )
+    .only(Kind::KeyProvider),
+    Check::new(
+        "generated/ciphertext",
+        "A KMS gets its ciphertext and authenticated data back intact, for any block and any ciphertext.",
+        |context| with_blocks(context, ciphertext::check),
+    )
+    .only(Kind::KeyProvider),
+];
+
+/// The maximum number of different failing blocks that a check reports.
+const MAXIMUM_EXAMPLES: usize = 3;
+
+/// The budget for making one failing block smaller.
+const SHRINKING: u64 = 60;
+
+/// A component and the blocks that were generated for it.
+pub(crate) struct Generated<'a> {
+    pub(crate) context: &'a Context<'a>,
+    pub(crate) probe: &'a Probe<'a>,
+    pub(crate) blocks: &'a Exploration,
+}
+
+/// Behavior that may be intended, and that a version 2 case file must therefore declare.
+struct Observation {
+    declaration: Declaration,
+    /// The attribute or field to declare.
+    name: String,
+    finding: Finding,
+}
+
+fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) -> CheckResult {
+    context.cases()?;
+    if !context.is_hosted() {
+        return not_applicable("only `Harness` generates blocks");
+    }
+    match context.generated() {
+        Some(generated) => check(&generated),
+        None if context.uses_network() => {
+            context.note("no block was generated, because none works without a server");
+            not_applicable("no block works without a server")
+        }
+        None => Err("no block of the case file works".to_owned()),
+    }
+}
+
+impl Generated<'_> {
+    /// Reduces failing blocks to a few small ones that fail for different attributes. `problem`
+    /// describes how a block fails, if it does.
+    pub(super) fn smallest(
+        &self,
+        mut failures: Vec<(Block, String)>,
+        problem: impl Fn(&Block) -> Option<String> + Sync,
+    ) -> Vec<(Block, String)> {
+        failures.sort_by_cached_key(|(block, _)| block.size());
+        let mut examples: Vec<(Block, String)> = Vec::new();
+        for (mut block, mut text) in failures {
+            let is_like =
+                |(example, _): &(Block, _)| example.names().all(|name| block.get(name).is_some());
+            if examples.len() == MAXIMUM_EXAMPLES || examples.iter().any(is_like) {
+                continue;
+            }
+            let budget = Budget::new(self.probe, SHRINKING);
+            for attribute in self
+                .probe
+                .descriptor
+                .attributes
+                .iter()
+                .filter(|it| !it.required)
+            {
+                let smaller = Some(block.with(attribute, None)).filter(|smaller| *smaller != block);
+                let tried = budget.map(smaller, |smaller| Some((problem(&smaller)?, smaller)));
+                if let Some((other, smaller)) = tried.into_iter().flatten().next() {
+                    (block, text) = (smaller, other);
+                }
+            }
+            examples.push((block, text));
+        }
+        examples
+    }
+
+    pub(super) fn finding(
+        &self,
+        block: &Block,
+        expected: &str,
+        actual: impl Into<String>,
+    ) -> Finding {
+        Finding::of_block(&self.probe.hcl(block), expected, actual)
+    }
+
+    /// A block in one line, by the attributes in which it differs from the case file's main block.
+    pub(super) fn changes(&self, block: &Block) -> String {
+        let main = self.blocks.bases().next().map(|main| &main.block);
+        let changed = main.map(|main| block.differences(main, &self.probe.attributes));
+        let changed: Vec<_> = changed
+            .iter()
+            .flatten()
+            .map(|it| block.assignment(it))
+            .collect();
+        match changed.is_empty() {
+            true => "the main block".to_owned(),
+            false => format!("a block with {:.200}", changed.join(" and ")),
+        }
+    }
+
+    /// Drops the observations that the case file declares. The others are findings with a version 2
+    /// case file, and notes with version 1.
+    fn settle(&self, observations: Vec<Observation>) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for Observation {
+            declaration,
+            name,
+            mut finding,
+        } in observations
+        {
+            if self.context.declares(declaration, &name) {
+                continue;
+            }
+            if self.context.declared().is_none() {
+                self.context.note(&finding.actual);
+                continue;
+            }
+            let list = declaration.name();
+            finding.expected +=
+                &format!(", or \"{name}\" in `{list}` under [declared] if this is intended");
+            findings.push(finding);
+        }
+        findings
+    }
+}

@@ -1,0 +1,302 @@
+//! Encrypts under one block and decrypts under another, as a user does who edits an attribute.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyhost_policy::descriptor::Attribute;
+
+use super::{Generated, Observation};
+use crate::case::Declaration;
+use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::generated::{Block, Budget, KeySource, Refusal, Trial};
+use crate::mutate::shape;
+use crate::subject::Kind;
+
+const BUDGET: u64 = 1_500;
+
+/// The maximum number of values of an attribute that are tried in one block.
+const MAXIMUM_VALUES: usize = 8;
+
+/// The maximum number of formats of stored metadata that are read under other blocks.
+const MAXIMUM_FORMATS: usize = 4;
+
+const EXPECTED: &str = "the key that encrypted the data";
+
+/// What happens to existing data when attributes change.
+#[derive(Default)]
+pub(crate) struct Changes {
+    /// The attributes whose cost, hash or length is not taken from the metadata, with an example.
+    lost: BTreeMap<String, Finding>,
+    /// The other attributes that make data unreadable, with an example.
+    selecting: BTreeMap<String, Finding>,
+    /// The attributes that were changed in every planned way.
+    tested: BTreeSet<String>,
+    /// The attributes for which the budget left out some changes.
+    unfinished: Vec<String>,
+    count: usize,
+}
+
+impl Changes {
+    pub(super) fn affects_reading(&self, name: &str) -> bool {
+        self.lost.contains_key(name) || self.selecting.contains_key(name)
+    }
+
+    /// The attributes whose change was seen to make existing data unreadable.
+    pub(crate) fn unreadable_after(&self) -> impl Iterator<Item = &String> {
+        self.selecting.keys().chain(self.lost.keys())
+    }
+}
+
+/// Data that was written under one block, and is read under another.
+struct Edit<'a> {
+    before: &'a Block,
+    metadata: Option<&'a str>,
+    key: &'a KeySource,
+    after: Block,
+    /// The key that `after` gives to new data, if the data has the format that is written today.
+    next_key: Option<&'a KeySource>,
+}
+
+impl<'a> Edit<'a> {
+    fn between(before: &'a Trial, after: &'a Trial) -> Option<Self> {
+        let (written, next) = (before.written()?, after.result.as_ref().ok()?);
+        Some(Self {
+            before: &before.block,
+            metadata: written.metadata.as_deref(),
+            key: &written.key,
+            after: after.block.clone(),
+            next_key: next.written.as_ref().map(|next| &next.key),
+        })
+    }
+}
+
+pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
+    let (context, changes) = (generated.context, generated.changes_of_blocks());
+    if !changes.unfinished.is_empty() {
+        let (count, names) = (changes.unfinished.len(), changes.unfinished.join(", "));
+        context.note(&format!(
+            "not covered: the run is bounded, and left out changes of {count} attributes: {names}"
+        ));
+    }
+    if changes.count == 0 {
+        return not_applicable("no attribute can change");
+    }
+    let observations = changes.selecting.iter().map(|(name, finding)| Observation {
+        declaration: Declaration::SelectsKey,
+        name: name.clone(),
+        finding: finding.clone(),
+    });
+    let mut findings: Vec<_> = changes.lost.values().cloned().collect();
+    findings.extend(generated.settle(observations.collect()));
+    // A network component may use an attribute only in a later request.
+    let tested = changes
+        .tested
+        .iter()
+        .filter(|_| !generated.probe.uses_network());
+    let stale = tested.filter(|name| {
+        context.declares(Declaration::SelectsKey, name) && !changes.affects_reading(name)
+    });
+    findings.extend(stale.map(|name| {
+        let actual = "the same key for every value, so one block reads the data of another";
+        Finding::new(
+            format!("`{name}`, which is declared in `selects_key`"),
+            "another key for another value",
+            actual,
+        )
+    }));
+    completed(findings, format!("{} changes", changes.count))
+}
+
+impl Generated<'_> {
+    /// Reads data after each attribute has changed. The result is computed once.
+    pub(crate) fn changes_of_blocks(&self) -> &Changes {
+        self.context
+            .changes
+            .get_or_init(|| match self.context.subject.kind() {
+                Kind::KeyProvider => run(self),
+                _ => Changes::default(),
+            })
+    }
+}
+
+fn run(generated: &Generated<'_>) -> Changes {
+    let Generated { probe, blocks, .. } = generated;
+    let (budget, mut changes) = (Budget::new(probe, BUDGET), Changes::default());
+    let stored = other_formats(generated);
+    let attributes = probe
+        .attributes
+        .iter()
+        .enumerate()
+        .filter(|(_, it)| !it.kind.is_hidden());
+    let attributes: Vec<_> = attributes.collect();
+    for (position, (index, attribute)) in attributes.iter().enumerate() {
+        let mut edits = Vec::new();
+        for family in blocks.families(*index) {
+            for other in sample(&family[1..]) {
+                edits.extend(Edit::between(family[0], other));
+                edits.extend(Edit::between(other, family[0]));
+            }
+        }
+        let values = blocks.values(attribute);
+        for (before, metadata, key) in &stored {
+            let changed = values
+                .iter()
+                .take(3)
+                .map(|value| before.with(attribute, value.as_ref()));
+            let changed = changed.filter(|after| after != before && probe.check(after).is_ok());
+            edits.extend(changed.map(|after| Edit {
+                before,
+                metadata: Some(metadata),
+                key,
+                after,
+                next_key: None,
+            }));
+        }
+        let share = budget.share(attributes.len() - position + 1);
+        let count = try_edits(generated, &share, edits, &mut changes);
+        if share.was_exceeded() {
+            changes.unfinished.push(attribute.name.clone());
+        } else if count > 0 {
+            changes.tested.insert(attribute.name.clone());
+        }
+    }
+    // Some attributes can change only together, such as a function and its cost.
+    let bases: Vec<_> = blocks.bases().collect();
+    let pairs = bases
+        .iter()
+        .skip(1)
+        .flat_map(|other| [(bases[0], *other), (*other, bases[0])]);
+    let pairs = pairs.filter(|(before, after)| {
+        let changed = before
+            .block
+            .differences(&after.block, &probe.descriptor.attributes);
+        let is_plain = |it: &&Attribute| probe.attributes.contains(it) && !it.kind.is_hidden();
+        changed
+            .iter()
+            .all(|it| is_plain(it) && !changes.affects_reading(&it.name))
+    });
+    let edits = pairs
+        .filter_map(|(before, after)| Edit::between(before, after))
+        .collect();
+    try_edits(generated, &budget, edits, &mut changes);
+    changes
+}
+
+/// The first blocks, which have the most ordinary values, and some from the rest.
+fn sample<'a>(family: &[&'a Trial]) -> Vec<&'a Trial> {
+    let (first, rest) = family.split_at(family.len().min(MAXIMUM_VALUES / 2));
+    let step = rest.len().div_ceil(MAXIMUM_VALUES / 2).max(1);
+    first
+        .iter()
+        .chain(rest.iter().rev().step_by(step))
+        .copied()
+        .collect()
+}
+
+/// The case file's stored metadata in formats that generated blocks do not write, each with its
+/// block and key.
+fn other_formats(generated: &Generated<'_>) -> Vec<(Block, String, KeySource)> {
+    let Generated {
+        context,
+        probe,
+        blocks,
+    } = generated;
+    let written = blocks
+        .trials()
+        .iter()
+        .filter_map(|trial| trial.written()?.metadata.as_deref());
+    let mut seen: BTreeSet<_> = written.map(|metadata| shape(metadata, false)).collect();
+    let stored = context.stored_metadata().into_iter();
+    let stored = stored.filter(|(_, metadata)| seen.insert(shape(metadata, false)));
+    let stored = stored
+        .take(MAXIMUM_FORMATS)
+        .filter_map(|(settings, metadata)| {
+            let block = Block::of(&settings, probe.descriptor);
+            let key = probe.read(&block, Some(&metadata)).ok()?;
+            Some((block, metadata, key))
+        });
+    stored.collect()
+}
+
+/// Records the first example for each attribute, and returns how many edits were tried.
+fn try_edits(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    edits: Vec<Edit<'_>>,
+    changes: &mut Changes,
+) -> usize {
+    let probe = generated.probe;
+    let results = budget.map(edits, |edit| (probe.read(&edit.after, edit.metadata), edit));
+    let count = results.len();
+    changes.count += count;
+    for (read, edit) in results {
+        let Some((result, is_lost)) = problem(&edit, &read) else {
+            continue;
+        };
+        // `generated/round-trip` reports data that its own block cannot read.
+        let changed = edit.before.differences(&edit.after, &probe.attributes);
+        let examples = if is_lost {
+            &changes.lost
+        } else {
+            &changes.selecting
+        };
+        if changed.iter().all(|it| examples.contains_key(&it.name))
+            || probe.read(edit.before, edit.metadata).ok().as_ref() != Some(edit.key)
+        {
+            continue;
+        }
+        let [from, to] = [edit.before, &edit.after].map(|block| {
+            Vec::from_iter(changed.iter().map(|it| block.assignment(it))).join(" and ")
+        });
+        let actual =
+            format!("changing {from:.80} to {to:.80} makes existing data unreadable: {result}");
+        let finding = generated.finding(&edit.after, EXPECTED, actual);
+        let examples = if is_lost {
+            &mut changes.lost
+        } else {
+            &mut changes.selecting
+        };
+        for attribute in changed {
+            examples
+                .entry(attribute.name.clone())
+                .or_insert_with(|| finding.clone());
+        }
+    }
+    changes
+        .selecting
+        .retain(|name, _| !changes.lost.contains_key(name));
+    count
+}
+
+/// Why the data is unreadable after an edit, and whether the cause is a cost, hash or length.
+fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<(String, bool)> {
+    let result = match (edit.key, read) {
+        (key, Ok(read)) if key == read => return None,
+        // The host's limits depend on the operator's configuration.
+        (_, Err(Refusal::Limit(_))) => return None,
+        (_, Err(refusal)) => refusal.to_string(),
+        (KeySource::Request(key), Ok(KeySource::Request(read))) => {
+            format!("the request {}", key.difference(read))
+        }
+        (KeySource::Recipe(key), Ok(KeySource::Recipe(read)))
+            if key.explain() != read.explain() =>
+        {
+            format!(
+                "the key is {}, instead of {}",
+                read.explain(),
+                key.explain()
+            )
+        }
+        _ => "the key is different".to_owned(),
+    };
+    // A reader of an old format may have no other source for a parameter than the block.
+    let others = edit.next_key.map(|next| [Some(next), read.as_ref().ok()]);
+    let is_lost = others
+        .into_iter()
+        .flatten()
+        .flatten()
+        .any(|other| match (edit.key, other) {
+            (KeySource::Recipe(key), KeySource::Recipe(other)) => key.differs_in_parameters(other),
+            _ => false,
+        });
+    Some((result, is_lost))
+}

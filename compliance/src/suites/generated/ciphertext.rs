@@ -1,0 +1,193 @@
+//! Checks that a KMS component sends back what the service needs to decrypt.
+
+use serde_json::Value;
+
+use super::{Generated, Observation};
+use crate::case::Declaration;
+use crate::check::{CheckResult, Finding, completed, not_applicable};
+use crate::generated::ciphertext::{Returned, returned, variants};
+use crate::generated::{Block, Budget, KeySource, Refusal, Request, unquoted};
+
+const BUDGET: u64 = 1_000;
+
+/// The endings of the names under which services take data that they authenticate but do not store.
+const AUTHENTICATED: [&str; 4] = ["aad", "associateddata", "authenticateddata", "context"];
+
+const INTACT: &str = "an unwrap request with the values of the wrap response";
+
+fn request(key: &KeySource) -> Option<&Request> {
+    match key {
+        KeySource::Request(request) => Some(request),
+        KeySource::Recipe(_) => None,
+    }
+}
+
+pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
+    let probe = generated.probe;
+    if !probe.is_kms() {
+        return not_applicable("the component does not use a KMS interface");
+    }
+    let stopped = || "no example exchange gives a round trip".to_owned();
+    let (block, response) = probe.example_wrap_response().ok_or_else(stopped)?;
+    let written = probe.wrap_with(block, response).map_err(|_| stopped())?;
+    let original = request(&written.key).ok_or_else(stopped)?;
+    let values = probe
+        .attributes
+        .iter()
+        .filter_map(|it| block.value(it).map(unquoted));
+    let fields = original.wrap_fields.iter().map(|(_, value)| value.clone());
+    let fixed: Vec<_> = values.chain(fields).collect();
+    let stored: Vec<_> = original
+        .stored
+        .iter()
+        .filter(|it| !fixed.contains(it))
+        .collect();
+    let returned = returned(response, &stored);
+    if returned.is_empty() {
+        generated.context.note("not covered: other ciphertexts, because the unwrap request has no value of the wrap response");
+    }
+
+    let budget = Budget::new(probe, BUDGET);
+    let (mut findings, count) =
+        other_responses(generated, &budget, (block, response), &returned, &fixed);
+    findings.extend(other_blocks(
+        generated,
+        &budget,
+        block,
+        (written.metadata.as_deref(), response),
+        &returned,
+    ));
+    findings.extend(authenticated_data(generated));
+    if budget.was_exceeded() {
+        generated
+            .context
+            .note("not covered: the run is bounded, and left out some blocks");
+    }
+    completed(findings, format!("{count} responses"))
+}
+
+/// The first of the values that a request lacks.
+fn missing<'a>(
+    key: &KeySource,
+    mut values: impl Iterator<Item = &'a String>,
+) -> Option<&'a String> {
+    let request = request(key)?;
+    values.find(|value| !request.has(value))
+}
+
+fn other_responses(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    (block, response): (&Block, &Value),
+    returned: &[Returned],
+    fixed: &[String],
+) -> (Vec<Finding>, usize) {
+    let probe = generated.probe;
+    let variants = variants(
+        response,
+        returned,
+        (fixed, probe.has_url_safe_keys(block)),
+        probe.seed,
+    );
+    let results = budget.map(variants, |variant| {
+        (probe.wrap_with(block, &variant.response), variant)
+    });
+    let count = results.len();
+    let (mut findings, mut observations) = (Vec::new(), Vec::<Observation>::new());
+    for (written, variant) in results {
+        let (field, change) = (&variant.field, variant.change);
+        let case = format!("the wrap response {:.200}", variant.response.to_string());
+        match written {
+            Ok(written) if missing(&written.key, variant.expected.iter()).is_some() => {
+                let actual = format!(
+                    "with {change} in `{field}`, the request has another value, so the service cannot decrypt the key"
+                );
+                findings.push(Finding::new(case, INTACT, actual));
+            }
+            Err(Refusal::Trap(message)) => findings.push(Finding::new(case, INTACT, message)),
+            Err(refusal) if observations.iter().all(|it| it.name != *field) => {
+                let actual = format!(
+                    "a wrap response with {change} in `{field}` is refused, so encrypting would fail: {refusal}"
+                );
+                observations.push(Observation {
+                    declaration: Declaration::FixedFormat,
+                    name: field.clone(),
+                    finding: Finding::new(case, INTACT, actual),
+                });
+            }
+            _ => {}
+        }
+    }
+    findings.truncate(1);
+    findings.extend(generated.settle(observations));
+    (findings, count)
+}
+
+/// Wraps under each block, and also reads the example's metadata under it.
+fn other_blocks(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    example: &Block,
+    (metadata, response): (Option<&str>, &Value),
+    returned: &[Returned],
+) -> Vec<Finding> {
+    let probe = generated.probe;
+    let lost = |key: &KeySource| {
+        let text = missing(key, returned.iter().map(|it| &it.text))?;
+        Some(&returned.iter().find(|it| it.text == *text)?.field)
+    };
+    let problem = |block: &Block| {
+        if let Some(field) = probe.read(block, metadata).ok().as_ref().and_then(lost) {
+            return Some(format!(
+                "for data that another block wrote, the request changes `{field}`, so that data is unreadable"
+            ));
+        }
+        // A service would answer with the key version that the block asks for.
+        let changed = block.differences(example, &probe.attributes).into_iter();
+        let mut values = changed
+            .flat_map(|it| [block.value(it), example.value(it)])
+            .flatten();
+        let is_version = |text: String| text.trim_start_matches('v').parse::<f64>().is_ok();
+        if values.any(|value| is_version(unquoted(value))) {
+            return None;
+        }
+        let field = lost(&probe.wrap_with(block, response).ok()?.key)?;
+        Some(format!(
+            "the request changes `{field}`, so the service cannot decrypt the key"
+        ))
+    };
+    let blocks = generated.blocks.ordinary();
+    let failures = budget.map(blocks, |block| Some((block.clone(), problem(block)?)));
+    let examples = generated.smallest(failures.into_iter().flatten().collect(), problem);
+    examples
+        .iter()
+        .map(|(block, text)| generated.finding(block, INTACT, text))
+        .collect()
+}
+
+/// A service refuses to decrypt without the authenticated data of the wrap request.
+fn authenticated_data(generated: &Generated<'_>) -> Vec<Finding> {
+    let problem = |key: &KeySource| {
+        let request = request(key)?;
+        let (name, _) = request.wrap_fields.iter().find(|(name, value)| {
+            let name = name.to_lowercase().replace(['_', '-'], "");
+            AUTHENTICATED.iter().any(|end| name.ends_with(end))
+                && !value.is_empty()
+                && !request.has(value)
+        })?;
+        Some(format!(
+            "the unwrap request lacks the `{name}` of the wrap request, so the service cannot decrypt the key"
+        ))
+    };
+    let trials = generated.blocks.trials().iter();
+    let failures =
+        trials.filter_map(|trial| Some((trial.block.clone(), problem(&trial.written()?.key)?)));
+    let examples = generated.smallest(failures.collect(), |block| {
+        problem(&generated.probe.run(block).ok()?.written?.key)
+    });
+    let expected = "the same authenticated data in both requests";
+    examples
+        .iter()
+        .map(|(block, text)| generated.finding(block, expected, text))
+        .collect()
+}

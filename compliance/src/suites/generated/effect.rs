@@ -1,0 +1,143 @@
+//! Checks that no attribute is ignored.
+
+use keyhost_policy::descriptor::Attribute;
+use keyhost_policy::kind::PluginKind;
+
+use super::{Generated, Observation};
+use crate::case::Declaration;
+use crate::check::{CheckResult, completed_cases};
+use crate::generated::{Budget, Refusal};
+
+/// The budget for finding attributes that only allow or forbid values of others.
+const BUDGET: u64 = 300;
+
+/// Words with which a description tells users that an attribute may do nothing.
+const DISCLAIMERS: [&str; 6] = [
+    "deprecated",
+    "ignored",
+    "no effect",
+    "not used",
+    "reserved",
+    "unused",
+];
+
+pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
+    let Generated {
+        context,
+        probe,
+        blocks,
+    } = generated;
+    let attributes = probe.attributes.iter().enumerate();
+    // `generated/may-encrypt` covers the secrets that the component cannot read.
+    let attributes = attributes.filter(|(_, it)| !it.kind.is_hidden() || probe.sees_secrets());
+    let tested: Vec<_> = attributes
+        .filter(|(index, _)| blocks.families(*index).next().is_some())
+        .collect();
+    let idle = tested.iter().filter(|(index, attribute)| {
+        !blocks.has_effect(*index)
+            && !context.declares(Declaration::NoEffect, &attribute.name)
+            && !generated
+                .changes_of_blocks()
+                .affects_reading(&attribute.name)
+    });
+    let idle: Vec<_> = idle.collect();
+    let budget = Budget::new(probe, BUDGET);
+    let (mut findings, mut observations) = (Vec::new(), Vec::new());
+    for (position, (index, attribute)) in idle.iter().enumerate() {
+        let Some(family) = blocks.families(*index).next() else {
+            continue;
+        };
+        let (name, block) = (&attribute.name, &family[1].block);
+        let expected = "another key, request, token or lease for another value";
+        if blocks.unfinished.contains(name) {
+            context.note(&format!(
+                "`{name}` had no effect in the blocks that the bounded run covered"
+            ));
+        } else if let Some(doubt) = doubt(
+            generated,
+            &budget.share(idle.len() - position),
+            *index,
+            attribute,
+        ) {
+            observations.push(Observation {
+                declaration: Declaration::NoEffect,
+                name: name.clone(),
+                finding: generated.finding(block, expected, format!("`{name}` {doubt}")),
+            });
+        } else {
+            let actual = format!(
+                "`{name}` is accepted and then ignored, so a user who sets it gets nothing"
+            );
+            findings.push(generated.finding(block, expected, actual));
+        }
+    }
+    findings.extend(generated.settle(observations));
+    completed_cases(findings, tested.len(), "attributes")
+}
+
+/// Why an attribute without a visible effect may still be correct. `None` if it is simply ignored.
+fn doubt(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    index: usize,
+    attribute: &Attribute,
+) -> Option<&'static str> {
+    let Generated { probe, blocks, .. } = generated;
+    let changes_remarks = blocks.families(index).any(|family| {
+        let remarks = family
+            .iter()
+            .flat_map(|trial| &trial.result)
+            .map(|it| it.remarks);
+        remarks.clone().min() != remarks.max()
+    });
+    let description = attribute.description.to_lowercase();
+    let mut others = probe.attributes.iter().filter(|it| !it.kind.is_hidden());
+    Some(if probe.uses_network() {
+        "has no effect on the requests that the component sends before its first response"
+    } else if changes_remarks {
+        "changes only the metadata or a message, not the key, request, token or lease"
+    } else if DISCLAIMERS.iter().any(|word| description.contains(word)) {
+        "has no effect, as its description says"
+    } else if changes_validation(generated, budget, attribute) {
+        "changes only which values of other attributes are accepted"
+    } else if probe.kind() == PluginKind::CredentialsHelper {
+        "has no effect for the hosts in the case file"
+    } else if others.any(|other| blocks.values(other).len() < 2) || budget.was_exceeded() {
+        "has no effect in the blocks that were found"
+    } else {
+        return None;
+    })
+}
+
+/// Whether changing between two valid values makes some block valid or invalid.
+fn changes_validation(
+    generated: &Generated<'_>,
+    budget: &Budget<'_>,
+    attribute: &Attribute,
+) -> bool {
+    let Generated { probe, blocks, .. } = generated;
+    let is_rejected = |refusal: Option<&Refusal>| matches!(refusal, Some(Refusal::Rejected(_)));
+    let valid = blocks.values(attribute);
+    let Some(main) = blocks
+        .bases()
+        .next()
+        .map(|main| main.block.value(attribute).cloned())
+    else {
+        return false;
+    };
+    let mut others: Vec<_> = valid.into_iter().filter(|value| *value != main).collect();
+    others.sort_by_cached_key(|value| value.as_ref().and_then(|value| value.as_i64()));
+    let trials = blocks.trials().iter();
+    let trials = trials.filter(|trial| trial.block.value(attribute) == main.as_ref());
+    let mut extremes = Vec::from_iter(others.first().into_iter().chain(others.last()));
+    extremes.dedup();
+    let changed = trials.flat_map(|trial| extremes.iter().map(move |value| (trial, *value)));
+    // A sample, so that an attribute that is simply ignored does not spend the whole budget.
+    let changed: Vec<_> = changed.collect();
+    let step = changed.len().div_ceil(BUDGET as usize / 3).max(1) | 1;
+    let flips = budget.map(changed.into_iter().step_by(step), |(trial, value)| {
+        let checked = probe.check(&trial.block.with(attribute, value.as_ref()));
+        is_rejected(checked.as_ref().err()) != is_rejected(trial.result.as_ref().err())
+    });
+    flips.contains(&true)
+}

@@ -1,0 +1,60 @@
+//! Checks that no block makes the component trap, and notes the blocks that fail late.
+
+use serde_json::Value;
+
+use super::Generated;
+use crate::check::{CheckResult, completed};
+use crate::generated::{Block, Refusal};
+
+pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
+    let trials = generated.blocks.trials();
+    let examples = |message: fn(&Generated<'_>, &Block, &Refusal) -> Option<String>| {
+        let failures = trials.iter().filter_map(|trial| {
+            let text = message(generated, &trial.block, trial.result.as_ref().err()?)?;
+            Some((trial.block.clone(), text))
+        });
+        generated.smallest(failures.collect(), |block| {
+            message(generated, block, &generated.probe.run(block).err()?)
+        })
+    };
+    for (block, message) in examples(late_failure) {
+        let block = generated.changes(&block);
+        generated.context.note(&format!(
+            "{block} is not rejected as invalid, but then fails: {message}"
+        ));
+    }
+    let findings = examples(trap).into_iter().map(|(block, message)| {
+        generated.finding(
+            &block,
+            "a result, or an error that says what to change",
+            message,
+        )
+    });
+    completed(
+        findings,
+        format!("{} blocks, seed {}", trials.len(), generated.probe.seed),
+    )
+}
+
+fn trap(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
+    match refusal {
+        Refusal::Trap(message) if !is_beyond_limits(generated, block) => Some(message.clone()),
+        _ => None,
+    }
+}
+
+/// A failure that loses nothing and names its cause, but that validation could have prevented.
+fn late_failure(generated: &Generated<'_>, block: &Block, refusal: &Refusal) -> Option<String> {
+    match refusal {
+        Refusal::Failed(message) | Refusal::Argument(message) => Some(message.clone()),
+        Refusal::Trap(message) if is_beyond_limits(generated, block) => Some(message.clone()),
+        _ => None,
+    }
+}
+
+/// Whether the block has a number that is too large for any cost or length that the host allows.
+fn is_beyond_limits(generated: &Generated<'_>, block: &Block) -> bool {
+    let attributes = generated.probe.attributes.iter();
+    let mut numbers = attributes.filter_map(|it| block.get(&it.name).and_then(Value::as_f64));
+    numbers.any(|number| number > f64::from(i32::MAX))
+}

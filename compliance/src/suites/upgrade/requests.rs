@@ -1,0 +1,150 @@
+//! Decides whether two releases ask a service for the same key.
+//!
+//! A release may follow a change of the service's API, so the constant parts of a URL and the names
+//! of fields may change. Every value must still be sent.
+
+use std::collections::BTreeSet;
+
+use crate::generated::{KeySource, Request};
+use crate::suites::generated::Generated;
+
+/// The parts of a request that may change between releases.
+#[derive(Default)]
+pub(super) struct Tolerance {
+    /// The segments that the old release's URL has for every block.
+    constants: BTreeSet<String>,
+    /// The names of the parts whose change a mock has accepted.
+    accepted: BTreeSet<String>,
+}
+
+impl Tolerance {
+    pub(super) fn new(old: Option<&Generated<'_>>) -> Self {
+        let trials = old.into_iter().flat_map(|old| old.blocks.trials());
+        let urls = trials.filter_map(|trial| match &trial.written()?.key {
+            KeySource::Request(request) => Some(request.segments()),
+            KeySource::Recipe(_) => None,
+        });
+        let constants = urls.reduce(|all, one| &all & &one).unwrap_or_default();
+        let mut constants: BTreeSet<_> = constants.into_iter().map(str::to_owned).collect();
+        // A generated value often extends the original one, which then seems constant.
+        for old in old.iter() {
+            let main = old.blocks.bases().next();
+            let values = old
+                .probe
+                .attributes
+                .iter()
+                .filter_map(|it| main?.block.value(it)?.as_str());
+            for segment in values.flat_map(|value| value.split(['/', ':'])) {
+                constants.remove(segment);
+            }
+        }
+        Self {
+            constants,
+            accepted: BTreeSet::new(),
+        }
+    }
+
+    /// Allows the differences between two requests that are known to give the same key.
+    pub(super) fn accept(&mut self, old: &Request, new: &Request) {
+        let (before, after) = (old.segments(), new.segments());
+        self.constants
+            .extend(before.difference(&after).map(|it| (*it).to_owned()));
+        let changed = old.parts.iter().filter(|part| !new.parts.contains(part));
+        self.accepted.extend(changed.map(|(name, _)| name.clone()));
+    }
+
+    /// Why the new request may not return the key of the old one.
+    pub(super) fn loss(&self, old: &Request, new: &Request) -> Option<String> {
+        let is_variable = |segment: &&str| {
+            !self.constants.contains(*segment) || old.stored.iter().any(|it| it == segment)
+        };
+        if old
+            .segments()
+            .into_iter()
+            .filter(is_variable)
+            .any(|segment| !new.has(segment))
+        {
+            return Some(format!(
+                "the request goes to {} instead of {}",
+                new.url, old.url
+            ));
+        }
+        for (name, value) in old
+            .parts
+            .iter()
+            .filter(|(name, _)| !self.accepted.contains(name))
+        {
+            // A value may move only if the new request has no part with its old name.
+            let is_sent = match new.parts.iter().any(|(other, _)| other == name) {
+                true => new.parts.contains(&(name.clone(), value.clone())),
+                false => value.is_empty() || new.has(value),
+            };
+            if !is_sent {
+                return Some(format!("the request changes or drops {name}"));
+            }
+        }
+        // A service binds a ciphertext to the values of its wrap request.
+        let wraps = |request: &Request, value: &String| {
+            request.wrap_fields.iter().any(|(_, it)| it == value)
+        };
+        let mut added = new
+            .parts
+            .iter()
+            .filter(|(_, value)| !value.is_empty() && !old.has(value));
+        let (name, _) = added.find(|(_, value)| wraps(new, value) && !wraps(old, value))?;
+        Some(format!(
+            "the request adds {name}, which the old release did not wrap keys with"
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Request, Tolerance};
+
+    fn request(url: &str, parts: &[(&str, &str)]) -> Request {
+        let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+        let parts: Vec<_> = parts.iter().map(owned).collect();
+        let wrap_fields = parts
+            .iter()
+            .filter(|(name, _)| name == "context")
+            .cloned()
+            .collect();
+        Request {
+            url: url.to_owned(),
+            parts,
+            stored: Vec::new(),
+            wrap_fields,
+        }
+    }
+
+    #[test]
+    fn constants_and_names_may_change_but_values_may_not() {
+        let tolerance = Tolerance {
+            constants: ["v1", "decrypt"].map(str::to_owned).into(),
+            ..Tolerance::default()
+        };
+        let old = request("a/v1/Prod/decrypt", &[("text", "c")]);
+        for (url, parts, is_lost) in [
+            ("a/v2/Prod/unwrap", &[("text", "c")][..], false),
+            (
+                "a/v1/Prod/decrypt",
+                &[("blob", "c"), ("format", "raw")],
+                false,
+            ),
+            ("a/v2/decrypt", &[("text", "c"), ("key", "Prod")], false),
+            ("a/v1/prod/decrypt", &[("text", "c")], true),
+            ("b/v1/Prod/decrypt", &[("text", "c")], true),
+            ("a/v1/Prod/decrypt", &[("text", "d"), ("other", "c")], true),
+            ("a/v1/Prod/decrypt", &[], true),
+            (
+                "a/v1/Prod/decrypt",
+                &[("text", "c"), ("context", "new")],
+                true,
+            ),
+        ] {
+            let loss = tolerance.loss(&old, &request(url, parts));
+            assert_eq!(loss.is_some(), is_lost, "{url} {parts:?}: {loss:?}");
+        }
+    }
+}

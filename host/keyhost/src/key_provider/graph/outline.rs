@@ -1,0 +1,84 @@
+//! Describes a key precisely enough to compare it with another without deriving either.
+
+use keyhost_secrets::crypto::kdf::Kdf;
+use keyhost_secrets::sha256::Digest;
+
+use super::{DerivationGraph, KeyHandle, MINIMUM_LENGTH, Origin, Weakness};
+
+/// The outline of a key that is derived from test secrets. Its digest would allow fast guesses of a
+/// real passphrase.
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Outline {
+    /// Equal for keys with the same secrets and derivations.
+    pub digest: Digest,
+    /// The length of the key, in bytes.
+    pub length: usize,
+    /// The derivations that the key depends on.
+    pub derivations: Vec<Kdf>,
+    /// Whether the key depends on bytes that the component chose.
+    pub has_chosen_bytes: bool,
+    /// Whether every cost and length is sufficient for new data.
+    pub meets_minimums: bool,
+    /// The cost of every derivation that the component requested, in PBKDF2 iterations.
+    pub work: u64,
+}
+
+/// What [`Outline`] needs to know about each entry of the graph.
+#[derive(Clone, Copy)]
+struct Summary {
+    digest: [u8; 32],
+    length: usize,
+    has_chosen_bytes: bool,
+    meets_minimums: bool,
+}
+
+impl DerivationGraph {
+    pub(crate) fn outline(&self, key: KeyHandle) -> Outline {
+        let (mut summaries, mut work) = (Vec::<Summary>::new(), 0_u64);
+        for entry in &self.entries {
+            summaries.push(match &entry.origin {
+                Origin::Given(secret, _)
+                | Origin::Passphrase(secret, _)
+                | Origin::Concealed(secret) => Summary {
+                    digest: *Digest::of(secret.expose()).as_bytes(),
+                    length: secret.len(),
+                    has_chosen_bytes: matches!(entry.origin, Origin::Concealed(_)),
+                    meets_minimums: secret.len() >= MINIMUM_LENGTH,
+                },
+                Origin::Derived(input, kdf) => {
+                    let input = summaries[*input];
+                    let text = format!("{:?} {kdf:?}", input.digest);
+                    let weakness = Weakness::of(kdf, true).or(Weakness::of_rounding(kdf));
+                    work = work.saturating_add(kdf.work());
+                    Summary {
+                        digest: *Digest::of(text.as_bytes()).as_bytes(),
+                        length: kdf.length as usize,
+                        meets_minimums: input.meets_minimums && weakness.is_none(),
+                        ..input
+                    }
+                }
+                Origin::Xor(a, b) => {
+                    let (a, b) = (summaries[*a], summaries[*b]);
+                    Summary {
+                        // The order of the operands changes neither the key nor its digest.
+                        digest: std::array::from_fn(|index| a.digest[index] ^ b.digest[index]),
+                        length: a.length,
+                        has_chosen_bytes: a.has_chosen_bytes || b.has_chosen_bytes,
+                        meets_minimums: a.meets_minimums && b.meets_minimums,
+                    }
+                }
+            });
+        }
+        let summary = summaries[key.0];
+        Outline {
+            digest: Digest::of(&summary.digest),
+            length: summary.length,
+            derivations: self.derivations(key).into_iter().cloned().collect(),
+            has_chosen_bytes: summary.has_chosen_bytes,
+            meets_minimums: summary.meets_minimums,
+            work,
+        }
+    }
+}
