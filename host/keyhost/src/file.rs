@@ -1,6 +1,7 @@
 //! Atomic replacement of files, under the lock that OpenTofu takes on a local state.
 
 mod atomic;
+mod exclusive;
 mod locked;
 mod parallelism;
 mod stale;

@@ -2,11 +2,13 @@
 //!
 //! `tofu state rm` with an address that matches nothing locks the state, reads it and saves it,
 //! all in one process and without starting a provider. It writes an unchanged state if a fallback
-//! decrypted it, which [`Access::Rewrite`] ensures.
+//! decrypted it, which [`Access::Rewrite`] ensures. For a local state, it works on a
+//! [`LocalCopy`].
 //!
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
+use std::path::Path;
 use std::time::Duration;
 
 use keyhost_config::target::TargetName;
@@ -19,12 +21,15 @@ use crate::key_provider::metadata::StoredMetadata;
 use crate::key_provider::team::Team;
 use crate::readers::Readers;
 use crate::state::fallbacks;
+use crate::tofu::local_copy::LocalCopy;
 use crate::tofu::messages::NO_MATCH;
-use crate::tofu::{Access, Migration, Module, OtherMethod, is_unencrypted};
+use crate::tofu::{Access, Encryption, Migration, Module, OtherMethod, is_unencrypted};
 
 /// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
 /// can replace the state between the write and its verification.
 const ATTEMPTS: usize = 3;
+
+const LIST: [&str; 3] = ["state", "list", "-no-color"];
 
 /// The result of re-encrypting a state.
 #[derive(Clone, Debug)]
@@ -77,9 +82,8 @@ impl Module<'_> {
     ///
     /// # Errors
     /// If the state cannot be locked, decrypted or written, or this user could not decrypt the
-    /// result.
+    /// result. A local state is then unchanged.
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
-        let list = ["state", "list", "-no-color"];
         let goal = self.goal(workspace);
         // Opening a missing state for writing can create it, so a state that may be missing is read
         // first. A missing state needs no key, so an error in `goal` is returned only after that
@@ -94,21 +98,52 @@ impl Module<'_> {
         // only this read shows that `tofu` calls the agent.
         if (may_create || !matches!(goal, Ok(Goal::Key(_))))
             && self
-                .observe(workspace, &self.read_only(), &list, lock_timeout)?
+                .observe(workspace, &self.read_only(), &LIST, lock_timeout)?
                 .has_no_state()
         {
             return Ok(None);
         }
         let goal = goal?;
-        let (writing, verifying) = match &goal {
-            Goal::Key(_) => (
-                self.encryption(Access::Rewrite, self.runner.migration.clone()),
-                self.encryption(Access::ReadOnly, Migration::None),
-            ),
-            Goal::Other(method) => {
-                let encryption = self.encryption(Access::ReadWrite, Migration::To(method.clone()));
-                (encryption.clone(), encryption)
-            }
+        let before = match self.location.site.backend.state_path(workspace) {
+            Some(state) => self.rewrite_local(workspace, &state, &goal, lock_timeout)?,
+            None => self.rewrite(self, workspace, &goal, lock_timeout)?,
+        };
+        (before.map(|before| self.result(workspace, &goal, before))).transpose()
+    }
+
+    /// Like [`Module::rewrite`], but leaves the file `state` untouched until a rewritten copy has
+    /// been read back.
+    fn rewrite_local(
+        &self,
+        workspace: &str,
+        state: &Path,
+        goal: &Goal,
+        lock_timeout: Duration,
+    ) -> Result<Option<Readers>> {
+        let Some(copy) = LocalCopy::new(self, workspace, state, lock_timeout)? else {
+            return Ok(None);
+        };
+        let before = self.rewrite(&copy.module, workspace, goal, lock_timeout)?;
+        // The copy had a state, so only a failed write can have left none.
+        let before = before.ok_or(RekeyError::NotVerified)?;
+        copy.check_in_source(&self.verifying(goal))?;
+        copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
+        Ok(Some(before))
+    }
+
+    /// Has `tofu` rewrite the state in `target`, which is this module or has a copy of its state,
+    /// and reads it back. Returns the previous readers, or `None` if there is no state.
+    fn rewrite(
+        &self,
+        target: &Module<'_>,
+        workspace: &str,
+        goal: &Goal,
+        lock_timeout: Duration,
+    ) -> Result<Option<Readers>> {
+        let verifying = self.verifying(goal);
+        let writing = match goal {
+            Goal::Key(_) => self.encryption(Access::Rewrite, self.runner.migration.clone()),
+            Goal::Other(_) => verifying.clone(),
         };
         let address = hex::encode(random::bytes(16).map_err(failure)?);
         let address = format!("keyhost_rekey.none_{address}");
@@ -116,7 +151,7 @@ impl Module<'_> {
         let arguments = ["state", "rm", "-no-color", &timeout, &address];
         let mut before = None;
         for _ in 0..ATTEMPTS {
-            let write = self.observe(workspace, &writing, &arguments, lock_timeout)?;
+            let write = target.observe(workspace, &writing, &arguments, lock_timeout)?;
             if write.has_no_state() {
                 return Ok(None);
             }
@@ -124,19 +159,30 @@ impl Module<'_> {
                 return Err(write.error("tofu failed to rewrite the state").into());
             }
             if !matches!(goal, Goal::Other(OtherMethod::Unencrypted)) {
-                self.require_key_request(workspace)?;
+                (target.require_key_request(workspace))
+                    .or_else(|_| self.require_key_request(workspace))?;
             }
-            let before = before.get_or_insert_with(|| Readers::of(&write.stored));
-            let read = self.observe(workspace, &verifying, &list, lock_timeout)?;
-            let is_verified = match &goal {
+            before.get_or_insert_with(|| Readers::of(&write.stored));
+            let read = target.observe(workspace, &verifying, &LIST, lock_timeout)?;
+            let is_verified = match goal {
                 Goal::Key(new) => read.stored == *new && matches!(read.method, Some((_, true))),
                 Goal::Other(_) => read.process.succeeded && read.stored.is_empty(),
             };
             if is_verified {
-                return self.result(workspace, &goal, before.clone()).map(Some);
+                return Ok(before);
             }
         }
         Err(RekeyError::NotVerified.into())
+    }
+
+    /// The settings with which a rewritten state is read back.
+    fn verifying(&self, goal: &Goal) -> Encryption {
+        match goal {
+            Goal::Key(_) => self.encryption(Access::ReadOnly, Migration::None),
+            Goal::Other(method) => {
+                self.encryption(Access::ReadWrite, Migration::To(method.clone()))
+            }
+        }
     }
 
     /// Returns the same result as [`Module::rekey`], without locking or writing. It decrypts the

@@ -11,6 +11,7 @@ pub mod diagnosis;
 pub mod guard;
 
 pub(crate) mod dependency;
+pub(crate) mod local_copy;
 pub(crate) mod messages;
 pub(crate) mod observed;
 pub(crate) mod process;

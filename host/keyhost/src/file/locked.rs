@@ -10,8 +10,8 @@ use rustix::io::Errno;
 use zeroize::Zeroizing;
 
 use super::atomic::{self, Content, OWNER_ONLY};
-use super::stale;
 use super::warning::Warning;
+use super::{exclusive, stale};
 
 /// The mask that removes the file type from a mode.
 const PERMISSIONS: u32 = 0o7777;
@@ -46,6 +46,21 @@ impl LockedFile {
     /// # Errors
     /// If the file is locked, unreadable or not a regular file.
     pub fn open(path: &Path) -> io::Result<Self> {
+        let message = "another process has locked the file\n\
+             help: if tofu is running, wait for it to finish";
+        Self::open_with(path, try_lock_shared)?.ok_or_else(|| io::Error::other(message))
+    }
+
+    /// Like [`Self::open`], but with an [`exclusive`] lock, which other descriptors do not release.
+    /// Returns `None` if the file is locked.
+    pub(crate) fn try_open_exclusive(path: &Path) -> io::Result<Option<Self>> {
+        let locked = Self::open_with(path, exclusive::try_lock)?;
+        // The previous holder may have replaced the file after it was opened here.
+        let current = fs::metadata(path)?.ino();
+        Ok(locked.filter(|locked| locked.metadata.ino() == current))
+    }
+
+    fn open_with(path: &Path, try_lock: fn(&File) -> bool) -> io::Result<Option<Self>> {
         let is_descriptor = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc"]
             .iter()
             .any(|prefix| path.starts_with(prefix));
@@ -55,22 +70,20 @@ impl LockedFile {
             return Err(io::Error::other("not a regular file"));
         }
         let file = stale::open(&path)?;
-        // OpenTofu takes an exclusive `fcntl` lock on a state, so a shared one is enough to exclude
-        // it.
-        if let Err(Errno::AGAIN | Errno::ACCESS) =
-            fcntl_lock(&file, FlockOperation::NonBlockingLockShared)
-        {
-            let message = "another process has locked the file\n\
-                 help: if tofu is running, wait for it to finish";
-            return Err(io::Error::other(message));
+        if !try_lock(&file) {
+            return Ok(None);
         }
         let metadata = file.metadata()?;
-        Ok(Self {
+        Ok(Some(Self {
             path,
             file,
             metadata,
             is_descriptor,
-        })
+        }))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.metadata.len() == 0
     }
 
     /// Whether anyone but the owner may read the file.
@@ -90,6 +103,11 @@ impl LockedFile {
     pub fn read(&self, maximum: usize) -> io::Result<Zeroizing<Vec<u8>>> {
         (&self.file).rewind()?;
         keyhost_secrets::file::read_open(&self.file, maximum)
+    }
+
+    pub(crate) fn copy_to(&self, destination: &mut File) -> io::Result<()> {
+        (&self.file).rewind()?;
+        io::copy(&mut &self.file, destination).map(drop)
     }
 
     /// Replaces the file atomically.
@@ -176,6 +194,13 @@ impl LockedFile {
             )),
         }
     }
+}
+
+/// Returns `false` if another process holds the file. OpenTofu takes an exclusive `fcntl` lock on a
+/// state, so a shared one is enough to exclude it.
+pub(super) fn try_lock_shared(file: &File) -> bool {
+    let result = fcntl_lock(file, FlockOperation::NonBlockingLockShared);
+    !matches!(result, Err(Errno::AGAIN | Errno::ACCESS))
 }
 
 #[cfg(test)]

@@ -59,13 +59,54 @@ impl<'a> Module<'a> {
             location,
             launch,
         };
-        let sites = &module.runner.agent().resolver.scratch;
-        lock(sites).insert(module.directory(), module.location.site.clone());
+        module.register();
         if module.location.may_be_stale {
             module.confirm_saved_backend()?;
         }
         module.initialize()?;
         Ok(module)
+    }
+
+    /// A module with the same keys and methods, and an empty local backend in a temporary
+    /// directory.
+    pub(super) fn with_temporary_backend(&self) -> Result<Self> {
+        let mut site = self.location.site.clone();
+        let scratch = match self.runs_in_place() {
+            true => Scratch::mirror(&site),
+            false => Scratch::without_backend(&site),
+        };
+        let scratch = scratch.map_err(TofuError::temporary)?;
+        site.backend = Backend::implicit(&scratch.module());
+        let module = Self {
+            runner: self.runner.clone(),
+            location: Location::new(site),
+            launch: self.launch.clone(),
+            lock_timeout: self.lock_timeout,
+            scratch: Some(scratch),
+        };
+        module.register();
+        if let Some(mirror) = module.scratch.as_ref().filter(|it| it.is_mirror) {
+            module.initialize()?;
+            let site = &module.location.site;
+            if !(mirror.saved_backend()).is_some_and(|saved| saved.covers(&site.backend)) {
+                let cause = "an override file of the module replaces the temporary backend";
+                return Err(TofuError::temporary(cause).into());
+            }
+            let data_directory = self.launch.environment.data_directory(&site.working);
+            (mirror.link_child_modules(&data_directory)).map_err(TofuError::temporary)?;
+        }
+        Ok(module)
+    }
+
+    /// Tells the agent which location a `tofu` in this module's directory works on.
+    fn register(&self) {
+        let sites = &self.runner.agent().resolver.scratch;
+        lock(sites).insert(self.directory(), self.location.site.clone());
+    }
+
+    /// Whether `tofu` runs in the real module.
+    pub(super) fn runs_in_place(&self) -> bool {
+        self.scratch.is_none()
     }
 
     /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
@@ -107,7 +148,7 @@ impl<'a> Module<'a> {
         // The exit status is ignored: `tofu init` configures the backend, and then fails to read
         // the state if there is one.
         let init = process::run(command.arg(scratch.empty_directory()), Stdio::null())?;
-        match scratch.is_initialized() {
+        match scratch.saved_backend().is_some() {
             true => Ok(()),
             false => Err(init.error("tofu failed to configure the backend").into()),
         }
@@ -247,15 +288,15 @@ impl<'a> Module<'a> {
         self.scoped_command(workspace, encryption.clone(), Scope::State)
     }
 
-    /// Prepares a `tofu` command for a workspace. `scope` applies only to a scratch module, because
-    /// the real module's files can refer to any target.
+    /// Prepares a `tofu` command for a workspace. `scope` does not apply if `tofu` reads the real
+    /// module's files, because they can refer to any target.
     fn scoped_command(
         &self,
         workspace: &str,
         mut encryption: Encryption,
         scope: Scope,
     ) -> Result<Command> {
-        if self.scratch.is_some() {
+        if self.scratch.as_ref().is_some_and(|it| !it.is_mirror) {
             encryption.scope = scope;
         }
         self.command_in(self.scratch.as_ref(), workspace, &encryption)
@@ -269,7 +310,8 @@ impl<'a> Module<'a> {
     ) -> Result<Command> {
         let unit = self.unit(workspace)?;
         let working: &Path = &unit.site.working;
-        let directory = scratch.map_or_else(|| working.to_owned(), Scratch::module);
+        let directory = (scratch.filter(|it| !it.is_mirror))
+            .map_or_else(|| working.to_owned(), Scratch::module);
         // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking,
         // or make the `state rm` of a rekey remove a real resource.
         let environment = (self.launch.environment.iter())

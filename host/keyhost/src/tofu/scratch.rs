@@ -2,7 +2,7 @@
 //!
 //! `tofu` accesses the states there without modules, providers or a lock file. So a fresh clone
 //! works, the checkout is unchanged, and an untrusted state cannot cause a provider to be
-//! installed.
+//! installed. Only a [mirror](Scratch::mirror) has the module's code too.
 
 use std::ffi::OsString;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -20,42 +20,85 @@ use crate::unit::backend::{Backend, STATE_FILE};
 use crate::unit::caller::canonical;
 use crate::unit::site::Site;
 
-pub(super) struct Scratch(TempDir);
+/// The file that gives a mirror its backend. `tofu` applies override files in the order of their
+/// names, so this one comes last.
+const OVERRIDE_FILE: &str = "~keyhost_override.tf.json";
+
+pub(super) struct Scratch {
+    directory: TempDir,
+    module: PathBuf,
+    /// Whether the module has the real module's code too.
+    pub(super) is_mirror: bool,
+}
 
 impl Scratch {
     pub(super) fn new(site: &Site) -> io::Result<Self> {
-        let directory = tempfile::Builder::new()
-            .prefix("keyhost-")
-            .permissions(fs::Permissions::from_mode(0o700))
-            .tempdir()?;
-        let scratch = Self(directory);
-        let module = scratch.module();
-        fs::create_dir(&module)?;
-        fs::create_dir(scratch.empty_directory())?;
         let Backend { kind, settings, .. } = &site.backend;
         // `tofu` treats strings in a JSON module as templates, so they have to be escaped.
         let settings = template::escape_value(&Value::Object(settings.clone()));
         let text =
             Zeroizing::new(json!({ "terraform": { "backend": { kind: settings } } }).to_string());
-        fs::write(module.join(BACKEND_FILE), text)?;
+        Self::with_code(site, &text)
+    }
+
+    /// A module that keeps its states in its own directory, and needs no `tofu init`.
+    pub(super) fn without_backend(site: &Site) -> io::Result<Self> {
+        Self::with_code(site, "{}")
+    }
+
+    fn with_code(site: &Site, code: &str) -> io::Result<Self> {
+        let scratch = Self::create(Path::new("module"), false)?;
+        fs::write(scratch.module.join(BACKEND_FILE), code)?;
         // Link the module's other files into the scratch module, because a backend can name files
         // in ways that keyhost does not recognize, such as in a connection string.
-        for entry in fs::read_dir(&site.working)? {
-            let name = entry?.file_name();
-            let text = name.to_string_lossy();
-            let is_for_tofu = is_module_file(&text)
-                || text.starts_with(STATE_FILE)
-                || text.starts_with(".terraform")
-                || text.contains(".tfvars");
-            if !is_for_tofu {
-                symlink(site.working.join(&name), module.join(&name))?;
-            }
+        link_entries(&site.working, &scratch.module, |name| {
+            is_module_file(name) || is_written_by_tofu(name) || name.contains(".tfvars")
+        })?;
+        Ok(scratch)
+    }
+
+    /// A module with links to all files of the real one, but with its states in its own directory.
+    /// The parent directories are mirrored too, so that paths such as `../bin/encrypt` work.
+    pub(super) fn mirror(site: &Site) -> io::Result<Self> {
+        let below_root = site.working.strip_prefix("/").map_err(io::Error::other)?;
+        let scratch = Self::create(&Path::new("root").join(below_root), true)?;
+        let code = json!({ "terraform": { "backend": { "local": {} } } });
+        fs::write(scratch.module.join(OVERRIDE_FILE), code.to_string())?;
+        link_entries(&site.working, &scratch.module, is_written_by_tofu)?;
+        let parents = site.working.ancestors().zip(scratch.module.ancestors());
+        for (real, mirror) in parents.skip(1) {
+            // A parent need not be listable. If the module needs a file there, `tofu` reports it.
+            let _ = link_entries(real, mirror, |name| mirror.join(name).exists());
         }
         Ok(scratch)
     }
 
+    fn create(module: &Path, is_mirror: bool) -> io::Result<Self> {
+        let directory = tempfile::Builder::new()
+            .prefix("keyhost-")
+            .permissions(fs::Permissions::from_mode(0o700))
+            .tempdir()?;
+        let scratch = Self {
+            module: canonical(directory.path()).join(module),
+            directory,
+            is_mirror,
+        };
+        fs::create_dir_all(&scratch.module)?;
+        fs::create_dir(scratch.empty_directory())?;
+        Ok(scratch)
+    }
+
+    /// Gives an initialized mirror the child modules that are installed in `data_directory`.
+    pub(super) fn link_child_modules(&self, data_directory: &Path) -> io::Result<()> {
+        let installed = data_directory.join("modules");
+        match installed.exists() {
+            true => symlink(installed, self.module.join(".terraform/modules")),
+            false => Ok(()),
+        }
+    }
+
     pub(super) fn module(&self) -> PathBuf {
-        canonical(self.0.path()).join("module")
+        self.module.clone()
     }
 
     pub(super) fn chdir_option(&self) -> OsString {
@@ -67,16 +110,31 @@ impl Scratch {
     /// An empty directory to pass as `-plugin-dir`. That option turns off every other source of
     /// providers.
     pub(super) fn empty_directory(&self) -> PathBuf {
-        self.0.path().join("empty")
+        self.directory.path().join("empty")
     }
 
     pub(super) fn log(&self) -> PathBuf {
-        self.0.path().join("log")
+        self.directory.path().join("log")
     }
 
-    pub(super) fn is_initialized(&self) -> bool {
-        Backend::saved(&self.module(), &self.module().join(".terraform")).is_some()
+    /// The backend that `tofu init` configured.
+    pub(super) fn saved_backend(&self) -> Option<Backend> {
+        Backend::saved(&self.module, &self.module.join(".terraform"))
     }
+}
+
+fn is_written_by_tofu(name: &str) -> bool {
+    name.starts_with(STATE_FILE) || name.starts_with(".terraform")
+}
+
+fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> io::Result<()> {
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        if !is_omitted(&name.to_string_lossy()) {
+            symlink(from.join(&name), to.join(&name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Makes an environment variable's value absolute if it names a file above the module, so that it
