@@ -8,6 +8,7 @@ shopt -s nullglob
 arguments=(--format markdown)
 [ "${STRICT:-true}" = true ] && arguments+=(--strict)
 [ -n "${CASES:-}" ] && arguments+=(--cases "$CASES")
+[ -n "${AGAINST:-}" ] && arguments+=("--against=$AGAINST")
 [ -n "${MOCK:-}" ] && arguments+=(--mock "$MOCK")
 # A pattern's matches are not split again.
 # shellcheck disable=SC2206

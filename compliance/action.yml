@@ -6,6 +6,8 @@ inputs:
     default: "*.wasm"
   cases:
     description: The case file, where it is not NAME.compliance.toml beside NAME.wasm
+  against:
+    description: An earlier release of the one component, whose data it must still decrypt
   grants:
     description: "What an operator grants them: secrets, choose_keys, network"
   mock:
@@ -35,6 +37,7 @@ runs:
       env:
         COMPONENTS: ${{ inputs.components }}
         CASES: ${{ inputs.cases }}
+        AGAINST: ${{ inputs.against }}
         GRANTS: ${{ inputs.grants }}
         MOCK: ${{ inputs.mock }}
         STRICT: ${{ inputs.strict }}

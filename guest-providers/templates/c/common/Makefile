@@ -11,6 +11,8 @@ ZIG ?= $(VENV)/bin/python -m ziglang
 # and the URL of a loopback server for its HTTP requests.
 GRANTS ?=
 MOCK ?=
+# The component of an earlier release, whose data this one must still decrypt.
+AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 BINDINGS = build/bindings
@@ -29,7 +31,7 @@ CFLAGS = --target=wasm32-wasi -mexec-model=reactor -std=gnu11 -Os -g0 -Wall -Wex
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 $(COMPONENT): build/core.wasm
 	$(KEYHOST) componentize --kind {{kind}} --output $@ $<

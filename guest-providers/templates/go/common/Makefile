@@ -11,6 +11,8 @@ WASI ?= stub
 # and the URL of a loopback server for its HTTP requests.
 GRANTS ?=
 MOCK ?=
+# The component of an earlier release, whose data this one must still decrypt.
+AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 SDK = build/keyhost
@@ -21,7 +23,7 @@ SDK = build/keyhost
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 debug:
 	$(MAKE) WASI=shut

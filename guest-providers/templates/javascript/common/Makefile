@@ -10,6 +10,8 @@ STUB_WASI ?= --stub-wasi
 # and the URL of a loopback server for its HTTP requests.
 GRANTS ?=
 MOCK ?=
+# The component of an earlier release, whose data this one must still decrypt.
+AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 
@@ -19,7 +21,7 @@ COMPONENT = {{name}}.wasm
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)

@@ -12,6 +12,8 @@ VENV ?= .venv
 # and the URL of a loopback server for its HTTP requests.
 GRANTS ?=
 MOCK ?=
+# The component of an earlier release, whose data this one must still decrypt.
+AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 
@@ -21,7 +23,7 @@ COMPONENT = {{name}}.wasm
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)

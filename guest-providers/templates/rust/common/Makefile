@@ -10,6 +10,8 @@ export CARGO_TARGET_DIR
 # and the URL of a loopback server for its HTTP requests.
 GRANTS ?=
 MOCK ?=
+# The component of an earlier release, whose data this one must still decrypt.
+AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 
@@ -19,7 +21,7 @@ COMPONENT = {{name}}.wasm
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 $(COMPONENT): Cargo.toml build.sh $(shell find src vendor wit -name '*.rs' -o -name '*.wit')
 	sh build.sh

@@ -11,6 +11,8 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
+          # The tags are needed to find the previous release.
+          fetch-depth: 0
           persist-credentials: false
       # Set the variable KEYHOST_REPOSITORY to the OWNER/NAME that publishes keyhost, under
       # Settings > Secrets and variables > Actions > Variables.
@@ -32,6 +34,13 @@ jobs:
         with:
           go-version-file: go.mod
       - run: make
+      # `make test` then checks that this build decrypts what that release encrypted.
+      - name: Build the previous release
+        run: |
+          tag=$(git describe --tags --abbrev=0 --match 'v*' HEAD^ 2> /dev/null) || exit 0
+          git worktree add --detach "$RUNNER_TEMP/previous" "$tag"
+          make -C "$RUNNER_TEMP/previous"
+          echo "AGAINST=$RUNNER_TEMP/previous/{{name}}.wasm" >> "$GITHUB_ENV"
       - run: make test REPORT="--format junit --output compliance.junit.xml"
       - uses: actions/upload-artifact@v7
         if: always()
