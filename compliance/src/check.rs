@@ -144,7 +144,7 @@ impl Finding {
     }
 }
 
-fn truncate(text: &str, length: usize) -> String {
+pub(crate) fn truncate(text: &str, length: usize) -> String {
     match text.char_indices().nth(length) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),

@@ -4,13 +4,13 @@
 //! thousands of decisions can be compared without deriving a key or contacting a service.
 
 pub(crate) mod ciphertext;
+pub(crate) mod values;
 
 mod block;
 mod budget;
 mod exploration;
 mod probe;
 mod request;
-mod values;
 mod words;
 
 pub(crate) use block::{Block, made_up_secret};

@@ -10,6 +10,8 @@
 
 pub mod case;
 pub mod check;
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod kms;
 pub mod mock;
 pub mod report;

@@ -38,9 +38,10 @@ impl<'a> Context<'a> {
 
     /// Metadata that the component must read, with its block: new metadata, then the case file's.
     pub(crate) fn stored_metadata(&self) -> Vec<(Settings, String)> {
-        let first = self
-            .first_response()
-            .map(|(settings, first)| (settings, first.decision.metadata));
+        let first = self.provide_case().ok().and_then(|(_, settings)| {
+            let metadata = self.subject.decide(&settings, None).ok()?.metadata;
+            Some((settings, metadata))
+        });
         let all = first
             .into_iter()
             .chain(self.valid_cases().take(MAXIMUM_CASES));

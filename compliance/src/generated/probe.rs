@@ -22,6 +22,7 @@ use keyhost_secrets::sha256::Digest;
 use super::block::Block;
 use super::request::Request;
 use crate::case::Cases;
+use crate::check::truncate;
 use crate::context::Options;
 use crate::hosted::{self, HostedComponent};
 use kms::KmsProbe;
@@ -32,6 +33,9 @@ pub(crate) use recorder::Salt;
 
 /// The cost of a call that ran into a limit on time, instructions or host calls.
 const RUNAWAY_COST: u64 = 100;
+
+/// How much of an error message is kept, in characters.
+const LONGEST_MESSAGE: usize = 1_000;
 
 /// A component that is ready for generated blocks.
 pub(crate) struct Probe<'a> {
@@ -206,12 +210,13 @@ impl<'a> Probe<'a> {
     }
 
     fn classify(&self, error: CallError) -> Refusal {
+        let shorten = |text: &str| truncate(text, LONGEST_MESSAGE);
         match error {
             CallError::Guest {
                 kind: ErrorKind::InvalidConfiguration,
                 message,
-            } => Refusal::Rejected(message),
-            CallError::Guest { .. } => Refusal::Failed(error.to_string()),
+            } => Refusal::Rejected(shorten(&message)),
+            CallError::Guest { .. } => Refusal::Failed(shorten(&error.to_string())),
             CallError::Fault(Fault::Limit(exceeded)) => {
                 use keyhost_policy::limits::Limit::{Deadline, Fuel, HostCalls};
                 if matches!(exceeded.limit, Deadline | Fuel | HostCalls) {

@@ -6,8 +6,11 @@ use keyhost::key_provider::kms::{Service, StoredParts};
 use keyhost_secrets::sha256::Digest;
 use serde_json::Value;
 
-/// The size above which only a digest of a request body is kept, in bytes.
-const LONGEST_BODY: usize = 1 << 10;
+/// The size above which only a digest of a part of an HTTP request is kept, in bytes.
+const LONGEST_PART: usize = 1 << 10;
+
+/// The number of parts after which further HTTP requests are ignored.
+const MAXIMUM_PARTS: usize = 128;
 
 /// An unwrap request to a KMS, or the requests that a network component tried to send.
 #[derive(Clone, Debug, Default)]
@@ -62,17 +65,19 @@ impl Request {
         headers: &[(String, String)],
         body: &[u8],
     ) {
-        self.url += &format!(
-            "{}{method} {url}",
-            if self.url.is_empty() { "" } else { " " }
-        );
-        self.parts.extend(headers.iter().map(header));
-        let body = match body.len() {
-            0 => return,
-            ..=LONGEST_BODY => String::from_utf8_lossy(body).into_owned(),
-            _ => Digest::of(body).to_string(),
+        if self.parts.len() > MAXIMUM_PARTS {
+            return;
+        }
+        let bounded = |bytes: &[u8]| match bytes.len() {
+            ..=LONGEST_PART => String::from_utf8_lossy(bytes).into_owned(),
+            _ => Digest::of(bytes).to_string(),
         };
-        self.parts.push(("the body".to_owned(), body));
+        let separator = if self.url.is_empty() { "" } else { " " };
+        self.url += &format!("{separator}{method} {}", bounded(url.as_bytes()));
+        let headers = headers.iter().map(header);
+        self.parts
+            .extend(headers.map(|(name, value)| (name, bounded(value.as_bytes()))));
+        self.parts.push(("the body".to_owned(), bounded(body)));
     }
 
     /// The host, the path segments and the query values of the URLs.

@@ -31,7 +31,7 @@ const LONG: usize = 300;
 
 /// The first values to try: those of the case file, and the smallest changes to `current`. A wrong
 /// value is included, because its error message often lists the right ones.
-pub(super) fn first(attribute: &Attribute, current: Option<&Value>, known: &[Value]) -> Vec<Value> {
+pub(crate) fn first(attribute: &Attribute, current: Option<&Value>, known: &[Value]) -> Vec<Value> {
     let text = sample_text(current);
     let changed = match attribute.kind {
         AttributeType::Bool => vec![true.into(), false.into()],
@@ -51,7 +51,7 @@ pub(super) fn first(attribute: &Attribute, current: Option<&Value>, known: &[Val
 
 /// The remaining values. `hints` holds the error messages for the [`first`] values, and `context`
 /// the other text in which a value may appear. `is_open` says that any string seems to be accepted.
-pub(super) fn more(
+pub(crate) fn more(
     attribute: &Attribute,
     current: Option<&Value>,
     (hints, context): (&str, &str),

@@ -102,7 +102,7 @@ impl Generated<'_> {
         mut failures: Vec<(Block, String)>,
         problem: impl Fn(&Block) -> Option<String> + Sync,
     ) -> Vec<(Block, String)> {
-        failures.sort_by_cached_key(|(block, _)| block.size());
+        failures.sort_by_cached_key(|(block, _)| (self.differences(block).len(), block.size()));
         let mut examples: Vec<(Block, String)> = Vec::new();
         for (mut block, mut text) in failures {
             let is_like =
@@ -138,18 +138,21 @@ impl Generated<'_> {
         Finding::of_block(&self.probe.hcl(block), expected, actual)
     }
 
-    /// A block in one line, by the attributes in which it differs from the case file's main block.
+    /// The attributes in which a block differs from the case file's main block, as HCL.
+    fn differences(&self, block: &Block) -> Vec<String> {
+        let main = self.blocks.bases().take(1);
+        let changed = main.flat_map(|main| block.differences(&main.block, &self.probe.attributes));
+        changed
+            .map(|attribute| block.assignment(attribute))
+            .collect()
+    }
+
+    /// Describes a block in a few words.
     pub(super) fn changes(&self, block: &Block) -> String {
-        let main = self.blocks.bases().next().map(|main| &main.block);
-        let changed = main.map(|main| block.differences(main, &self.probe.attributes));
-        let changed: Vec<_> = changed
-            .iter()
-            .flatten()
-            .map(|it| block.assignment(it))
-            .collect();
+        let changed = self.differences(block);
         match changed.is_empty() {
             true => "the main block".to_owned(),
-            false => format!("a block with {:.200}", changed.join(" and ")),
+            false => format!("a block with {:.100}", changed.join(" and ")),
         }
     }
 

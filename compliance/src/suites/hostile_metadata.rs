@@ -7,7 +7,7 @@ use rayon::prelude::*;
 
 use super::generated::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
-use crate::context::{Context, HostileResult, Options, with_decryption};
+use crate::context::{Context, HostileResult, with_decryption};
 use crate::mutate::{Mutator, inner_variants, shape};
 use crate::subject::{Failure, FailureKind, Settings};
 
@@ -63,15 +63,51 @@ fn check(
     completed(wrong, format!("{} inputs, seed {seed}", results.len()))
 }
 
+/// Tries every field of each format with every boundary value, and then random mutations of all
+/// valid metadata.
+fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
+    context.first_response()?;
+    let (sources, seed) = (sources(context), context.options.seed);
+    let mut seen = BTreeSet::new();
+    let formats = sources
+        .iter()
+        .filter(|(_, metadata)| seen.insert(shape(metadata, true)));
+    let formats: Vec<_> = formats.collect();
+    let (mut results, mut is_cut) = (Vec::new(), false);
+    for (index, (settings, metadata)) in formats.iter().enumerate() {
+        let mutator = Mutator::new(seed, metadata);
+        let top_level = (index > 0).then(|| mutator.field_inputs());
+        if index == 0 {
+            results.extend(feed(context, settings, mutator.inputs(0)));
+        }
+        let mut inputs = inner_variants(metadata).chain(top_level.into_iter().flatten());
+        let share = inputs.by_ref().take(MAXIMUM_FOR_FORMATS / formats.len());
+        results.extend(feed(context, settings, share));
+        is_cut |= inputs.next().is_some();
+    }
+    if is_cut {
+        context.note("not covered: the run is bounded, and left out some fields of the metadata");
+    }
+    let missing = context.options.hostile_inputs.saturating_sub(results.len());
+    let each = missing.div_ceil(sources.len().max(1)).max(MINIMUM_RANDOM);
+    for (settings, metadata) in &sources {
+        let inputs = Mutator::new(seed, metadata).random_inputs();
+        results.extend(feed(context, settings, inputs.take(each)));
+    }
+    Ok(results)
+}
+
 /// Feeds hostile metadata to the component, on all cores.
 ///
 /// The calls run in rayon's global thread pool, which components that are tested in parallel share.
 /// If each component had its own threads, together they could exhaust the host's pool of
 /// WebAssembly instances.
-fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
-    context.first_response()?;
-    let sources = sources(context);
-    let run = |(settings, text): (&Settings, String)| {
+fn feed(
+    context: &Context<'_>,
+    settings: &Settings,
+    mut inputs: impl Iterator<Item = String>,
+) -> Vec<HostileResult> {
+    let run = |text: String| {
         let decide = || context.subject.decide(settings, Some(&text)).map(drop);
         let result = catch_unwind(AssertUnwindSafe(decide)).unwrap_or_else(|_| {
             Err(Failure {
@@ -81,7 +117,6 @@ fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
         });
         (preview(&text), result)
     };
-    let mut inputs = inputs(context, &sources);
     let mut results = Vec::new();
     // With large metadata, generating all inputs at once would exhaust memory.
     while !context.has_timed_out() {
@@ -94,7 +129,7 @@ fn run_inputs(context: &Context<'_>) -> Result<Vec<HostileResult>, String> {
             .take_any_while(|_| !context.has_timed_out());
         results.par_extend(pending.map(run));
     }
-    Ok(results)
+    results
 }
 
 /// Valid metadata with its block: that of every valid case, and of the generated blocks that write
@@ -120,61 +155,6 @@ fn sources(context: &Context<'_>) -> Vec<(Settings, String)> {
     sources
         .map(|(settings, metadata)| (with_decryption(&settings), metadata))
         .collect()
-}
-
-/// Every field of each format with every boundary value, and then random mutations of every source.
-fn inputs<'a>(
-    context: &Context<'_>,
-    sources: &'a [(Settings, String)],
-) -> impl Iterator<Item = (&'a Settings, String)> + use<'a> {
-    let Options {
-        seed,
-        hostile_inputs,
-        ..
-    } = context.options;
-    let mut seen = BTreeSet::new();
-    let formats = sources
-        .iter()
-        .filter(|(_, metadata)| seen.insert(shape(metadata, true)));
-    let formats: Vec<_> = formats.collect();
-    let share = MAXIMUM_FOR_FORMATS / formats.len().max(1);
-    let variants = move |(index, (settings, metadata)): (usize, &'a (Settings, String))| {
-        let mutator = Mutator::new(seed, metadata);
-        let later = (index > 0)
-            .then(|| mutator.field_inputs())
-            .into_iter()
-            .flatten();
-        let first = (index == 0)
-            .then(|| mutator.inputs(0))
-            .into_iter()
-            .flatten();
-        (settings, first, inner_variants(metadata).chain(later))
-    };
-    let (mut count, mut is_cut) = (0, false);
-    for (_, first, rest) in formats.iter().copied().enumerate().map(variants) {
-        let rest = rest.take(share + 1).count();
-        is_cut |= rest > share;
-        count += first.count() + rest.min(share);
-    }
-    if is_cut {
-        context.note("not covered: the run is bounded, and left out some fields of the metadata");
-    }
-    let planned = formats.into_iter().enumerate().map(variants);
-    let planned = planned.flat_map(move |(settings, first, rest)| {
-        first
-            .chain(rest.take(share))
-            .map(move |text| (settings, text))
-    });
-    let each = hostile_inputs
-        .saturating_sub(count)
-        .div_ceil(sources.len().max(1));
-    let random = sources.iter().flat_map(move |(settings, metadata)| {
-        let texts = Mutator::new(seed, metadata).random_inputs();
-        texts
-            .take(each.max(MINIMUM_RANDOM))
-            .map(move |text| (settings, text))
-    });
-    planned.chain(random)
 }
 
 /// The start of an input, escaped for display.

@@ -99,10 +99,13 @@ fn check(context: &Context<'_>) -> CheckResult {
         }
     }
     let own_count = own.len();
-    findings.splice(0..0, own.into_iter().flatten());
-    let mut count = 0;
-    if let Some(generated) = generated.filter(|_| findings.is_empty()) {
-        (findings, count) = releases.compare_generated(context, &generated);
+    let (mut blocks, mut count) = (Vec::from_iter(own.into_iter().flatten()), 0);
+    if let Some(generated) = generated.filter(|_| blocks.is_empty()) {
+        (blocks, count) = releases.compare_generated(context, &generated);
+    }
+    // A failing block says more than the samples that fail for the same reason.
+    if !blocks.is_empty() {
+        findings = blocks;
     }
     if findings.is_empty() {
         if let Some(reason) = uncompared.into_iter().next() {
@@ -171,16 +174,10 @@ impl Releases<'_> {
                     None => Comparison::Moved(old.difference(&new)),
                 }
             }
-            (KeySource::Recipe(old), Ok(KeySource::Recipe(new)))
-                if old.explain() != new.explain() =>
-            {
-                Comparison::Lost(format!(
-                    "the key is {}, instead of {}",
-                    new.explain(),
-                    old.explain()
-                ))
+            (KeySource::Recipe(old), Ok(KeySource::Recipe(new))) => {
+                Comparison::Lost(old.difference(&new))
             }
-            _ => Comparison::Lost("a different key".to_owned()),
+            _ => Comparison::Lost("the key is different".to_owned()),
         };
         // keyhost never encrypts with a key that the old release cannot recover itself.
         let is_lost = matches!(comparison, Comparison::Lost(_));
@@ -232,9 +229,9 @@ impl Releases<'_> {
             written.ok_or("the old release writes no metadata for it without a server")?;
         Ok(match self.compare(block, &written) {
             Comparison::Same | Comparison::Moved(_) => None,
-            Comparison::Rejected(reason) => {
-                Some(format!("the new release rejects the block: {reason}"))
-            }
+            Comparison::Rejected(reason) => Some(format!(
+                "the new release rejects the block: {reason:.150}; if you will adapt it, pass --skip-upgrade-check"
+            )),
             Comparison::Lost(loss) => Some(loss),
         })
     }
@@ -262,6 +259,14 @@ impl Releases<'_> {
                 self.old.write(block, salt).ok().and_then(|it| it.written),
             )
         }));
+        if let Some(example) = generated.example_exchange() {
+            keys.extend(salting.map(example.variants, |variant| {
+                (
+                    example.block,
+                    self.old.wrap_with(example.block, &variant.response).ok(),
+                )
+            }));
+        }
         let results = budget.map(keys, |(block, written)| {
             let written = self.written(block, written.as_ref())?;
             Some((block, self.compare(block, &written)))
@@ -297,7 +302,7 @@ impl Releases<'_> {
             examples.extend(self.edit_after_upgrade(context, generated));
         }
         let findings = examples.iter().map(|(block, loss)| {
-            let actual = format!("{loss}, so this block's data is unreadable after the upgrade");
+            let actual = format!("this block's data is unreadable after the upgrade: {loss}");
             Finding::of_block(&self.new.hcl(block), EXPECTED, actual)
         });
         (findings.collect(), count)
@@ -330,7 +335,7 @@ impl Releases<'_> {
                 return None;
             };
             let was_lost = || matches!(self.old.read(&block, metadata), Ok(KeySource::Recipe(old)) if old != *key);
-            let loss = format!("for data from before this change, the key is {}, instead of {}", read.explain(), key.explain());
+            let loss = format!("for data from before this block was edited, {}", key.difference(&read));
             (key.differs_in_parameters(&read) && !was_lost()).then_some((block, loss))
         });
         losses.into_iter().flatten().next()

@@ -6,8 +6,9 @@ pub mod helper;
 pub mod kms;
 pub mod kms_v2;
 pub mod network;
+pub mod tuned;
 
-use keyhost_guest::derivation::pbkdf2;
+use keyhost_guest::derivation::{pbkdf2, xor};
 use keyhost_guest::handles::random_bytes;
 use keyhost_guest::{Attribute, AttributeType, Descriptor, Error, HashFunction, Key, Metadata};
 use serde::{Deserialize, Serialize};
@@ -97,6 +98,8 @@ macro_rules! faulty {
                 };
                 let stored = stored.and_then(|stored| stored.0);
                 let (key, metadata) = <Self as $crate::Misbehaviour>::provide(sample, stored)?;
+                let other = keys.take_if_given("other");
+                let key = $crate::with_other(key, other, metadata.as_deref(), attributes.size);
                 Ok((key, $crate::RawMetadata(metadata)))
             }
         }
@@ -125,7 +128,7 @@ pub fn descriptor() -> Descriptor {
         version: "1.0.0".to_owned(),
         attributes: vec![
             Attribute::passphrase("key", "At least 16 bytes.").required(),
-            Attribute::key_provider("other", "Not used."),
+            Attribute::key_provider("other", "A second key to depend on."),
             Attribute::new("size", AttributeType::Number, "From 16 to 64 bytes.").with_default(32),
         ],
     }
@@ -174,6 +177,14 @@ pub fn salt_of(stored: Option<String>) -> Result<Vec<u8>, Error> {
 pub fn metadata(salt: &[u8]) -> String {
     let digits: Vec<_> = salt.iter().map(|byte| format!("{byte:02x}")).collect();
     format!("{{\"salt\":\"{}\"}}", digits.concat())
+}
+
+/// Makes a key depend on the `other` attribute, if that is set.
+pub fn with_other(key: Key, other: Option<Key>, metadata: Option<&str>, size: u32) -> Key {
+    match other.and_then(|key| Some((Sample { key, size }, salt(metadata?).ok()?))) {
+        Some((other, salt)) => xor(&key, &other.derive(&salt)),
+        None => key,
+    }
 }
 
 impl Sample {

@@ -13,7 +13,6 @@ use keyhost::{
     Cache, Config, Inputs, KeyProviders, NoLog, Secret, StateEncryption, TargetName,
     read_external_answer,
 };
-use keyhost_compliance::case::Cases;
 use keyhost_config::Context;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::source::Source;
@@ -54,10 +53,11 @@ fn indent(data: &[u8]) {
     );
 }
 
-/// Parses a compliance case file, which is untrusted because it is distributed with a component.
+/// Parses a compliance case file, which is untrusted because it is distributed with a component,
+/// and generates inputs from it.
 pub fn cases(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
-        let _ = Cases::parse("fuzz.toml", text);
+        keyhost_compliance::fuzzing::case_file(text);
     }
 }
 

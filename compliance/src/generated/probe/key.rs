@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use keyhost::key_provider::KeyError;
 use keyhost::key_provider::metadata::{self, MetadataError};
 use keyhost::lone_component::{DerivedKeys, Outline, Provided};
 use keyhost_secrets::crypto::kdf::Algorithm;
@@ -14,6 +15,9 @@ const FUEL_PER_UNIT: u64 = 20_000_000;
 
 /// The number of PBKDF2 iterations that costs as much as one more call.
 const WORK_PER_UNIT: u64 = 20_000;
+
+/// The size of a recipe that costs as much as one more call, because the suite keeps it in memory.
+const BYTES_PER_UNIT: u64 = 32 << 10;
 
 /// How a key is obtained.
 #[derive(Clone, PartialEq)]
@@ -49,13 +53,16 @@ impl Recipe {
         self.0.1.weakness()
     }
 
-    /// The derivation and the length of the key, for the user.
-    pub(crate) fn explain(&self) -> String {
-        format!(
-            "{} bytes from {}",
-            self.outline().length,
-            self.0.1.explain()
-        )
+    /// Says how another key differs from this one, for the user.
+    pub(crate) fn difference(&self, other: &Self) -> String {
+        let [own, others] = [self, other].map(|recipe| recipe.0.1.explain());
+        match [self, other].map(|recipe| recipe.outline().length) {
+            _ if own != others => format!("the key is derived as ({others}) instead of ({own})"),
+            [own, others] if own != others => {
+                format!("the key has {others} bytes instead of {own}")
+            }
+            _ => "the key is different".to_owned(),
+        }
     }
 
     fn has_same_bytes(&self, other: &Self) -> bool {
@@ -104,8 +111,9 @@ fn provide(call: &Call<'_>, stored: Option<&str>) -> Result<Option<Recipe>, Refu
     } else {
         0
     };
+    let size = outline.size as u64 / BYTES_PER_UNIT;
     call.probe
-        .spend(provided.usage.fuel / FUEL_PER_UNIT + work / WORK_PER_UNIT);
+        .spend(provided.usage.fuel / FUEL_PER_UNIT + work / WORK_PER_UNIT + size);
     Ok(Some(Recipe(Arc::new((outline, provided)))))
 }
 
@@ -113,6 +121,9 @@ pub(super) fn write(call: &Call<'_>) -> Result<Response, Refusal> {
     let Some(recipe) = provide(call, None)? else {
         return Ok(call.response("", None));
     };
+    if let Some((one, other)) = recipe.outline().unequal_lengths {
+        return Err(Refusal::Failed(KeyError::Lengths(one, other).to_string()));
+    }
     let metadata = recipe.0.1.metadata.clone();
     if let Some(text) = &metadata
         && let Err(error @ MetadataError::Limit { .. }) =

@@ -57,6 +57,18 @@ struct Edit<'a> {
 }
 
 impl<'a> Edit<'a> {
+    fn describe(&self, attribute: &Attribute) -> String {
+        let [from, to] = [self.before, &self.after].map(|block| block.assignment(attribute));
+        match [self.before, &self.after].map(|block| block.value(attribute)) {
+            [None, _] => format!("adding {to:.60}"),
+            [_, None] => format!("removing {from:.60}"),
+            _ => format!(
+                "changing {from:.60} to {:.60}",
+                to.split_once(" = ").unwrap_or_default().1
+            ),
+        }
+    }
+
     fn between(before: &'a Trial, after: &'a Trial) -> Option<Self> {
         let (written, next) = (before.written()?, after.result.as_ref().ok()?);
         Some(Self {
@@ -244,11 +256,8 @@ fn try_edits(
         {
             continue;
         }
-        let [from, to] = [edit.before, &edit.after].map(|block| {
-            Vec::from_iter(changed.iter().map(|it| block.assignment(it))).join(" and ")
-        });
-        let actual =
-            format!("changing {from:.80} to {to:.80} makes existing data unreadable: {result}");
+        let edits = Vec::from_iter(changed.iter().map(|it| edit.describe(it))).join(" and ");
+        let actual = format!("{edits} makes existing data unreadable: {result}");
         let finding = generated.finding(&edit.after, EXPECTED, actual);
         let examples = if is_lost {
             &mut changes.lost
@@ -277,15 +286,7 @@ fn problem(edit: &Edit<'_>, read: &Result<KeySource, Refusal>) -> Option<(String
         (KeySource::Request(key), Ok(KeySource::Request(read))) => {
             format!("the request {}", key.difference(read))
         }
-        (KeySource::Recipe(key), Ok(KeySource::Recipe(read)))
-            if key.explain() != read.explain() =>
-        {
-            format!(
-                "the key is {}, instead of {}",
-                read.explain(),
-                key.explain()
-            )
-        }
+        (KeySource::Recipe(key), Ok(KeySource::Recipe(read))) => key.difference(read),
         _ => "the key is different".to_owned(),
     };
     // A reader of an old format may have no other source for a parameter than the block.

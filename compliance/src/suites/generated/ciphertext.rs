@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{Generated, Observation};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generated::ciphertext::{Returned, returned, variants};
+use crate::generated::ciphertext::{Returned, Variant, returned, variants};
 use crate::generated::{Block, Budget, KeySource, Refusal, Request, unquoted};
 
 const BUDGET: u64 = 1_000;
@@ -22,48 +22,59 @@ fn request(key: &KeySource) -> Option<&Request> {
     }
 }
 
+/// The example wrap exchange of a KMS component, and other responses that its service could send.
+pub(crate) struct Example<'a> {
+    pub(crate) block: &'a Block,
+    response: &'a Value,
+    metadata: Option<String>,
+    returned: Vec<Returned>,
+    pub(crate) variants: Vec<Variant>,
+}
+
+impl Generated<'_> {
+    /// Returns `None` unless an example exchange gives an unwrap request.
+    pub(crate) fn example_exchange(&self) -> Option<Example<'_>> {
+        let probe = self.probe;
+        let (block, response) = probe.example_wrap_response()?;
+        let written = probe.wrap_with(block, response).ok()?;
+        let original = request(&written.key)?;
+        let values = probe
+            .attributes
+            .iter()
+            .filter_map(|it| block.value(it).map(unquoted));
+        let fields = original.wrap_fields.iter().map(|(_, value)| value.clone());
+        let fixed: Vec<_> = values.chain(fields).collect();
+        let stored = original.stored.iter().filter(|it| !fixed.contains(it));
+        let returned = returned(response, &Vec::from_iter(stored));
+        let format = (&fixed[..], probe.has_url_safe_keys(block));
+        Some(Example {
+            block,
+            response,
+            variants: variants(response, &returned, format, probe.seed),
+            returned,
+            metadata: written.metadata,
+        })
+    }
+}
+
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
-    let probe = generated.probe;
+    let Generated { context, probe, .. } = generated;
     if !probe.is_kms() {
         return not_applicable("the component does not use a KMS interface");
     }
-    let stopped = || "no example exchange gives a round trip".to_owned();
-    let (block, response) = probe.example_wrap_response().ok_or_else(stopped)?;
-    let written = probe.wrap_with(block, response).map_err(|_| stopped())?;
-    let original = request(&written.key).ok_or_else(stopped)?;
-    let values = probe
-        .attributes
-        .iter()
-        .filter_map(|it| block.value(it).map(unquoted));
-    let fields = original.wrap_fields.iter().map(|(_, value)| value.clone());
-    let fixed: Vec<_> = values.chain(fields).collect();
-    let stored: Vec<_> = original
-        .stored
-        .iter()
-        .filter(|it| !fixed.contains(it))
-        .collect();
-    let returned = returned(response, &stored);
-    if returned.is_empty() {
-        generated.context.note("not covered: other ciphertexts, because the unwrap request has no value of the wrap response");
+    let example = generated.example_exchange();
+    let example = example.ok_or("no example exchange gives a round trip")?;
+    if example.variants.is_empty() {
+        context.note("not covered: other ciphertexts, because the unwrap request has no encoded value of the wrap response");
     }
-
     let budget = Budget::new(probe, BUDGET);
-    let (mut findings, count) =
-        other_responses(generated, &budget, (block, response), &returned, &fixed);
-    findings.extend(other_blocks(
-        generated,
-        &budget,
-        block,
-        (written.metadata.as_deref(), response),
-        &returned,
-    ));
+    let mut findings = other_responses(generated, &budget, &example);
+    findings.extend(other_blocks(generated, &budget, &example));
     findings.extend(authenticated_data(generated));
     if budget.was_exceeded() {
-        generated
-            .context
-            .note("not covered: the run is bounded, and left out some blocks");
+        context.note("not covered: the run is bounded, and left out some blocks");
     }
-    completed(findings, format!("{count} responses"))
+    completed(findings, format!("{} responses", example.variants.len()))
 }
 
 /// The first of the values that a request lacks.
@@ -78,21 +89,14 @@ fn missing<'a>(
 fn other_responses(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
-    (block, response): (&Block, &Value),
-    returned: &[Returned],
-    fixed: &[String],
-) -> (Vec<Finding>, usize) {
-    let probe = generated.probe;
-    let variants = variants(
-        response,
-        returned,
-        (fixed, probe.has_url_safe_keys(block)),
-        probe.seed,
-    );
-    let results = budget.map(variants, |variant| {
-        (probe.wrap_with(block, &variant.response), variant)
+    example: &Example<'_>,
+) -> Vec<Finding> {
+    let results = budget.map(&example.variants, |variant| {
+        (
+            generated.probe.wrap_with(example.block, &variant.response),
+            variant,
+        )
     });
-    let count = results.len();
     let (mut findings, mut observations) = (Vec::new(), Vec::<Observation>::new());
     for (written, variant) in results {
         let (field, change) = (&variant.field, variant.change);
@@ -120,18 +124,22 @@ fn other_responses(
     }
     findings.truncate(1);
     findings.extend(generated.settle(observations));
-    (findings, count)
+    findings
 }
 
 /// Wraps under each block, and also reads the example's metadata under it.
 fn other_blocks(
     generated: &Generated<'_>,
     budget: &Budget<'_>,
-    example: &Block,
-    (metadata, response): (Option<&str>, &Value),
-    returned: &[Returned],
+    example: &Example<'_>,
 ) -> Vec<Finding> {
-    let probe = generated.probe;
+    let (probe, metadata) = (generated.probe, example.metadata.as_deref());
+    let Example {
+        block: example,
+        response,
+        returned,
+        ..
+    } = example;
     let lost = |key: &KeySource| {
         let text = missing(key, returned.iter().map(|it| &it.text))?;
         Some(&returned.iter().find(|it| it.text == *text)?.field)

@@ -163,7 +163,7 @@ fn problem(probe: &Probe<'_>, block: &Block, response: &Response) -> Option<Stri
     };
     let metadata = written.metadata.as_deref().unwrap_or("(none)");
     Some(format!(
-        "the metadata {metadata:.200} {result}, so encrypting fails"
+        "encrypting fails, because its own metadata {result}: {metadata}"
     ))
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
+use keyhost_compliance::{Harness, runner};
 use serde_json::Value;
 
 use crate::support::{Run, guest, program, run};
@@ -234,15 +235,20 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
     let elsewhere = ["completeness/case-file", "completeness/valid-metadata"];
     let rows = ROWS.iter().chain(&HELPER_ROWS).chain(&EPHEMERAL_ROWS);
     let failed: BTreeSet<_> = rows.map(|(_, _, id)| *id).chain(elsewhere).collect();
-    let kms = include_str!("../transcripts/kms-compliance.md");
+    let transcripts = [
+        include_str!("../transcripts/kms-compliance.md"),
+        include_str!("../transcripts/compliance-generated.md"),
+        include_str!("../transcripts/compliance-against.md"),
+    ]
+    .concat();
     // No guest can fail this check, because the host never passes a failing response to a guest.
     let tests_the_host = "kms/failing-responses";
-    let checks = keyhost_compliance::runner::checks();
+    let checks = runner::checks();
     let uncovered: Vec<_> = checks
         .iter()
         .map(|check| check.id)
         .filter(|id| !failed.contains(id))
-        .filter(|id| !kms.contains(&format!("FAILED {id} of")) && *id != tests_the_host)
+        .filter(|id| !transcripts.contains(&format!("FAILED {id} of")) && *id != tests_the_host)
         .collect();
     assert!(uncovered.is_empty(), "{uncovered:?}");
 }
@@ -303,6 +309,42 @@ fn each_faulty_guest_fails_only_its_expected_check() {
     assert_eq!(run.code, Some(1), "{}", run.stderr);
     let actual = failed_checks(&run.stdout);
     for (component, checks) in &expected {
-        assert_eq!(actual.get(component), Some(checks), "{component}");
+        let mut failed = actual[component].clone();
+        // A fault that shows in the case file's own block usually shows in generated blocks too.
+        failed.retain(|id| checks.is_empty() || !id.starts_with("generated/"));
+        assert_eq!(&failed, checks, "{component}");
     }
+}
+
+#[test]
+fn the_library_tests_a_component_by_its_path() {
+    let harness = Harness::new().expect("harness");
+    let report = harness.against(guest("hkdf")).test(guest("hkdf"));
+    report.assert_passed();
+    assert_eq!(report.selects_key, ["info"]);
+    assert!(report.to_string().contains("upgrade"), "{report}");
+}
+
+#[test]
+#[should_panic(expected = "FAILED generated/changed-block")]
+fn a_failed_assertion_of_the_library_shows_the_report() {
+    let harness =
+        Harness::new().and_then(|it| it.with_cases(manifest("tests/data/tuned.compliance.toml")));
+    let checks = runner::select(&["generated".to_owned()]).expect("suite");
+    let harness = harness.expect("harness").with_checks(checks);
+    harness
+        .test(guest("faulty/tuned_block_iterations"))
+        .assert_passed();
+}
+
+#[test]
+fn the_library_does_not_pass_a_missing_component() {
+    let report = Harness::new().expect("harness").test("missing.wasm");
+    assert!(!report.verdict.passed(false));
+    assert!(
+        report
+            .to_string()
+            .starts_with("REFUSED the component missing.wasm"),
+        "{report}"
+    );
 }

@@ -21,8 +21,12 @@ pub struct Outline {
     pub has_chosen_bytes: bool,
     /// Whether every cost and length is sufficient for new data.
     pub meets_minimums: bool,
+    /// The lengths of two keys that are combined although they differ, so that there is no key.
+    pub unequal_lengths: Option<(usize, usize)>,
     /// The cost of every derivation that the component requested, in PBKDF2 iterations.
     pub work: u64,
+    /// The approximate memory that those derivations hold, in bytes.
+    pub size: usize,
 }
 
 /// What [`Outline`] needs to know about each entry of the graph.
@@ -32,11 +36,13 @@ struct Summary {
     length: usize,
     has_chosen_bytes: bool,
     meets_minimums: bool,
+    unequal_lengths: Option<(usize, usize)>,
 }
 
 impl DerivationGraph {
     pub(crate) fn outline(&self, key: KeyHandle) -> Outline {
         let (mut summaries, mut work) = (Vec::<Summary>::new(), 0_u64);
+        let mut size = size_of_val(&self.entries[..]);
         for entry in &self.entries {
             summaries.push(match &entry.origin {
                 Origin::Given(secret, _)
@@ -46,12 +52,14 @@ impl DerivationGraph {
                     length: secret.len(),
                     has_chosen_bytes: matches!(entry.origin, Origin::Concealed(_)),
                     meets_minimums: secret.len() >= MINIMUM_LENGTH,
+                    unequal_lengths: None,
                 },
                 Origin::Derived(input, kdf) => {
                     let input = summaries[*input];
                     let text = format!("{:?} {kdf:?}", input.digest);
                     let weakness = Weakness::of(kdf, true).or(Weakness::of_rounding(kdf));
                     work = work.saturating_add(kdf.work());
+                    size += kdf.size();
                     Summary {
                         digest: *Digest::of(text.as_bytes()).as_bytes(),
                         length: kdf.length as usize,
@@ -67,6 +75,8 @@ impl DerivationGraph {
                         length: a.length,
                         has_chosen_bytes: a.has_chosen_bytes || b.has_chosen_bytes,
                         meets_minimums: a.meets_minimums && b.meets_minimums,
+                        unequal_lengths: (a.unequal_lengths.or(b.unequal_lengths))
+                            .or((a.length != b.length).then_some((a.length, b.length))),
                     }
                 }
             });
@@ -78,7 +88,9 @@ impl DerivationGraph {
             derivations: self.derivations(key).into_iter().cloned().collect(),
             has_chosen_bytes: summary.has_chosen_bytes,
             meets_minimums: summary.meets_minimums,
+            unequal_lengths: summary.unequal_lengths,
             work,
+            size,
         }
     }
 }

@@ -1,0 +1,44 @@
+//! The entry point for fuzzing the generators, whose input is untrusted.
+
+use keyhost_policy::descriptor::{Attribute, AttributeType};
+use serde_json::Value;
+
+use crate::case::CaseFile;
+use crate::generated::ciphertext::{returned, variants};
+use crate::generated::{unquoted, values};
+use crate::mutate::{inner_variants, leaves, shape};
+
+/// How many cases of each list are used, so that one input stays quick.
+const CASES: usize = 4;
+
+/// Parses a case file, and generates values, metadata and KMS responses from it.
+pub fn case_file(text: &str) {
+    let Ok(file) = CaseFile::parse("fuzz.toml", text) else {
+        return;
+    };
+    for case in file.cases.metadata.iter().take(CASES) {
+        let metadata = case.metadata.as_deref().unwrap_or_default();
+        shape(metadata, true);
+        inner_variants(metadata).take(100).for_each(drop);
+        for value in case.attributes.values().take(CASES) {
+            for kind in [
+                AttributeType::String,
+                AttributeType::Number,
+                AttributeType::MapOfString,
+            ] {
+                let attribute = Attribute::optional("a", kind, &case.name);
+                values::first(&attribute, Some(value), &[]);
+                values::more(&attribute, Some(value), (metadata, ""), false);
+            }
+        }
+    }
+    for exchange in file.exchanges.into_iter().take(CASES) {
+        let response = Value::from(exchange.response);
+        let stored: Vec<_> = leaves(&response)
+            .into_iter()
+            .map(|(_, it)| unquoted(it))
+            .collect();
+        let returned = returned(&response, &Vec::from_iter(&stored));
+        variants(&response, &returned, (&[], false), 1);
+    }
+}
