@@ -6,6 +6,7 @@
 # make components     rebuild the bundled components
 # make secrecy        run a million random programs that look for a secret
 # make sequences      check 200 generated repositories and command sequences against a model
+# make mutants        measure the compliance suite with mutants of the Rust guests and templates
 # make endurance      run the tests that take hours
 # make bench          measure the release build and write docs/benchmarks.md; see also bench-smoke
 # make install        install into PREFIX (/usr/local) under DESTDIR; see also uninstall
@@ -42,7 +43,7 @@ OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst gu
 
 include host/packaging/rules.mk
 
-.PHONY: demo endurance sequences fuzz test transcripts guests components bindings secrecy bench bench-smoke setup tools keyhost clean
+.PHONY: demo endurance sequences fuzz mutants test transcripts guests components bindings secrecy bench bench-smoke setup tools keyhost clean
 .PHONY: without-compiler check check-rust check-scripts check-dependencies check-components compat
 
 secrecy: guests
@@ -64,6 +65,13 @@ FUZZ_SECONDS ?= 600
 fuzz: setup
 	command -v cargo-fuzz >/dev/null || $(CARGO) install --locked cargo-fuzz@0.13.2
 	sh host/fuzz/run.sh $(FUZZ_SECONDS)
+
+# The guests to mutate, such as "hkdf template-kms-v2"; by default, all. Set KEYHOST to measure
+# another program, which is then not built.
+MUTATE ?=
+mutants: setup $(if $(filter file,$(origin KEYHOST)),keyhost)
+	$(CARGO) install --quiet --locked --debug --root "$(TOOLS)" cargo-mutants@27.1.0
+	python3 compliance/mutants.py --keyhost "$(KEYHOST)" $(MUTATE)
 
 demo: without-compiler
 	@PATH="$(CURDIR)/target/without-compiler/debug:$$PATH" bash host/packaging/demo.sh
