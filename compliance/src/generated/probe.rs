@@ -256,12 +256,9 @@ impl Call<'_> {
         })
     }
 
-    /// Like [`Call::run`], but an error of the component's own is a result.
-    fn try_run<T>(
-        &self,
-        call: impl FnOnce() -> Result<T, CallError>,
-    ) -> Result<Option<T>, Refusal> {
-        match self.run(call) {
+    /// Treats an error of the component's own as one more possible result.
+    fn tolerate<T>(&self, result: Result<T, Refusal>) -> Result<Option<T>, Refusal> {
+        match result {
             Ok(result) => Ok(Some(result)),
             Err(Refusal::Rejected(message) | Refusal::Failed(message)) => {
                 self.recorder.remark([message]);

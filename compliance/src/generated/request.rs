@@ -43,8 +43,9 @@ impl Request {
         let key_id = service.key_id.iter();
         let key_id = key_id.map(|(_, id)| ("the expected key ID".to_owned(), id.clone()));
         let headers = service.headers.iter().map(header);
-        let mut parts: Vec<_> = fields.chain(headers).chain(key_id).collect();
+        let mut parts: Vec<_> = fields.chain(headers).collect();
         parts.sort();
+        parts.extend(key_id);
         let values = stored.fields.into_iter().map(|(_, value)| value);
         let wrap_fields = service.wrap_values().into_iter();
         Self {

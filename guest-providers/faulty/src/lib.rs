@@ -10,7 +10,9 @@ pub mod tuned;
 
 use keyhost_guest::derivation::{pbkdf2, xor};
 use keyhost_guest::handles::random_bytes;
-use keyhost_guest::{Attribute, AttributeType, Descriptor, Error, HashFunction, Key, Metadata};
+use keyhost_guest::{
+    Attribute, AttributeType, Descriptor, Error, HashFunction, Key, Keys, Metadata,
+};
 use serde::{Deserialize, Serialize};
 
 /// The attributes type of guests that read no attributes.
@@ -21,6 +23,9 @@ pub type Answer = Result<(Key, Option<String>), Error>;
 
 /// The number of PBKDF2 iterations, which is the minimum that the host accepts for a new key.
 pub const ITERATIONS: u32 = 200_000;
+
+/// The key length in bytes, unless the block or the metadata has another.
+const DEFAULT_SIZE: u32 = 32;
 
 /// The configuration of the correct key provider on which the faulty guests are based.
 pub struct Sample {
@@ -92,14 +97,8 @@ macro_rules! faulty {
                 stored: Option<$crate::RawMetadata>,
             ) -> Result<(::keyhost_guest::Key, $crate::RawMetadata), ::keyhost_guest::Error>
             {
-                let sample = $crate::Sample {
-                    key: keys.take("key")?,
-                    size: attributes.size,
-                };
                 let stored = stored.and_then(|stored| stored.0);
-                let (key, metadata) = <Self as $crate::Misbehaviour>::provide(sample, stored)?;
-                let other = keys.take_if_given("other");
-                let key = $crate::with_other(key, other, metadata.as_deref(), attributes.size);
+                let (key, metadata) = $crate::provide::<Self>(&attributes, &mut keys, stored)?;
                 Ok((key, $crate::RawMetadata(metadata)))
             }
         }
@@ -129,7 +128,8 @@ pub fn descriptor() -> Descriptor {
         attributes: vec![
             Attribute::passphrase("key", "At least 16 bytes.").required(),
             Attribute::key_provider("other", "A second key to depend on."),
-            Attribute::new("size", AttributeType::Number, "From 16 to 64 bytes.").with_default(32),
+            Attribute::new("size", AttributeType::Number, "From 16 to 64 bytes.")
+                .with_default(DEFAULT_SIZE),
         ],
     }
 }
@@ -148,6 +148,11 @@ pub fn check(attributes: &Attributes) -> Result<(), String> {
 #[derive(Serialize, Deserialize)]
 struct Stored {
     salt: String,
+}
+
+#[derive(Deserialize)]
+struct StoredSize {
+    size: u32,
 }
 
 /// Parses the salt from metadata.
@@ -179,12 +184,39 @@ pub fn metadata(salt: &[u8]) -> String {
     format!("{{\"salt\":\"{}\"}}", digits.concat())
 }
 
-/// Makes a key depend on the `other` attribute, if that is set.
-pub fn with_other(key: Key, other: Option<Key>, metadata: Option<&str>, size: u32) -> Key {
-    match other.and_then(|key| Some((Sample { key, size }, salt(metadata?).ok()?))) {
-        Some((other, salt)) => xor(&key, &other.derive(&salt)),
-        None => key,
+/// Calls a guest's `provide`, and handles what no guest changes: the stored key length and the
+/// `other` attribute.
+///
+/// # Errors
+/// As for [`keyhost_guest::KeyProvider::provide`].
+pub fn provide<M: Misbehaviour>(
+    attributes: &Attributes,
+    keys: &mut Keys,
+    stored: Option<String>,
+) -> Answer {
+    let size = match stored.as_deref().map(serde_json::from_str::<StoredSize>) {
+        None => attributes.size,
+        Some(Ok(StoredSize {
+            size: size @ 16..=64,
+        })) => size,
+        Some(_) => DEFAULT_SIZE,
+    };
+    let (mut key, mut metadata) = M::provide(
+        Sample {
+            key: keys.take("key")?,
+            size,
+        },
+        stored,
+    )?;
+    if let (Some(other), Some(Ok(salt))) =
+        (keys.take_if_given("other"), metadata.as_deref().map(salt))
+    {
+        key = xor(&key, &Sample { key: other, size }.derive(&salt));
     }
+    if size != DEFAULT_SIZE {
+        metadata = metadata.map(|text| text.replacen('{', &format!("{{\"size\":{size},"), 1));
+    }
+    Ok((key, metadata))
 }
 
 impl Sample {

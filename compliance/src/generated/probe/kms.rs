@@ -192,6 +192,7 @@ fn unwrap(probe: &Probe<'_>, protocol: &Protocol, metadata: &str) -> Result<KeyS
 fn classify(probe: &Probe<'_>, error: &Error) -> Refusal {
     match error {
         Error::Component(error) => probe.classify(error.clone()),
+        Error::Metadata(cause) => Refusal::Failed(format!("invalid metadata: {cause}")),
         other => Refusal::Failed(other.to_string()),
     }
 }

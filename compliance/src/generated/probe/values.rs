@@ -38,13 +38,19 @@ pub(super) fn tokens(call: &Call<'_>) -> Result<Response, Refusal> {
         .filter_map(|host| host.parse::<HostName>().ok())
         .enumerate()
     {
-        let answer = call.try_run(|| lone.get(&call.settings, &host))?;
+        let answer = match call.run(|| lone.get(&call.settings, &host)) {
+            // A helper that cannot even build its request does not work with this block.
+            Err(refusal) if index == 0 && call.probe.uses_network() && call.request().is_none() => {
+                return Err(refusal);
+            }
+            result => call.tolerate(result)?,
+        };
         results += &format!("{answer:?}");
         for change in [Change::Store, Change::Forget]
             .into_iter()
             .filter(|_| index == 0)
         {
-            let allowed = call.try_run(|| lone.allows(&call.settings, &host, change))?;
+            let allowed = call.tolerate(call.run(|| lone.allows(&call.settings, &host, change)))?;
             results += &format!("{allowed:?}");
         }
     }
@@ -65,9 +71,9 @@ pub(super) fn lease(call: &Call<'_>) -> Result<Response, Refusal> {
     };
     results += &format!("{:?}", hosted::records(&bucket));
     if let Some(time) = lease.renew_at {
-        let renewed = call.try_run(|| component.renew(&lease.private, time))?;
+        let renewed = call.tolerate(call.run(|| component.renew(&lease.private, time)))?;
         results += &format!("{renewed:?}");
     }
-    let closed = call.try_run(|| component.close(&lease.private))?;
+    let closed = call.tolerate(call.run(|| component.close(&lease.private)))?;
     Ok(call.response(&format!("{results}{closed:?}"), None))
 }

@@ -55,9 +55,13 @@ pub(super) fn run(
     Ok(())
 }
 
-/// The case of a finding, with the lines of a generated block indented.
-pub(super) fn case(finding: &Finding) -> String {
-    finding.case.replace('\n', "\n  ")
+/// What went wrong in a finding, followed by the block if it is a generated one.
+pub(super) fn with_block(finding: &Finding) -> Option<String> {
+    let block = finding
+        .case
+        .contains('\n')
+        .then(|| finding.case.replace('\n', "\n    "))?;
+    Some(format!("{}\n    {block}", finding.actual))
 }
 
 fn report(report: &Report) -> anyhow::Result<String> {
@@ -85,11 +89,20 @@ fn report(report: &Report) -> anyhow::Result<String> {
         let (label, count) = &mut counts[index];
         *count += 1;
         if let Some(finding) = finding {
-            let (check, case) = (result.check.id, case(finding));
-            details += &format!(
-                "  {check} {label} for {case}: expected {}, got {}\n",
-                finding.expected, finding.actual
-            );
+            let (
+                check,
+                Finding {
+                    case,
+                    expected,
+                    actual,
+                },
+            ) = (result.check.id, finding);
+            details += &match with_block(finding) {
+                Some(text) => format!("  {check} {label}: {text}\n"),
+                None => {
+                    format!("  {check} {label} for {case}: expected {expected}, got {actual}\n")
+                }
+            };
         }
     }
     // The line about the key summarizes the notes of that check.

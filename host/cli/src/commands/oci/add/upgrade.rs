@@ -163,9 +163,10 @@ pub(super) fn check_metadata(
             Ok(())
         }
         Outcome::Failed(findings) | Outcome::Warned(findings) => {
-            let causes = findings
-                .iter()
-                .map(|finding| format!("\n  {}: {}", suite::case(finding), finding.actual));
+            let causes = findings.iter().map(|finding| {
+                let plain = || format!("{}: {}", finding.case, finding.actual);
+                format!("\n  {}", suite::with_block(finding).unwrap_or_else(plain))
+            });
             bail!(
                 "the new release cannot read the metadata of the installed one, so nothing was added{}\n\
                  help: report this to the publisher, or add it with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`",
