@@ -63,9 +63,14 @@ pub(crate) fn completed(
     findings: impl IntoIterator<Item = Finding>,
     summary: impl Into<String>,
 ) -> CheckResult {
-    let mut findings = findings.into_iter();
-    let mut reported: Vec<_> = findings.by_ref().take(MAXIMUM_FINDINGS).collect();
-    let more = findings.count();
+    let (mut reported, mut more) = (Vec::new(), 0);
+    for finding in findings {
+        match reported.len() < MAXIMUM_FINDINGS {
+            _ if reported.contains(&finding) => {}
+            true => reported.push(finding),
+            false => more += 1,
+        }
+    }
     if more > 0 {
         reported.push(Finding::new(
             format!("{more} more"),

@@ -155,7 +155,8 @@ impl Subject for HostedComponent {
             id: descriptor.id.clone(),
             version: descriptor.version.clone(),
             attributes: descriptor.attributes.len(),
-            takes_values: kinds.any(|kind| kind != AttributeType::KeyProvider),
+            takes_values: kinds
+                .any(|kind| !matches!(kind, AttributeType::KeyProvider | AttributeType::Bool)),
             breach: descriptor.check().err().map(|breach| breach.to_string()),
         })
     }

@@ -269,7 +269,8 @@ pub struct Descriptor {
     pub version: String,
     /// The number of attributes.
     pub attributes: usize,
-    /// Whether the component has an attribute other than references to key providers.
+    /// Whether the component has an attribute whose value can be invalid: one that is neither a
+    /// boolean nor a reference to a key provider.
     pub takes_values: bool,
     /// How the descriptor violates the contract, if it does.
     pub breach: Option<String>,

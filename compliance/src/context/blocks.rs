@@ -49,13 +49,18 @@ impl<'a> Context<'a> {
             .collect()
     }
 
-    /// The blocks of the valid cases. The main case is first, which is `[provide]` for a provider.
+    /// The block of `[provide]`, `[helper]` or `[ephemeral]`.
+    pub(crate) fn main_block(&self) -> Result<Settings, String> {
+        Ok(match self.subject.kind() {
+            Kind::KeyProvider => self.provide_case()?.1,
+            Kind::CredentialsHelper => self.helper_case()?.1,
+            Kind::EphemeralResource => self.ephemeral_case()?.1,
+        })
+    }
+
+    /// The blocks of the valid cases, starting with the main block.
     pub(crate) fn valid_blocks(&self) -> Vec<Block> {
-        let main = match self.subject.kind() {
-            Kind::KeyProvider => self.provide_case().map(|case| case.1),
-            Kind::CredentialsHelper => self.helper_case().map(|case| case.1),
-            Kind::EphemeralResource => self.ephemeral_case().map(|case| case.1),
-        };
+        let main = self.main_block();
         let others = self
             .valid_cases()
             .take(MAXIMUM_CASES)

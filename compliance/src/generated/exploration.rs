@@ -91,6 +91,20 @@ impl Exploration {
         })
     }
 
+    /// The refused blocks that differ from the main block only in this attribute.
+    pub(crate) fn refusals(
+        &self,
+        attribute: &Attribute,
+    ) -> impl Iterator<Item = (&Block, &Refusal)> {
+        let main = self
+            .bases()
+            .next()
+            .map(|main| main.block.with(attribute, None));
+        let trials = self.trials.iter();
+        let refused = trials.filter_map(|trial| Some((&trial.block, trial.result.as_ref().err()?)));
+        refused.filter(move |(block, _)| Some(block.with(attribute, None)) == main)
+    }
+
     /// Whether two blocks that differ only in this attribute have different effects.
     pub(crate) fn has_effect(&self, attribute: usize) -> bool {
         let mut families = self.families.iter();

@@ -77,6 +77,9 @@ pub(crate) enum Refusal {
     /// The component rejected the block as invalid.
     #[error("{0}")]
     Rejected(String),
+    /// The component accepted the block, but its wrap and unwrap requests are not a valid pair.
+    #[error("{0}")]
+    Unpaired(String),
     /// The component accepted the block, and then returned an error.
     #[error("{0}")]
     Failed(String),
@@ -89,6 +92,13 @@ pub(crate) enum Refusal {
     /// The component trapped.
     #[error("{0}")]
     Trap(String),
+}
+
+impl Refusal {
+    /// Whether the block counts as invalid. The host validates the URLs of a KMS component for it.
+    pub(crate) fn is_rejection(&self) -> bool {
+        matches!(self, Self::Rejected(_) | Self::Unpaired(_))
+    }
 }
 
 impl<'a> Probe<'a> {

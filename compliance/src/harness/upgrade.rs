@@ -1,12 +1,15 @@
 //! Runs the upgrade check on an operator's configuration, for `keyhost add`.
 
+use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
+use keyhost::unit::Evaluated;
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
+use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message;
+use keyhost_secrets::{message, shown_text};
 use serde_json::Value;
 
 use super::Harness;
@@ -22,14 +25,14 @@ use crate::suites::upgrade::{CHECKS, Previous};
 type Release<'a> = (&'a Path, Option<&'a Path>);
 
 impl Harness {
-    /// Checks that `new` recovers the keys of `old`, also for the blocks in `config` that use the
-    /// `installed` component. Their secrets are never read: test secrets stand in for them.
+    /// Checks that `new` recovers the keys of `old`, also for the blocks that use the `installed`
+    /// component in each environment. Their secrets are never read: test secrets stand in for them.
     #[doc(hidden)]
     pub fn check_upgrade(
         &self,
         old: Release<'_>,
         new: Release<'_>,
-        (config, installed): (Option<&Config>, &ComponentConfig),
+        (environments, installed): (&[Evaluated], &ComponentConfig),
     ) -> (Outcome, Vec<Note>) {
         let load = |(path, cases): Release<'_>| {
             let mock = self.mock.as_ref();
@@ -50,13 +53,10 @@ impl Harness {
             }
         };
         let old = Context::hosted(&old, old_cases.as_ref(), self.options);
-        let mut blocks = Vec::new();
-        if let (Some(config), Some(probe)) = (config, old.probe()) {
-            let addresses = config.addresses(PluginKind::KeyProvider);
-            for address in addresses.filter(|address| address.kind() == installed.name) {
-                blocks.push((address.to_string(), block(config, address, &old, probe)));
-            }
-        }
+        let blocks = old
+            .probe()
+            .map(|probe| blocks(environments, &installed.name, &old, probe));
+        let blocks = blocks.unwrap_or_default();
         let previous = Previous {
             context: old,
             blocks,
@@ -67,12 +67,64 @@ impl Harness {
     }
 }
 
+/// The distinct blocks of a provider type, each with a name that says where it applies.
+fn blocks(
+    environments: &[Evaluated],
+    kind: &str,
+    old: &Context<'_>,
+    probe: &Probe<'_>,
+) -> Vec<(String, Result<Block, String>)> {
+    let examples = old.valid_blocks();
+    let (mut blocks, mut seen) = (Vec::new(), HashSet::new());
+    for environment in environments {
+        let files = environment.var_files.iter();
+        let mut place = String::from_iter(
+            files.map(|file| format!(" with {}", shown_text::path(&relative(file)))),
+        );
+        place.extend(
+            environment
+                .workspace
+                .iter()
+                .map(|name| format!(" in workspace {name}")),
+        );
+        let mut by_address = BTreeMap::<_, Vec<_>>::new();
+        match &environment.configs {
+            Ok(configs) => {
+                for config in configs {
+                    let addresses = config.addresses(PluginKind::KeyProvider);
+                    for address in addresses.filter(|address| address.kind() == kind) {
+                        let results = by_address.entry(address.to_string()).or_default();
+                        results.push(block(config, address, &examples, probe));
+                    }
+                }
+            }
+            Err(error) => {
+                let results = vec![Err(message::one_line(&error.to_string()))];
+                by_address.insert("the configuration".to_owned(), results);
+            }
+        }
+        for (address, mut results) in by_address {
+            // One way of loading the configuration is enough to supply a block's variables.
+            if !environment.is_used || results.iter().any(Result::is_ok) {
+                results.retain(Result::is_ok);
+            }
+            results.retain(|result| seen.insert(result.clone()));
+            blocks.extend(
+                results
+                    .into_iter()
+                    .map(|result| (format!("{address}{place}"), result)),
+            );
+        }
+    }
+    blocks
+}
+
 /// An operator's block, with test secrets. A component that reads a secret may require a format, so
 /// it gets a value from its case file.
 fn block(
     config: &Config,
     address: &Address,
-    old: &Context<'_>,
+    examples: &[Block],
     probe: &Probe<'_>,
 ) -> Result<Block, String> {
     let attributes = config.decode_plain(address, probe.descriptor);
@@ -82,7 +134,6 @@ fn block(
         ..Settings::default()
     };
     let mut block = Block::of(&settings, probe.descriptor);
-    let examples = old.valid_blocks();
     for (name, _) in config.written_attributes(address) {
         let Some(attribute) = probe.attributes.iter().find(|it| it.name == name) else {
             continue;

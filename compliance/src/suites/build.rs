@@ -35,6 +35,9 @@ fn check(context: &Context<'_>, valid: bool) -> CheckResult {
     let attributes = context.until_timeout(&cases.config);
     let attributes = attributes.filter(|case| case.valid_build == valid);
     configurations.extend(attributes.map(|case| (&case.name, context.settings(&case.attributes))));
+    let name = "the main block".to_owned();
+    let main = context.main_block().ok().filter(|_| valid);
+    configurations.extend(main.map(|settings| (&name, Ok(settings))));
 
     let expected = match valid {
         true => "a provider",

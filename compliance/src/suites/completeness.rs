@@ -94,7 +94,7 @@ fn needs(context: &Context<'_>, expected: &str, has: impl Fn(&Cases) -> bool) ->
 
 fn invalid_build(context: &Context<'_>) -> CheckResult {
     if !context.descriptor()?.takes_values {
-        return not_applicable("the component has no plain attributes to validate");
+        return not_applicable("the component has no attribute whose value can be invalid");
     }
     let expected = "an HCL case with valid = true and valid_build = false";
     needs(context, expected, |cases| {

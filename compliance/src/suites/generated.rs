@@ -8,6 +8,8 @@ mod keys;
 mod traps;
 mod values;
 
+use std::collections::BTreeSet;
+
 use crate::case::Declaration;
 use crate::check::{Check, CheckResult, Finding, not_applicable};
 use crate::context::Context;
@@ -94,7 +96,34 @@ fn with_blocks(context: &Context<'_>, check: fn(&Generated<'_>) -> CheckResult) 
     }
 }
 
+/// The end of a finding's expected result that offers a declaration.
+fn alternative(declaration: Declaration, name: &str) -> String {
+    let list = declaration.name();
+    format!(", or \"{name}\" in `{list}` under [declared] if this is intended")
+}
+
+/// The first few of some attributes, and how many more there are.
+fn listed(names: &BTreeSet<String>) -> String {
+    const SHOWN: usize = 5;
+    let shown = names.iter().take(SHOWN).map(|name| format!("`{name}`"));
+    let more = (names.len() > SHOWN).then(|| format!(" and {} more", names.len() - SHOWN));
+    Vec::from_iter(shown).join(", ") + &more.unwrap_or_default()
+}
+
 impl Generated<'_> {
+    /// Fails if another check has to report why no block can encrypt.
+    fn require_key(&self) -> Result<(), String> {
+        let has_key = self
+            .blocks
+            .trials()
+            .iter()
+            .any(|trial| trial.written().is_some());
+        match has_key || self.probe.uses_network() {
+            true => Ok(()),
+            false => Err("no block gives a key that may encrypt".to_owned()),
+        }
+    }
+
     /// Reduces failing blocks to a few small ones that fail for different attributes. `problem`
     /// describes how a block fails, if it does.
     pub(super) fn smallest(
@@ -173,9 +202,7 @@ impl Generated<'_> {
                 self.context.note(&finding.actual);
                 continue;
             }
-            let list = declaration.name();
-            finding.expected +=
-                &format!(", or \"{name}\" in `{list}` under [declared] if this is intended");
+            finding.expected += &alternative(declaration, &name);
             findings.push(finding);
         }
         findings

@@ -15,7 +15,7 @@ use serde_json::Value;
 use crate::check::{Check, CheckResult, Finding, completed};
 use crate::context::Context;
 use crate::mutate::Mutator;
-use crate::subject::{Kind, Settings};
+use crate::subject::Settings;
 use calls::{Call, Channel};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -40,11 +40,7 @@ const CONFIRMATIONS: usize = 12;
 
 fn check(context: &Context<'_>, channel: Channel) -> CheckResult {
     let subject = context.subject;
-    let settings = match subject.kind() {
-        Kind::KeyProvider => context.provide_case()?.1,
-        Kind::CredentialsHelper => context.helper_case()?.1,
-        Kind::EphemeralResource => context.ephemeral_case()?.1,
-    };
+    let settings = context.main_block()?;
     let requests_before = subject.successful_requests();
     let calls = calls::list(context, &settings)?;
     let (mut findings, mut any_succeeded) = (Vec::new(), false);

@@ -9,7 +9,7 @@ use keyhost_policy::descriptor::Descriptor;
 use super::generated::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
-use crate::generated::{Block, Budget, KeySource, Probe, Refusal, Salt, Written};
+use crate::generated::{Block, Budget, KeySource, Probe, Salt, Written};
 use crate::subject::Kind;
 use requests::Tolerance;
 
@@ -216,7 +216,7 @@ impl Releases<'_> {
         let response = match self.old.run(block) {
             Ok(response) => response,
             // The operator has probably adapted the block to the new release already.
-            Err(Refusal::Rejected(reason)) => {
+            Err(reason) if reason.is_rejection() => {
                 context.note(&format!(
                     "{address} was not compared, because the old release rejects it: {reason}"
                 ));

@@ -19,9 +19,12 @@ pub(crate) mod site;
 pub(crate) mod survey;
 pub(crate) mod tree;
 
+mod environments;
 pub(crate) mod error;
 mod standalone;
 
+#[doc(hidden)]
+pub use environments::{Evaluated, environments};
 pub use error::UnitError;
 #[doc(hidden)]
 pub use standalone::{

@@ -207,7 +207,7 @@ impl Search<'_> {
 
     fn rejection(&self, trial: usize) -> Option<&str> {
         match &self.found.trials[trial].result {
-            Err(Refusal::Rejected(message)) => Some(message),
+            Err(Refusal::Rejected(message) | Refusal::Unpaired(message)) => Some(message),
             _ => None,
         }
     }
@@ -238,7 +238,7 @@ impl Search<'_> {
                 let changed = block.with(attribute, Some(&middle.into()));
                 match budget.map([changed], |block| probe.check(&block)).pop() {
                     None => break,
-                    Some(Err(Refusal::Rejected(_))) => rejected = middle,
+                    Some(Err(refusal)) if refusal.is_rejection() => rejected = middle,
                     Some(_) => accepted = middle,
                 }
             }

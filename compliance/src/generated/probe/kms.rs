@@ -65,6 +65,9 @@ impl<'a> KmsProbe<'a> {
         let mut protocol = protocol.map_err(|error| match (&error, classify(probe, &error)) {
             // The component wrote invalid JSON, which no value excuses.
             (Error::Violation(Rule::Description, _), refusal) => refusal,
+            (Error::Violation(Rule::Urls | Rule::FixedFields | Rule::KeyId, _), refusal) => {
+                Refusal::Unpaired(refusal.to_string())
+            }
             (_, Refusal::Failed(message)) => Refusal::Rejected(message),
             (_, refusal) => refusal,
         })?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use keyhost_policy::descriptor::Attribute;
 
-use super::{Generated, Observation};
+use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
 use crate::generated::{Block, Budget, KeySource, Refusal, Trial};
@@ -31,7 +31,7 @@ pub(crate) struct Changes {
     /// The attributes that were changed in every planned way.
     tested: BTreeSet<String>,
     /// The attributes for which the budget left out some changes.
-    unfinished: Vec<String>,
+    unfinished: BTreeSet<String>,
     count: usize,
 }
 
@@ -82,11 +82,12 @@ impl<'a> Edit<'a> {
 }
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
+    generated.require_key()?;
     let (context, changes) = (generated.context, generated.changes_of_blocks());
     if !changes.unfinished.is_empty() {
-        let (count, names) = (changes.unfinished.len(), changes.unfinished.join(", "));
+        let names = listed(&changes.unfinished);
         context.note(&format!(
-            "not covered: the run is bounded, and left out changes of {count} attributes: {names}"
+            "not covered: the run is bounded, and left out changes of {names}"
         ));
     }
     if changes.count == 0 {
@@ -108,10 +109,10 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
         context.declares(Declaration::SelectsKey, name) && !changes.affects_reading(name)
     });
     findings.extend(stale.map(|name| {
-        let actual = "the same key for every value, so one block reads the data of another";
+        let actual = "the same one for every value";
         Finding::new(
             format!("`{name}`, which is declared in `selects_key`"),
-            "another key for another value",
+            "another key or unwrap request for another value",
             actual,
         )
     }));
@@ -166,7 +167,7 @@ fn run(generated: &Generated<'_>) -> Changes {
         let share = budget.share(attributes.len() - position + 1);
         let count = try_edits(generated, &share, edits, &mut changes);
         if share.was_exceeded() {
-            changes.unfinished.push(attribute.name.clone());
+            changes.unfinished.insert(attribute.name.clone());
         } else if count > 0 {
             changes.tested.insert(attribute.name.clone());
         }

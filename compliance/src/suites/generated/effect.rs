@@ -3,13 +3,17 @@
 use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 
-use super::{Generated, Observation};
+use super::{Generated, Observation, alternative};
 use crate::case::Declaration;
 use crate::check::{CheckResult, completed_cases};
-use crate::generated::{Budget, Refusal};
+use crate::generated::{Budget, Refusal, Trial};
+use crate::mutate::Mutator;
 
-/// The budget for finding attributes that only allow or forbid values of others.
-const BUDGET: u64 = 300;
+/// The budget for finding attributes that only allow or forbid other values or metadata.
+const BUDGET: u64 = 1_000;
+
+/// How many blocks, and how many variants of the metadata, are tried for one such attribute.
+const SAMPLES: usize = 100;
 
 /// Words with which a description tells users that an attribute may do nothing.
 const DISCLAIMERS: [&str; 6] = [
@@ -68,7 +72,11 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
             let actual = format!(
                 "`{name}` is accepted and then ignored, so a user who sets it gets nothing"
             );
-            findings.push(generated.finding(block, expected, actual));
+            let offer = context
+                .declared()
+                .map(|_| alternative(Declaration::NoEffect, name));
+            let expected = format!("{expected}{}", offer.unwrap_or_default());
+            findings.push(generated.finding(block, &expected, actual));
         }
     }
     findings.extend(generated.settle(observations));
@@ -100,6 +108,10 @@ fn doubt(
         "has no effect, as its description says"
     } else if changes_validation(generated, budget, attribute) {
         "changes only which values of other attributes are accepted"
+    } else if changes_reading(generated, budget, index) {
+        "changes only which stored metadata is accepted"
+    } else if probe.sees_secrets() {
+        "has no effect on the key, request, token or lease for the test secrets"
     } else if probe.kind() == PluginKind::CredentialsHelper {
         "has no effect for the hosts in the case file"
     } else if others.any(|other| blocks.values(other).len() < 2) || budget.was_exceeded() {
@@ -116,7 +128,7 @@ fn changes_validation(
     attribute: &Attribute,
 ) -> bool {
     let Generated { probe, blocks, .. } = generated;
-    let is_rejected = |refusal: Option<&Refusal>| matches!(refusal, Some(Refusal::Rejected(_)));
+    let is_rejected = |refusal: Option<&Refusal>| refusal.is_some_and(Refusal::is_rejection);
     let valid = blocks.values(attribute);
     let Some(main) = blocks
         .bases()
@@ -134,10 +146,40 @@ fn changes_validation(
     let changed = trials.flat_map(|trial| extremes.iter().map(move |value| (trial, *value)));
     // A sample, so that an attribute that is simply ignored does not spend the whole budget.
     let changed: Vec<_> = changed.collect();
-    let step = changed.len().div_ceil(BUDGET as usize / 3).max(1) | 1;
+    let step = changed.len().div_ceil(SAMPLES).max(1) | 1;
     let flips = budget.map(changed.into_iter().step_by(step), |(trial, value)| {
         let checked = probe.check(&trial.block.with(attribute, value.as_ref()));
         is_rejected(checked.as_ref().err()) != is_rejected(trial.result.as_ref().err())
     });
     flips.contains(&true)
+}
+
+/// Whether two values of the attribute give different results for some unusual metadata.
+fn changes_reading(generated: &Generated<'_>, budget: &Budget<'_>, index: usize) -> bool {
+    let Generated {
+        context,
+        probe,
+        blocks,
+    } = generated;
+    let Some(family) = blocks.families(index).next() else {
+        return false;
+    };
+    let Some(own) = family[0].written().and_then(|it| it.metadata.as_deref()) else {
+        return false;
+    };
+    let cases = context
+        .cases()
+        .into_iter()
+        .flat_map(|cases| &cases.metadata);
+    let cases = cases
+        .filter_map(|case| case.metadata.clone())
+        .take(SAMPLES / 2);
+    let mutated = Mutator::new(probe.seed, own).inputs(0).take(3 * SAMPLES);
+    let unknown = own.replacen('{', r#"{"unknown":1,"#, 1);
+    let inputs = cases.chain([unknown]).chain(mutated.step_by(3));
+    let differ = budget.map(inputs, |metadata| {
+        let read = |trial: &Trial| probe.read(&trial.block, Some(&metadata)).ok();
+        read(family[0]) != read(family[1])
+    });
+    differ.contains(&true)
 }

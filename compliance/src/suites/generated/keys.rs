@@ -99,6 +99,7 @@ fn note_weak_choice(
 }
 
 pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
+    generated.require_key()?;
     let probe = generated.probe;
     let trials = generated
         .blocks
@@ -138,9 +139,12 @@ pub(super) fn round_trip(generated: &Generated<'_>) -> CheckResult {
                 .min_by_key(|(block, _)| block.size()),
         );
     }
-    if budgets.was_exceeded() || salting.was_exceeded() {
-        let all = trials.len();
-        generated.context.note(&format!("not covered: the run is bounded, and tried {count} of {all} blocks and {salts} more salts"));
+    for (budget, items) in [(budgets, "blocks"), (salting, "salts")] {
+        if budget.was_exceeded() {
+            generated.context.note(&format!(
+                "not covered: the run is bounded, and left out some {items}"
+            ));
+        }
     }
     let findings = examples
         .iter()

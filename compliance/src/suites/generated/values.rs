@@ -1,16 +1,16 @@
 //! Checks that the generated values of each attribute can be told apart, and notes what the
 //! generated blocks do not cover.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use keyhost_policy::descriptor::Attribute;
 use keyhost_policy::kind::PluginKind;
 use serde_json::{Value, json};
 
-use super::{Generated, Observation};
+use super::{Generated, Observation, listed};
 use crate::case::Declaration;
 use crate::check::{CheckResult, Finding, completed, not_applicable};
-use crate::generated::{Block, Trial};
+use crate::generated::{Block, Refusal, Trial, unquoted};
 
 pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     note_gaps(generated);
@@ -18,25 +18,42 @@ pub(super) fn check(generated: &Generated<'_>) -> CheckResult {
     let attributes = generated.probe.attributes.iter().enumerate();
     // A component without the `secrets` grant can tell only whether a secret is set.
     let attributes = attributes.filter(|(_, it)| !it.kind.is_hidden() || !it.required);
-    let attributes = attributes.filter(|(_, it)| !generated.blocks.unfinished.contains(&it.name));
-    let attributes: Vec<_> = attributes.collect();
-    if attributes.is_empty() && findings.is_empty() {
+    let mut attributes: Vec<_> = attributes.collect();
+    let all = attributes.len();
+    if all == 0 && findings.is_empty() {
         return not_applicable("no attribute has values to compare");
     }
-    let observations = attributes.iter().filter_map(|(index, attribute)| {
-        single_value(generated, attribute).or_else(|| same_effect(generated, *index, attribute))
-    });
-    findings.extend(generated.settle(observations.collect()));
-    completed(findings, format!("{} attributes", attributes.len()))
+    attributes.retain(|(_, it)| !generated.blocks.unfinished.contains(&it.name));
+    let mut observations = Vec::new();
+    for (index, attribute) in &attributes {
+        let values = generated.blocks.values(attribute);
+        if !values.contains(&attribute.default) && attribute.default.is_some() {
+            let name = &attribute.name;
+            generated
+                .context
+                .note(&format!("no block works with the default of `{name}`"));
+        }
+        if let Some(finding) = unpaired(generated, attribute, &values) {
+            findings.push(finding);
+        } else if values.len() > 1 {
+            observations.extend(same_effect(generated, *index, attribute));
+        } else {
+            observations.extend(single_value(generated, attribute));
+        }
+    }
+    findings.extend(generated.settle(observations));
+    completed(
+        findings,
+        format!("{} of {all} attributes", attributes.len()),
+    )
 }
 
 fn note_gaps(generated: &Generated<'_>) {
     let (context, blocks) = (generated.context, generated.blocks);
     if !blocks.unfinished.is_empty() {
-        let names = Vec::from_iter(blocks.unfinished.iter().map(String::as_str));
-        let (count, names) = (names.len(), names.join(", "));
+        let names = listed(&blocks.unfinished);
         context.note(&format!(
-            "not covered: the run is bounded, and left out values of {count} attributes: {names}"
+            "not covered: the run is bounded, and left out values of {names}"
         ));
     }
     if blocks.omits_pairs {
@@ -64,16 +81,47 @@ fn unknown_names(generated: &Generated<'_>) -> Vec<Finding> {
     findings
 }
 
+/// Finds an attribute that a KMS component uses in only one of its two requests.
+fn unpaired(
+    generated: &Generated<'_>,
+    attribute: &Attribute,
+    working: &[Option<Value>],
+) -> Option<Finding> {
+    // A URL stays the same in another case, or with spaces or a slash at its end.
+    let texts = working.iter().flatten().map(unquoted);
+    let texts = texts.map(|text| text.trim().trim_end_matches('/').to_lowercase());
+    if BTreeSet::from_iter(texts).len() > 1 {
+        return None;
+    }
+    let mut refusals = generated.blocks.refusals(attribute);
+    let (block, refusal) = refusals.find(|(_, refusal)| matches!(refusal, Refusal::Unpaired(_)))?;
+    let name = &attribute.name;
+    let actual = format!(
+        "the component accepts other values of `{name}`, but keyhost refuses the requests for all of them: {refusal}"
+    );
+    Some(generated.finding(block, "requests that follow the attribute", actual))
+}
+
 fn single_value(generated: &Generated<'_>, attribute: &Attribute) -> Option<Observation> {
     let (main, name) = (generated.blocks.bases().next()?, &attribute.name);
-    (generated.blocks.values(attribute).len() < 2).then(|| Observation {
+    let example = generated
+        .blocks
+        .refusals(attribute)
+        .next()
+        .map(|(block, refusal)| {
+            format!(
+                "; {:.60} is refused: {refusal}",
+                block.assignment(attribute)
+            )
+        });
+    let actual = format!(
+        "`{name}` is not tested, because no second value was found{}",
+        example.unwrap_or_default()
+    );
+    Some(Observation {
         declaration: Declaration::SingleValue,
         name: name.clone(),
-        finding: generated.finding(
-            &main.block,
-            "a valid case with another value",
-            format!("no second value of `{name}` was found, so the attribute is not tested"),
-        ),
+        finding: generated.finding(&main.block, "a valid case with another value", actual),
     })
 }
 

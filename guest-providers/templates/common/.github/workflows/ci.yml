@@ -37,7 +37,7 @@ jobs:
       # `make test` then checks that this build decrypts what that release encrypted.
       - name: Build the previous release
         run: |
-          tag=$(git describe --tags --abbrev=0 --match 'v*' HEAD^ 2> /dev/null) || exit 0
+          tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' HEAD^ 2> /dev/null) || exit 0
           git worktree add --detach "$RUNNER_TEMP/previous" "$tag"
           make -C "$RUNNER_TEMP/previous"
           echo "AGAINST=$RUNNER_TEMP/previous/{{name}}.wasm" >> "$GITHUB_ENV"

@@ -1,14 +1,17 @@
 //! Checks that replacing a key provider leaves existing data readable.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use keyhost::key_provider::kms::Upgrade;
+use keyhost::unit;
 use keyhost_compliance::check::Outcome;
 use keyhost_config::components::ComponentConfig;
 use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::sha256::Digest;
+use keyhost_secrets::shown_text;
 
 use super::suite;
 use super::target::Target;
@@ -101,7 +104,10 @@ pub(super) fn check_metadata(
         &previous.name,
         installed.map(|installed| &installed.described),
     );
-    let is_used = target.config.iter().any(|config| {
+    let is_found = global.named_config().is_none();
+    let environments = unit::environments(&global.config_path(), is_found, &global.inputs()?);
+    let configs = environments.iter().flat_map(|it| &it.configs).flatten();
+    let is_used = configs.chain(&target.config).any(|config| {
         config
             .addresses(PluginKind::KeyProvider)
             .any(|address| address.kind() == name)
@@ -144,9 +150,18 @@ pub(super) fn check_metadata(
             let (outcome, notes) = compliance::harness(global, &flags)?.check_upgrade(
                 (&installed.staged.path, old_cases.as_deref()),
                 (&new.staged.path, cases.as_deref()),
-                (target.config.as_ref(), previous),
+                (&environments, previous),
             );
             notes.iter().for_each(|note| stderr::warning(&note.text));
+            let workspaces =
+                BTreeSet::from_iter(environments.iter().flat_map(|it| it.workspace.as_deref()));
+            if is_used && !workspaces.is_empty() {
+                stderr::warning(&format!(
+                    "the blocks may depend on the workspace, and were compared only for: {}\n\
+                     help: declare any other workspaces in the `states` block",
+                    shown_text::sanitize(&Vec::from_iter(workspaces).join(", "))
+                ));
+            }
             outcome
         }
     };
