@@ -285,7 +285,8 @@ mod tests {
 
     #[test]
     fn a_variant_keeps_the_encoding_of_the_example() {
-        let decoders: [(&str, fn(&str) -> bool); 3] = [
+        type Decodes = fn(&str) -> bool;
+        let decoders: [(&str, Decodes); 3] = [
             ("ZXhhbXBsZQ==", |text| STANDARD.decode(text).is_ok()),
             ("ZXhhbXBsZQ", |text| URL_SAFE_NO_PAD.decode(text).is_ok()),
             ("00ff10", |text| hex::decode(text).is_ok()),

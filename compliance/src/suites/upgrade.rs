@@ -1,25 +1,19 @@
 //! Checks that a new release of a key provider recovers the keys of an old one.
 
+mod releases;
 mod requests;
 
-use std::collections::BTreeSet;
-
-use keyhost_policy::descriptor::Descriptor;
-
-use super::generated::Generated;
 use crate::check::{Check, CheckResult, Finding, completed, not_applicable};
 use crate::context::Context;
-use crate::generated::{Block, Budget, KeySource, Probe, Salt, Written};
+use crate::generated::Block;
 use crate::subject::Kind;
-use requests::Tolerance;
+use releases::Releases;
 
 pub(crate) const CHECKS: &[Check] = &[Check::new(
     "upgrade/old-keys",
     "The component recovers the keys of the release given to --against, so that existing data still decrypts.",
     check,
 )];
-
-const BUDGET: u64 = 3_000;
 
 const EXPECTED: &str = "the key of the old release";
 
@@ -28,24 +22,6 @@ pub(crate) struct Previous<'a> {
     pub(crate) context: Context<'a>,
     /// The operator's blocks by address, or why one cannot be evaluated.
     pub(crate) blocks: Vec<(String, Result<Block, String>)>,
-}
-
-/// How the new release handles a key of the old one.
-enum Comparison {
-    Same,
-    /// The requests differ in a way that may be a change of the service's API.
-    Moved(String),
-    /// The new release does not accept the block.
-    Rejected(String),
-    Lost(String),
-}
-
-struct Releases<'a> {
-    old: &'a Probe<'a>,
-    new: &'a Probe<'a>,
-    tolerance: Tolerance,
-    /// For a network component, metadata that the old release wrote with the mock.
-    sample: Option<String>,
 }
 
 fn check(context: &Context<'_>) -> CheckResult {
@@ -72,36 +48,36 @@ fn check(context: &Context<'_>) -> CheckResult {
     let samples = crate::upgrade::compare_samples(old, context);
     let (mut findings, sample_count) = samples.clone().unwrap_or_default();
     let generated = old.generated();
-    let mut releases = Releases {
-        old: old_probe,
-        new: new_probe,
-        tolerance: Tolerance::new(generated.as_ref()),
-        sample: old_probe
-            .uses_network()
-            .then(|| old.first_response().ok()?.1.decision.metadata)
-            .flatten(),
-    };
-    if let Some(generated) = generated
-        .as_ref()
-        .filter(|_| sample_count > 0 && findings.is_empty())
-    {
-        releases.tolerate_what_the_mock_accepted(generated);
-    }
+    let is_confirmed = sample_count > 0 && findings.is_empty();
+    let releases = Releases::new((old, old_probe), new_probe, is_confirmed);
 
     let (mut own, mut uncompared) = (Vec::new(), Vec::new());
     for (address, block) in &previous.blocks {
-        match block
-            .clone()
-            .and_then(|block| releases.compare_own(context, address, &block))
-        {
+        let rejection = block
+            .as_ref()
+            .ok()
+            .and_then(|block| old_probe.check(block).err());
+        if let Some(reason) = rejection.filter(|refusal| refusal.is_rejection()) {
+            // The operator has probably adapted the block to the new release already.
+            context.note(&format!(
+                "{address} was not compared, because the old release rejects it: {reason}"
+            ));
+            continue;
+        }
+        match block.clone().and_then(|block| releases.compare_own(&block)) {
             Ok(problem) => own.push(problem.map(|actual| Finding::new(address, EXPECTED, actual))),
             Err(reason) => uncompared.push(format!("{address}: {reason}")),
         }
     }
     let own_count = own.len();
     let (mut blocks, mut count) = (Vec::from_iter(own.into_iter().flatten()), 0);
-    if let Some(generated) = generated.filter(|_| blocks.is_empty()) {
-        (blocks, count) = releases.compare_generated(context, &generated);
+    match generated {
+        None => context
+            .note("not covered: generated blocks, because no case works with the old release"),
+        Some(generated) if blocks.is_empty() => {
+            (blocks, count) = releases.compare_generated(context, &generated)
+        }
+        Some(_) => {}
     }
     // A failing block says more than the samples that fail for the same reason.
     if !blocks.is_empty() {
@@ -126,218 +102,4 @@ fn check(context: &Context<'_>) -> CheckResult {
         findings,
         format!("{own}{sample_count} samples and {count} generated keys"),
     )
-}
-
-impl Releases<'_> {
-    /// What the old release writes for a block. A network component writes nothing without a
-    /// server, so this is its request for the sample.
-    fn written(&self, block: &Block, written: Option<&Written>) -> Option<Written> {
-        written.cloned().or_else(|| {
-            let metadata = self.sample.clone().filter(|_| self.old.uses_network());
-            let key = self.old.read(block, metadata.as_deref()).ok();
-            Some(Written {
-                key: key.filter(|_| self.old.uses_network())?,
-                metadata,
-            })
-        })
-    }
-
-    /// The mock has shown that the changes in the main block's request keep the key.
-    fn tolerate_what_the_mock_accepted(&mut self, generated: &Generated<'_>) {
-        let main = generated
-            .blocks
-            .bases()
-            .next()
-            .filter(|_| self.old.uses_network());
-        let keys = main.map(|main| {
-            [self.old, self.new].map(|it| it.read(&main.block, self.sample.as_deref()))
-        });
-        if let Some([Ok(KeySource::Request(old)), Ok(KeySource::Request(new))]) = keys {
-            self.tolerance.accept(&old, &new);
-        }
-    }
-
-    fn compare(&self, block: &Block, written: &Written) -> Comparison {
-        let metadata = written.metadata.as_deref();
-        if let Err(refusal) = self.new.check(block) {
-            return Comparison::Rejected(refusal.to_string());
-        }
-        let comparison = match (&written.key, self.new.read(block, metadata)) {
-            (old, Ok(new)) if *old == new => match self.changed_default(block) {
-                Some(name) => Comparison::Lost(format!("the default of `{name}` changes")),
-                None => Comparison::Same,
-            },
-            (_, Err(refusal)) => Comparison::Lost(refusal.to_string()),
-            (KeySource::Request(old), Ok(KeySource::Request(new))) => {
-                match self.tolerance.loss(old, &new) {
-                    Some(loss) => Comparison::Lost(loss),
-                    None => Comparison::Moved(old.difference(&new)),
-                }
-            }
-            (KeySource::Recipe(old), Ok(KeySource::Recipe(new))) => {
-                Comparison::Lost(old.difference(&new))
-            }
-            _ => Comparison::Lost("the key is different".to_owned()),
-        };
-        // keyhost never encrypts with a key that the old release cannot recover itself.
-        let is_lost = matches!(comparison, Comparison::Lost(_));
-        match is_lost && self.old.read(block, metadata).ok().as_ref() != Some(&written.key) {
-            true => Comparison::Same,
-            false => comparison,
-        }
-    }
-
-    /// A default that the block relies on and that changes, in a component whose later requests
-    /// the suite cannot see.
-    fn changed_default(&self, block: &Block) -> Option<&str> {
-        let default =
-            |descriptor: &Descriptor, name| Some(descriptor.attribute(name)?.default.clone());
-        let mut unset = self
-            .old
-            .attributes
-            .iter()
-            .filter(|it| block.get(&it.name).is_none());
-        let changed = unset.find(|it| {
-            it.default.is_some()
-                && default(self.new.descriptor, &it.name).is_some_and(|new| new != it.default)
-        });
-        changed
-            .filter(|_| self.old.uses_network())
-            .map(|it| it.name.as_str())
-    }
-
-    /// The problem with one of the operator's blocks. An error says why it cannot be compared.
-    fn compare_own(
-        &self,
-        context: &Context<'_>,
-        address: &str,
-        block: &Block,
-    ) -> Result<Option<String>, String> {
-        let response = match self.old.run(block) {
-            Ok(response) => response,
-            // The operator has probably adapted the block to the new release already.
-            Err(reason) if reason.is_rejection() => {
-                context.note(&format!(
-                    "{address} was not compared, because the old release rejects it: {reason}"
-                ));
-                return Ok(None);
-            }
-            Err(refusal) => return Err(refusal.to_string()),
-        };
-        let written = self.written(block, response.written.as_ref());
-        let written =
-            written.ok_or("the old release writes no metadata for it without a server")?;
-        Ok(match self.compare(block, &written) {
-            Comparison::Same | Comparison::Moved(_) => None,
-            Comparison::Rejected(reason) => Some(format!(
-                "the new release rejects the block: {reason:.150}; if you will adapt it, pass --skip-upgrade-check"
-            )),
-            Comparison::Lost(loss) => Some(loss),
-        })
-    }
-
-    fn compare_generated(
-        &self,
-        context: &Context<'_>,
-        generated: &Generated<'_>,
-    ) -> (Vec<Finding>, usize) {
-        let (budget, salting) = (
-            Budget::new(self.new, BUDGET),
-            Budget::new(self.old, BUDGET / 10),
-        );
-        let trials = generated.blocks.working();
-        let trials = trials
-            .filter(|(trial, response)| trial.written().is_some() || response.written.is_none());
-        let mut keys: Vec<_> = trials
-            .map(|(trial, _)| (&trial.block, trial.written().cloned()))
-            .collect();
-        let blocks = generated.blocks_for_salts();
-        let salted = Salt::all().flat_map(|salt| blocks.iter().map(move |block| (*block, salt)));
-        keys.extend(salting.map(salted, |(block, salt)| {
-            (
-                block,
-                self.old.write(block, salt).ok().and_then(|it| it.written),
-            )
-        }));
-        if let Some(example) = generated.example_exchange() {
-            keys.extend(salting.map(example.variants, |variant| {
-                (
-                    example.block,
-                    self.old.wrap_with(example.block, &variant.response).ok(),
-                )
-            }));
-        }
-        let results = budget.map(keys, |(block, written)| {
-            let written = self.written(block, written.as_ref())?;
-            Some((block, self.compare(block, &written)))
-        });
-        if budget.was_exceeded() || !generated.blocks.unfinished.is_empty() {
-            context.note("not covered: the run is bounded, and left out some blocks");
-        }
-        let (mut failures, mut count, mut noted) = (Vec::new(), 0, BTreeSet::new());
-        for (block, comparison) in results.into_iter().flatten() {
-            count += usize::from(!matches!(comparison, Comparison::Rejected(_)));
-            match comparison {
-                Comparison::Lost(loss) => failures.push((block.clone(), loss)),
-                Comparison::Rejected(reason) if noted.insert("rejected") => {
-                    let block = generated.changes(block);
-                    context.note(&format!(
-                        "the new release rejects {block}, which the old one accepts: {reason}"
-                    ));
-                }
-                Comparison::Moved(difference) if noted.insert("moved") => {
-                    context.note(&format!("not covered: whether the service accepts the new request, which {difference}"));
-                }
-                _ => {}
-            }
-        }
-        let mut examples = generated.smallest(failures, |block| {
-            let response = self.old.run(block).ok()?;
-            match self.compare(block, &self.written(block, response.written.as_ref())?) {
-                Comparison::Lost(loss) => Some(loss),
-                _ => None,
-            }
-        });
-        if examples.is_empty() {
-            examples.extend(self.edit_after_upgrade(context, generated));
-        }
-        let findings = examples.iter().map(|(block, loss)| {
-            let actual = format!("this block's data is unreadable after the upgrade: {loss}");
-            Finding::of_block(&self.new.hcl(block), EXPECTED, actual)
-        });
-        (findings.collect(), count)
-    }
-
-    /// Finds a cost, hash or length that the new release takes from the block when it reads the old
-    /// format, although the old release did not. That is typical of a new attribute.
-    fn edit_after_upgrade(
-        &self,
-        context: &Context<'_>,
-        generated: &Generated<'_>,
-    ) -> Option<(Block, String)> {
-        let main = generated.blocks.bases().next()?;
-        let Written {
-            metadata,
-            key: KeySource::Recipe(key),
-        } = main.written()?
-        else {
-            return None;
-        };
-        let (new, metadata) = (context.generated()?, metadata.as_deref());
-        let attributes = self.new.attributes.iter().filter(|it| !it.kind.is_hidden());
-        let edited = attributes.flat_map(|attribute| {
-            let values = new.blocks.values(attribute).into_iter().take(4);
-            values.map(|value| main.block.with(attribute, value.as_ref()))
-        });
-        let losses = Budget::new(self.new, BUDGET / 10).map(edited, |block| {
-            self.new.check(&block).ok()?;
-            let KeySource::Recipe(read) = self.new.read(&block, metadata).ok()? else {
-                return None;
-            };
-            let was_lost = || matches!(self.old.read(&block, metadata), Ok(KeySource::Recipe(old)) if old != *key);
-            let loss = format!("for data from before this block was edited, {}", key.difference(&read));
-            (key.differs_in_parameters(&read) && !was_lost()).then_some((block, loss))
-        });
-        losses.into_iter().flatten().next()
-    }
 }

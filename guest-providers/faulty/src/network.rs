@@ -10,10 +10,15 @@ use keyhost_guest::{
 };
 use serde::{Deserialize, Serialize};
 
-/// A hook that runs after each response.
+/// The hooks with which a guest deviates.
 pub trait Leak: 'static {
     /// Receives the API token and the server's response. Returning an error fails `provide`.
     fn leak(token: &str, response: &Response) -> Result<(), String>;
+
+    /// The URL to request for the block's address.
+    fn url(address: &str) -> String {
+        address.to_owned()
+    }
 }
 
 /// The key provider.
@@ -61,7 +66,7 @@ impl<L: Leak> KeyProvider for Client<L> {
         let nonce = http::nonce(16);
         let id = std::array::from_fn(|index| nonce[index]);
         let metadata = stored.unwrap_or(Metadata { id });
-        let response = Request::post(&attributes.address)?
+        let response = Request::post(&L::url(&attributes.address))?
             .header("x-token", token.clone())
             .header("x-time", http::now().as_secs().to_string())
             .header("x-nonce", format!("{nonce:?}"))
@@ -80,14 +85,14 @@ pub fn debug(message: &str) {
     log::write(log::Level::Debug, message);
 }
 
-/// Exports a [`Client`] with the given [`Leak::leak`].
+/// Exports a [`Client`] with the given functions of [`Leak`].
 #[macro_export]
 macro_rules! network_client {
-    ($leak:item) => {
+    ($($item:item)*) => {
         struct Faulty;
 
         impl $crate::network::Leak for Faulty {
-            $leak
+            $($item)*
         }
 
         ::keyhost_guest::export_key_provider!($crate::network::Client<Faulty>);

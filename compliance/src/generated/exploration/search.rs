@@ -4,6 +4,9 @@
 //! seems to do nothing is tried again in other accepted blocks, because it may depend on another
 //! one. Finally, accepted values of different attributes are combined in pairs.
 
+mod bounds;
+mod pairs;
+
 use std::collections::BTreeSet;
 
 use keyhost_policy::descriptor::{Attribute, AttributeType};
@@ -15,7 +18,6 @@ use crate::generated::budget::Budget;
 use crate::generated::probe::{Probe, Refusal};
 use crate::generated::values;
 use crate::generated::words::{distinct, mentions};
-use crate::mutate::Mutator;
 
 /// The budgets for changing single attributes, for trying them in other blocks, and for pairs.
 const BUDGETS: [u64; 3] = [2_400, 900, 300];
@@ -29,9 +31,6 @@ const MAXIMUM_RETRIES: usize = 24;
 
 /// The maximum number of values that are tried for an attribute that an error message asks for.
 const MAXIMUM_REPAIRS: usize = 12;
-
-/// How many combinations of values are tried for two attributes.
-const COMBINATIONS: usize = 4;
 
 impl Exploration {
     /// Explores from the `given` blocks. `text` may hold further values, such as the case file's.
@@ -212,41 +211,6 @@ impl Search<'_> {
         }
     }
 
-    /// Finds the smallest and the largest accepted number by bisection, and tries both.
-    fn search_bounds(
-        &mut self,
-        budget: &Budget<'_>,
-        place: (usize, usize),
-        tried: &[usize],
-    ) -> Vec<usize> {
-        let (probe, attribute) = (self.probe, &self.probe.attributes[place.0]);
-        let numbers = tried.iter().chain([&place.1]).filter_map(|trial| {
-            let number = self.found.trials[*trial].block.value(attribute)?.as_i64()?;
-            Some((number, self.rejection(*trial).is_none()))
-        });
-        let numbers = Vec::from_iter(BTreeSet::from_iter(numbers));
-        let lowest = numbers.iter().position(|(_, is_accepted)| *is_accepted);
-        let highest = numbers.iter().rposition(|(_, is_accepted)| *is_accepted);
-        let gaps = [
-            lowest.and_then(|at| Some((numbers[at].0, numbers[at.checked_sub(1)?].0))),
-            highest.and_then(|at| Some((numbers[at].0, numbers.get(at + 1)?.0))),
-        ];
-        let (block, mut bounds) = (self.found.trials[place.1].block.clone(), Vec::new());
-        for (mut accepted, mut rejected) in gaps.into_iter().flatten() {
-            while accepted.abs_diff(rejected) > 1 {
-                let middle = accepted.midpoint(rejected);
-                let changed = block.with(attribute, Some(&middle.into()));
-                match budget.map([changed], |block| probe.check(&block)).pop() {
-                    None => break,
-                    Some(Err(refusal)) if refusal.is_rejection() => rejected = middle,
-                    Some(_) => accepted = middle,
-                }
-            }
-            bounds.push(Some(accepted.into()));
-        }
-        self.try_values(budget, place, bounds)
-    }
-
     /// Looks for the second change that a rejected block needs: one to the attribute that the error
     /// message names or, if a secret was added, the removal of another secret.
     fn repair(&mut self, budget: &Budget<'_>, changed: usize, tried: &[usize]) {
@@ -323,55 +287,5 @@ impl Search<'_> {
         let families = self.found.families.iter();
         let variants = families.map(|family| (family.attribute, self.found.distinct(family)));
         variants.filter(|(_, members)| members.len() > 1).collect()
-    }
-
-    /// Combines values of two attributes, for every pair in turn.
-    fn combine(&mut self, budget: &Budget<'_>) {
-        let (attributes, variants) = (&self.probe.attributes, self.variants());
-        let mut random = Mutator::new(self.probe.seed, "{}");
-        let pairs =
-            (0..variants.len()).flat_map(|second| (0..second).map(move |first| (first, second)));
-        let mut pairs: Vec<_> = pairs
-            .filter(|(a, b)| variants[*a].0 != variants[*b].0)
-            .collect();
-        pairs.sort_by_cached_key(|_| random.below(usize::MAX));
-        for round in 0..COMBINATIONS {
-            for (first, second) in &pairs {
-                let [one, other] = [first, second].map(|variant| {
-                    let (attribute, members) = &variants[*variant];
-                    let members = &members[1..];
-                    // Prefer values with which data can be encrypted.
-                    let strong = members
-                        .iter()
-                        .filter(|it| self.found.trials[**it].written().is_some());
-                    let strong: Vec<_> = strong.copied().collect();
-                    let members = if strong.is_empty() { members } else { &strong };
-                    (*attribute, members[random.below(members.len())])
-                });
-                let value = self.found.trials[other.1]
-                    .block
-                    .value(&attributes[other.0])
-                    .cloned();
-                let block = self.found.trials[one.1]
-                    .block
-                    .with(&attributes[other.0], value.as_ref());
-                let tried = self.try_blocks(budget, vec![block]);
-                if budget.was_exceeded() {
-                    self.found.omits_pairs = round == 0;
-                    return;
-                }
-                for (attribute, base) in [(other.0, one.1), (one.0, other.1)] {
-                    let differences = |trial: &usize| {
-                        let block = &self.found.trials[*trial].block;
-                        block
-                            .differences(&self.found.trials[base].block, attributes)
-                            .len()
-                    };
-                    if tried.iter().all(|trial| differences(trial) == 1) {
-                        self.add_family(attribute, base, &tried);
-                    }
-                }
-            }
-        }
     }
 }
