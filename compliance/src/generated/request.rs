@@ -83,8 +83,23 @@ impl Request {
 
     /// The host, the path segments and the query values of the URLs.
     pub(crate) fn segments(&self) -> BTreeSet<&str> {
+        self.each_segment().collect()
+    }
+
+    fn each_segment(&self) -> impl Iterator<Item = &str> {
         let segments = self.url.split([' ', '/', ':', '?', '&', '=']);
-        segments.filter(|segment| !segment.is_empty()).collect()
+        segments.filter(|segment| !segment.is_empty())
+    }
+
+    /// Whether another request has a segment of the URL as often, in its URL or in other parts. A
+    /// mount and a key may have the same name, and one cannot stand in for the other.
+    pub(crate) fn is_segment_kept_by(&self, other: &Self, segment: &str) -> bool {
+        let parts = other.parts.iter().map(|(_, value)| value.as_str());
+        let kept = other
+            .each_segment()
+            .chain(parts)
+            .filter(|it| *it == segment);
+        kept.count() >= self.each_segment().filter(|it| *it == segment).count()
     }
 
     /// Whether a value is anywhere in the request.

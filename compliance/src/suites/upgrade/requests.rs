@@ -62,7 +62,7 @@ impl Tolerance {
             .segments()
             .into_iter()
             .filter(is_variable)
-            .any(|segment| !new.has(segment))
+            .any(|segment| !old.is_segment_kept_by(new, segment))
         {
             return Some(format!(
                 "the request goes to {} instead of {}",
@@ -146,5 +146,13 @@ mod tests {
             let loss = tolerance.loss(&old, &request(url, parts));
             assert_eq!(loss.is_some(), is_lost, "{url} {parts:?}: {loss:?}");
         }
+    }
+
+    #[test]
+    fn a_segment_is_not_kept_by_another_with_the_same_value() {
+        let old = request("a/transit/decrypt/transit", &[]);
+        let loss = |url| Tolerance::default().loss(&old, &request(url, &[]));
+        assert!(loss("a/kms/decrypt/transit").is_some());
+        assert!(loss("a/v2/transit/decrypt/transit").is_none());
     }
 }

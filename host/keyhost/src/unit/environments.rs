@@ -67,12 +67,13 @@ pub fn environments(path: &Path, is_found: bool, inputs: &Inputs) -> Vec<Evaluat
                 .then(|| Config::load_in(&context, directory, inputs).ok())
                 .flatten(),
         );
-        if configs.iter().any(Config::is_overridden) {
+        if inputs.encryption.is_some() {
             let inputs = Inputs {
                 encryption: None,
                 ..inputs.clone()
             };
-            configs.extend(Config::load_in(&context, path, &inputs).ok());
+            let sources = [path].into_iter().chain(has_module.then_some(directory));
+            configs.extend(sources.filter_map(|it| Config::load_in(&context, it, &inputs).ok()));
         }
         Ok(configs)
     };
