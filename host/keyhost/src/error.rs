@@ -12,13 +12,13 @@ use keyhost_secrets::message;
 use keyhost_storage::StorageError;
 use serde::{Deserialize, Serialize};
 
-use crate::envelope::EnvelopeError;
-use crate::ephemeral::given::AttributeError;
-use crate::key_provider::metadata::{MetadataError, listed};
-use crate::key_provider::team::error::TeamError;
-use crate::key_provider::weakness::{KeyError, Weakness};
-use crate::tofu::{RekeyError, TofuError};
-use crate::unit::UnitError;
+use crate::keys::envelope::EnvelopeError;
+use crate::keys::ephemeral::given::AttributeError;
+use crate::keys::key_provider::metadata::{MetadataError, listed};
+use crate::keys::key_provider::team::error::TeamError;
+use crate::keys::key_provider::weakness::{KeyError, Weakness};
+use crate::opentofu::tofu::{RekeyError, TofuError};
+use crate::opentofu::unit::UnitError;
 
 /// A result with the library's [`Error`].
 pub type Result<T> = std::result::Result<T, Error>;

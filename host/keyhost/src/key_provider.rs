@@ -3,46 +3,14 @@
 //! [`KeyProviders`] evaluates a block and the blocks that it refers to. To add a type of provider,
 //! implement [`KeyProvider`] and add it to a [`Registry`].
 
-pub mod kms;
-pub mod metadata;
-pub mod output;
+pub use crate::keys::key_provider::*;
 
-pub(crate) mod block;
-pub(crate) mod cache;
-pub(crate) mod confirm;
-pub(crate) mod derived;
-pub(crate) mod external;
-pub(crate) mod graph;
-pub(crate) mod prefetch;
-pub(crate) mod provider;
-pub(crate) mod registry;
-pub(crate) mod remote;
-pub(crate) mod resolve;
-pub(crate) mod round_trip;
-pub(crate) mod secret_attribute;
-pub(crate) mod secret_strings;
-pub(crate) mod team;
-pub(crate) mod weakness;
+pub mod kms {
+    //! Key providers for a key management service (KMS).
+    //!
+    //! A [`KmsComponent`] describes the wrap and unwrap requests. The host validates the
+    //! description, generates the data key, authenticates and sends the requests, so the
+    //! component sees neither the credentials nor the key.
 
-mod chain;
-mod component;
-mod compute;
-mod disclosure;
-mod key_cache;
-mod native;
-mod new_key;
-mod providers;
-mod sources;
-mod stored_key;
-mod user;
-
-#[doc(hidden)]
-pub use external::response::is_external_response;
-pub use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Settings};
-pub use keyhost_policy::descriptor::{Attribute, AttributeType};
-pub use providers::KeyProviders;
-pub use registry::Registry;
-pub use weakness::{KeyError, Weakness};
-
-#[cfg(test)]
-mod tests;
+    pub use crate::kms::*;
+}

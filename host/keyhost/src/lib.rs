@@ -128,44 +128,26 @@
 //! | `azure`, `google` | Credentials for the bundled `azure_vault` and `gcp_kms` components |
 //! | `redis` | Storing tokens on a Redis server |
 
-pub mod agent;
-pub mod clock;
-pub mod credentials;
-pub mod defaults;
-pub mod envelope;
-pub mod ephemeral;
 pub mod error;
-pub mod external_key_provider;
-pub mod file;
-pub mod inventory;
 pub mod key_provider;
-pub mod log_file;
-pub mod lone_component;
-pub mod readers;
-pub mod recovery;
-pub mod state;
-pub mod storage;
+
+mod built_in;
+mod keys;
+mod kms;
+mod opentofu;
+
+pub use keys::{
+    clock, credentials, envelope, ephemeral, external_key_provider, file, log_file, lone_component,
+    readers, recovery, state, storage,
+};
 #[doc(hidden)]
-pub mod team;
-pub mod tofu;
-pub mod unit;
+pub use opentofu::team;
+pub use opentofu::{agent, defaults, inventory, tofu, unit};
 
-mod callbacks;
-mod compat;
-mod configured;
-mod loaded;
-mod method;
-mod rekey;
-mod services;
-mod status;
-
-pub use callbacks::Callbacks;
-pub use compat::run;
 pub use envelope::{Contents, Kind};
 pub use error::{Error, Result};
 pub use key_provider::metadata::StoredMetadata;
 pub use key_provider::output::{DecryptionKey, Output};
-pub use key_provider::team::error::TeamError;
 pub use key_provider::{
     Attribute, AttributeType, KeyProvider, KeyProviders, NewKey, ProviderError, Registry, Settings,
 };
@@ -178,8 +160,11 @@ pub use keyhost_native::Reply;
 pub use keyhost_policy::log::{LogSink, NoLog};
 pub use keyhost_sandbox::component::cache::Cache;
 pub use keyhost_secrets::secret::{KeyPair, Secret};
-pub use loaded::request;
+pub use keys::callbacks::Callbacks;
+pub use keys::key_provider::team::error::TeamError;
+pub use keys::loaded::request;
 #[doc(hidden)]
-pub use method::read_external_answer;
+pub use keys::method::read_external_answer;
+pub use opentofu::compat::run;
 pub use recovery::RecoveryIdentity;
 pub use state::StateEncryption;

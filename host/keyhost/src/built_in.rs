@@ -1,0 +1,24 @@
+//! The built-in types of key provider.
+
+use std::collections::BTreeMap;
+
+use crate::keys::key_provider::registry::{ProviderType, Registry, descriptor};
+use crate::keys::key_provider::{external, team};
+pub(crate) use crate::kms::provider_type as kms_type;
+
+impl Default for Registry {
+    fn default() -> Self {
+        let mut registry = Self(BTreeMap::new());
+        for native in keyhost_native::ALL {
+            let attributes = native.describe().attributes;
+            let provider =
+                ProviderType::new(descriptor(native.name, attributes), |settings, prompter| {
+                    native.configure_with(settings, prompter)
+                });
+            registry.0.insert(native.name.to_owned(), provider);
+        }
+        registry.register(external::NAME, external::attributes(), external::configure);
+        (registry.0).insert(team::NAME.to_owned(), ProviderType::team());
+        registry
+    }
+}

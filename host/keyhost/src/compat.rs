@@ -1,7 +1,0 @@
-//! Deprecated names, kept for existing callers.
-
-#![allow(deprecated)]
-
-pub mod names;
-pub(crate) mod renewal;
-pub mod run;

@@ -1,0 +1,120 @@
+//! The life cycle of one resource: open, renew and close.
+
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use keyhost_config::reference::Address;
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
+use keyhost_sandbox::plugins::error::CallError;
+
+use super::outputs::Outputs;
+use crate::error::{Error, Result};
+use crate::keys::configured::Configured;
+
+/// The timeout for closing one resource, in seconds.
+pub const CLOSE_SECONDS: u64 = 10;
+
+/// A resource whose component is loaded and whose keys are resolved, but which is not open yet.
+#[derive(Clone)]
+pub struct EphemeralResource(pub(super) Configured);
+
+/// An open resource. The caller must close it, even after an error.
+pub struct OpenResource {
+    pub(super) resource: EphemeralResource,
+    pub(super) outputs: Outputs,
+    pub(super) lease: Lease,
+}
+
+impl EphemeralResource {
+    /// The resource's address.
+    pub fn address(&self) -> &Address {
+        &self.0.address
+    }
+
+    /// The names of the resource's declared outputs.
+    pub fn output_names(&self) -> impl Iterator<Item = &str> {
+        let outputs = self.0.descriptor.outputs.iter();
+        outputs.map(|output| output.name.as_str())
+    }
+
+    /// Produces the outputs and starts a lease. `now` is in seconds since 1970.
+    ///
+    /// If the outputs violate the contract, the lease is closed immediately.
+    pub fn open(self, now: u64) -> Result<OpenResource> {
+        let opened = self.0.open(now);
+        let (outputs, lease) = opened.map_err(|cause| self.failed("open", cause))?;
+        let violation = outputs.as_ref().err().cloned();
+        let open = OpenResource {
+            resource: self,
+            outputs: outputs.unwrap_or_default(),
+            lease,
+        };
+        let Some(violation) = violation else {
+            return Ok(open);
+        };
+        let error = open.resource.failed("open", violation);
+        // The contract violation takes precedence over a failure to close.
+        let _ = open.close();
+        Err(error)
+    }
+
+    fn failed(&self, action: &str, cause: CallError) -> Error {
+        Error::Call {
+            user: self.0.address.to_string(),
+            action: action.to_owned(),
+            cause,
+        }
+    }
+}
+
+impl OpenResource {
+    /// The resource's address.
+    pub fn address(&self) -> &Address {
+        self.resource.address()
+    }
+
+    /// The outputs. A resumed resource has none.
+    pub fn outputs(&self) -> &Outputs {
+        &self.outputs
+    }
+
+    /// The current lease.
+    pub fn lease(&self) -> &Lease {
+        &self.lease
+    }
+
+    /// Extends the lease. `now` is in seconds since 1970.
+    ///
+    /// # Errors
+    /// [`Error::Call`] if the component fails. The lease is then unchanged.
+    pub fn renew(&mut self, now: u64) -> Result<()> {
+        let renewed = self.resource.0.component.renew(&self.lease.private, now);
+        self.lease = renewed.map_err(|cause| self.resource.failed("renew", cause))?;
+        Ok(())
+    }
+
+    /// Ends the lease, within [`CLOSE_SECONDS`].
+    ///
+    /// # Errors
+    /// If the component fails or times out. The lease may then stay open until it expires.
+    pub fn close(self) -> Result<()> {
+        let user = self.address().to_string();
+        let (sender, receiver) = mpsc::channel();
+        let started = thread::Builder::new().spawn(move || {
+            let closed = self.resource.0.component.close(&self.lease.private);
+            let closed = closed.map_err(|cause| self.resource.failed("close", cause));
+            // Sending fails after a timeout, when the receiver is gone and nobody needs the result.
+            let _ = sender.send(closed);
+        });
+        started.map_err(|error| {
+            Error::Lease(format!(
+                "{user} failed to close\n  cannot start a thread: {error}"
+            ))
+        })?;
+        let timed_out = || Error::Lease(format!("{user} failed to close within {CLOSE_SECONDS} s"));
+        receiver
+            .recv_timeout(Duration::from_secs(CLOSE_SECONDS))
+            .unwrap_or_else(|_| Err(timed_out()))
+    }
+}

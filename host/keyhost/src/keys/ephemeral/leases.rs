@@ -1,0 +1,128 @@
+//! Tracks the open resources of one operation. They are renewed when due. No matter how the
+//! operation ends, each is closed once, in the reverse order of opening.
+
+use std::time::Instant;
+
+use super::lease::{EphemeralResource, OpenResource};
+use super::renewal::Schedule;
+use crate::error::{Error, Result};
+use crate::keys::clock::WallClock;
+
+/// A set of open resources, which are closed when it is dropped.
+pub struct Leases {
+    clock: WallClock,
+    open: Vec<Tracked>,
+    /// Receives errors that cannot be returned to a caller.
+    report: Box<dyn Fn(&Error) + Send>,
+}
+
+struct Tracked {
+    resource: OpenResource,
+    renewal: Option<Schedule>,
+    /// Whether the last renewal failed. Consecutive failures are reported once.
+    failing: bool,
+    /// Whether the lease's expiry has been reported.
+    expired: bool,
+}
+
+impl Leases {
+    /// Creates an empty set. `report` receives problems with leases, such as failed renewals, and
+    /// failures to close on drop.
+    pub fn new(clock: WallClock, report: Box<dyn Fn(&Error) + Send>) -> Self {
+        Self {
+            clock,
+            open: Vec::new(),
+            report,
+        }
+    }
+
+    /// Opens a resource and adds it to the set.
+    pub fn open(&mut self, resource: EphemeralResource) -> Result<&OpenResource> {
+        let resource = resource.open(self.clock.seconds())?;
+        if let Some(renewal) = self.plan(&resource)
+            && renewal.has_minimum_delay()
+        {
+            let user = resource.address();
+            (self.report)(&Error::Lease(format!(
+                "{user} requests a renewal every second\nhelp: give it a longer lifetime"
+            )));
+        }
+        Ok(self.keep(resource))
+    }
+
+    /// Adds a resource that is already open.
+    pub fn keep(&mut self, resource: OpenResource) -> &OpenResource {
+        let renewal = self.plan(&resource);
+        let position = self.open.len();
+        self.open.push(Tracked {
+            resource,
+            renewal,
+            failing: false,
+            expired: false,
+        });
+        &self.open[position].resource
+    }
+
+    /// The resources, in the order in which they were opened.
+    pub fn open_resources(&self) -> impl Iterator<Item = &OpenResource> {
+        self.open.iter().map(|tracked| &tracked.resource)
+    }
+
+    /// Renews the leases that are due. Call this at least once a second.
+    pub fn renew_due(&mut self) {
+        for position in 0..self.open.len() {
+            let now = self.clock.seconds();
+            let tracked = &mut self.open[position];
+            let ends_at = tracked.resource.lease().ends_at;
+            if !tracked.expired && ends_at.is_some_and(|end| end <= now) {
+                tracked.expired = true;
+                let user = tracked.resource.address().to_string();
+                (self.report)(&Error::Ended { user });
+            }
+            let due = self.open[position].renewal;
+            if !due.is_some_and(|renewal| renewal.is_due(now, Instant::now())) {
+                continue;
+            }
+            let renewed = self.open[position].resource.renew(now);
+            let renewal = match &renewed {
+                Ok(()) => self.plan(&self.open[position].resource),
+                Err(_) => Some(Schedule::retry(self.clock.seconds(), Instant::now())),
+            };
+            let tracked = &mut self.open[position];
+            tracked.renewal = renewal;
+            let reported = std::mem::replace(&mut tracked.failing, renewed.is_err());
+            if let Err(error) = &renewed
+                && !reported
+            {
+                (self.report)(error);
+            }
+        }
+    }
+
+    /// Closes all resources in reverse order, and returns the errors.
+    pub fn close_all(&mut self) -> Vec<Error> {
+        let mut errors = Vec::new();
+        while let Some(tracked) = self.open.pop() {
+            errors.extend(tracked.resource.close().err());
+        }
+        errors
+    }
+
+    fn plan(&self, resource: &OpenResource) -> Option<Schedule> {
+        let renew_at = resource.lease().renew_at?;
+        Some(Schedule::plan(
+            renew_at,
+            self.clock.seconds(),
+            Instant::now(),
+        ))
+    }
+}
+
+/// Closes the resources even after a panic.
+impl Drop for Leases {
+    fn drop(&mut self) {
+        for error in self.close_all() {
+            (self.report)(&error);
+        }
+    }
+}

@@ -1,0 +1,313 @@
+//! The metadata that OpenTofu stores for an `external` provider: the program's own metadata,
+//! wrapped as `{"external_data":…}`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyhost_secrets::sha256::Digest;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use super::names::{COMMON_KEY, is_method_key};
+use crate::keys::key_provider::metadata::StoredMetadata;
+
+/// The version of [`ExternalData`].
+pub(super) const FORMAT_VERSION: u64 = 1;
+
+/// Limits on how much keyhost metadata is parsed from `external_data` wrappers: total bytes, and
+/// number of entries. They bound memory use, because small JSON values take many times the memory
+/// of their source once parsed.
+const WRAPPED_LIMITS: (usize, usize) = (1 << 20, 100);
+
+/// The metadata that keyhost returns to OpenTofu. Each provider's metadata is a string, so that
+/// OpenTofu's decoding and re-encoding cannot change it.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ExternalData {
+    pub(super) format_version: u64,
+    pub(super) metadata: BTreeMap<String, String>,
+}
+
+/// Wraps metadata in the form that OpenTofu stores.
+pub(super) fn wrapped(metadata: &StoredMetadata) -> Value {
+    json!({ "external_data": { "format_version": FORMAT_VERSION, "metadata": metadata } })
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Stored<T> {
+    external_data: T,
+}
+
+/// Records which of a file's metadata entries were nested in `external_data`, so that the same
+/// clients can decrypt a rewritten file.
+#[derive(Debug, Default)]
+pub struct Wrapping {
+    /// The entries that wrap keyhost's metadata, each with the metadata keys inside it.
+    keyhost: Vec<(String, BTreeSet<String>)>,
+    /// The entries of other external programs.
+    others: BTreeSet<String>,
+    /// The entries of OpenTofu's built-in providers.
+    unwrapped: BTreeSet<String>,
+    /// Whether copies of a provider's metadata differ, so that some clients can decrypt the file
+    /// and others cannot. Also set if the limit on wrapped entries is reached.
+    pub(crate) is_altered: bool,
+}
+
+/// Extracts each provider's own metadata from the entries that OpenTofu stored.
+pub fn unwrap(stored: StoredMetadata) -> (StoredMetadata, Wrapping) {
+    let mut wrapping = Wrapping::default();
+    let mut metadata = StoredMetadata::new();
+    let mut inner = StoredMetadata::new();
+    let (mut remaining_bytes, maximum_entries) = WRAPPED_LIMITS;
+    let mut counted = BTreeSet::new();
+    for (key, text) in stored {
+        let Ok(Stored { external_data }) = serde_json::from_str::<Stored<&RawValue>>(&text) else {
+            wrapping.unwrapped.insert(key.clone());
+            metadata.insert(key, text);
+            continue;
+        };
+        // Identical copies count only once towards the size limit.
+        let digest = Digest::of(external_data.get().as_bytes());
+        let length = if counted.contains(&digest) {
+            0
+        } else {
+            external_data.get().len()
+        };
+        let data = (length <= remaining_bytes && wrapping.keyhost.len() < maximum_entries)
+            .then(|| serde_json::from_str::<ExternalData>(external_data.get()).ok());
+        match data.flatten() {
+            Some(data) if data.format_version == FORMAT_VERSION => {
+                remaining_bytes -= length;
+                counted.insert(digest);
+                let keys = data.metadata.keys().cloned().collect();
+                wrapping.keyhost.push((key, keys));
+                for (key, text) in data.metadata {
+                    wrapping.is_altered |= inner.get(&key).is_some_and(|other| *other != text);
+                    inner.insert(key, text);
+                }
+            }
+            _ => {
+                wrapping.others.insert(key.clone());
+                metadata.insert(key, external_data.get().to_owned());
+            }
+        }
+    }
+    if wrapping.keyhost.len() == maximum_entries {
+        // No legitimate file has this many entries, so forget them all: they are not restored when
+        // the file is rewritten.
+        wrapping = Wrapping {
+            is_altered: true,
+            ..Wrapping::default()
+        };
+    }
+    for (key, text) in inner {
+        wrapping.is_altered |= metadata
+            .get(&key)
+            .is_some_and(|unwrapped| *unwrapped != text);
+        metadata.entry(key).or_insert(text);
+    }
+    (metadata, wrapping)
+}
+
+impl Wrapping {
+    /// Rebuilds the entries of configured `external` key providers whose program is keyhost itself.
+    /// [`unwrap`] replaces such an entry with the entries inside it, but the provider needs it
+    /// whole. `external` lists the metadata keys of the configured `external` providers.
+    pub(crate) fn restore(&self, metadata: &mut StoredMetadata, external: &[String]) {
+        for (name, keys) in self
+            .keyhost
+            .iter()
+            .filter(|(name, _)| external.contains(name))
+        {
+            let inner = metadata.iter().filter(|(key, _)| keys.contains(*key));
+            let inner = inner
+                .map(|(key, text)| (key.clone(), text.clone()))
+                .collect();
+            let data = wrapped(&inner)["external_data"].to_string();
+            metadata.entry(name.clone()).or_insert(data);
+        }
+    }
+
+    /// Makes [`Wrapping::wrap`] store the entries of `external` providers as OpenTofu does.
+    pub(crate) fn with_external(mut self, external: Vec<String>) -> Self {
+        self.keyhost.retain(|(name, _)| !external.contains(name));
+        self.others.extend(external);
+        self
+    }
+
+    /// Whether the agent, which reads the entry `agent_key`, can find the metadata of `provider`.
+    /// Returns `false` if only other clients can find it.
+    pub(crate) fn agent_finds_metadata(&self, agent_key: &str, provider: &str) -> bool {
+        let is_unwrapped = self.unwrapped.contains(provider);
+        if let Some((_, keys)) = self.keyhost.iter().find(|(key, _)| key == agent_key) {
+            return keys.contains(provider) || !is_unwrapped;
+        }
+        // After a method is renamed, the agent finds the metadata only if there is a copy under
+        // `COMMON_KEY`.
+        let has_copy = self
+            .keyhost
+            .iter()
+            .any(|(key, keys)| key == COMMON_KEY && !keys.is_empty());
+        let was_renamed = !has_copy && self.keyhost.iter().any(|(key, _)| is_method_key(key));
+        let is_replaced = self.others.contains(agent_key) || self.unwrapped.contains(agent_key);
+        !(was_renamed || is_unwrapped && is_replaced)
+    }
+
+    /// Returns the entries to store, so that every client finds the new metadata. OpenTofu's
+    /// built-in providers read their entries as they are. A copy of all the metadata, wrapped in
+    /// `external_data`, goes under `agent_key` and under each name that held such a copy before.
+    pub(crate) fn wrap(
+        &self,
+        mut metadata: StoredMetadata,
+        agent_key: Option<String>,
+    ) -> StoredMetadata {
+        let copy = wrapped(&metadata).to_string();
+        for (_, text) in metadata
+            .iter_mut()
+            .filter(|(key, _)| self.others.contains(*key))
+        {
+            *text = format!("{{\"external_data\":{text}}}");
+        }
+        let names = self
+            .keyhost
+            .iter()
+            .map(|(key, _)| key.clone())
+            .chain(agent_key);
+        metadata.extend(names.map(|name| (name, copy.clone())));
+        metadata
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{StoredMetadata, Wrapping, unwrap};
+
+    fn metadata<const N: usize>(entries: [(&str, &str); N]) -> StoredMetadata {
+        let entries = entries.map(|(key, text)| (key.to_owned(), text.to_owned()));
+        entries.into()
+    }
+
+    #[test]
+    fn every_kind_of_entry_is_unwrapped_and_rewrapped() {
+        let own = r#"{"external_data":{"format_version":1,"metadata":{"a":"{\"salt\":1}"}}}"#;
+        let other = r#"{"external_data":{"format_version":1,"metadata":{"b":"{\"salt\":2}"}}}"#;
+        let empty = r#"{"external_data":{"format_version":1,"metadata":{}}}"#;
+        let stored = metadata([
+            ("d", empty),
+            ("e", own),
+            ("h", other),
+            ("f", r#"{"external_data":{"n":1}}"#),
+            ("g", r#"{"magic":"Hello world!"}"#),
+        ]);
+        let (found, wrapping) = unwrap(stored.clone());
+        let expected = metadata([
+            ("a", r#"{"salt":1}"#),
+            ("b", r#"{"salt":2}"#),
+            ("f", r#"{"n":1}"#),
+            ("g", r#"{"magic":"Hello world!"}"#),
+        ]);
+        assert_eq!(found, expected);
+        let written = wrapping.wrap(found.clone(), None);
+        assert!(stored.keys().all(|key| written.contains_key(key)));
+        assert_eq!([&written["f"], &written["g"]], [&stored["f"], &stored["g"]]);
+        assert_eq!([&written["a"], &written["b"]], [&found["a"], &found["b"]]);
+        for key in ["d", "e", "h"] {
+            assert_eq!(unwrap(metadata([(key, &written[key])])).0, found);
+        }
+    }
+
+    /// OpenTofu's built-in provider reads the plain entry, and the agent reads the copy nested in
+    /// `external_data`. Both are still written after the provider and the method are renamed.
+    #[test]
+    fn metadata_is_written_for_both_opentofu_and_the_agent() {
+        let agent_entry = |key: &str| {
+            let text = r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#;
+            text.replace("\"a\"", &format!("\"{key}\""))
+        };
+        let first = Wrapping::default().wrap(metadata([("a", "{}")]), Some("run.m".to_owned()));
+        assert_eq!(first, metadata([("a", "{}"), ("run.m", &agent_entry("a"))]));
+        let (found, wrapping) = unwrap(first.clone());
+        assert!(!wrapping.is_altered);
+        assert_eq!(found, metadata([("a", "{}")]));
+        assert_eq!(wrapping.wrap(found, Some("run.m".to_owned())), first);
+        let next = wrapping.wrap(metadata([("b", "{}")]), Some("run.n".to_owned()));
+        let expected = [
+            ("b", "{}"),
+            ("run.m", &*agent_entry("b")),
+            ("run.n", &agent_entry("b")),
+        ];
+        assert_eq!(next, metadata(expected));
+    }
+
+    /// An attacker who can write the file could alter the metadata entry that the agent reads and
+    /// leave the others intact, so that the agent fails to decrypt the file while other clients
+    /// succeed.
+    #[test]
+    fn a_tampered_agent_entry_is_detected() {
+        for (agent_entry, expected) in [
+            (
+                r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#,
+                true,
+            ),
+            (
+                r#"{"external_data":{"format_version":1,"metadata":{"x":"y"}}}"#,
+                false,
+            ),
+            (
+                r#"{"external_data":{"format_version":2,"metadata":{"a":"{}"}}}"#,
+                false,
+            ),
+            (r#"{"foo":1}"#, false),
+        ] {
+            let (_, wrapping) = unwrap(metadata([("a", "{}"), ("run.m", agent_entry)]));
+            assert_eq!(
+                wrapping.agent_finds_metadata("run.m", "a"),
+                expected,
+                "{agent_entry}"
+            );
+            assert!(wrapping.agent_finds_metadata("run.n", "a"));
+        }
+    }
+
+    /// Without a limit on the number of wrapped entries, rotation would keep an attacker's entries
+    /// in the new file, which would then have more metadata entries than keyhost parses.
+    #[test]
+    fn wrapped_entries_are_bounded_in_number_and_size() {
+        let empty = r#"{"external_data":{"format_version":1,"metadata":{}}}"#.to_owned();
+        let many = (0..1_000).map(|number| (number.to_string(), empty.clone()));
+        let (_, wrapping) = unwrap(many.collect());
+        let written = wrapping.wrap(metadata([("a", "{}")]), Some("run.m".to_owned()));
+        assert_eq!(written.len(), 2);
+        let parts: String = (0..200_000)
+            .map(|number| format!("\"{number}\":\"\","))
+            .collect();
+        let large = format!(
+            "{{\"external_data\":{{\"format_version\":1,\"metadata\":{{{parts}\"a\":\"\"}}}}}}"
+        );
+        assert_eq!(unwrap(metadata([("x", &large)])).0.len(), 1);
+    }
+
+    #[test]
+    fn a_wrapped_copy_does_not_override_an_unwrapped_entry() {
+        let own = r#"{"external_data":{"format_version":1,"metadata":{"a":"{}"}}}"#;
+        let (found, wrapping) = unwrap(metadata([("a", "{\"n\":1}"), ("e", own)]));
+        assert!(wrapping.is_altered);
+        assert_eq!(found, metadata([("a", "{\"n\":1}")]));
+    }
+
+    #[test]
+    fn unrecognized_entries_are_unchanged() {
+        for text in [
+            "",
+            "{}",
+            "[]",
+            "{\"external_data\":{},\"x\":1}",
+            "{\"external_data\":",
+        ] {
+            let (found, wrapping) = unwrap(metadata([("a", text)]));
+            assert_eq!(found, metadata([("a", text)]));
+            assert_eq!(wrapping.wrap(found, None)["a"], text);
+        }
+    }
+}

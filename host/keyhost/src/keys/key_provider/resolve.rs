@@ -1,0 +1,236 @@
+//! Resolves the blocks of a configuration into providers.
+
+use std::sync::Arc;
+
+use keyhost_config::Config;
+use keyhost_config::decode::Decoded;
+use keyhost_config::reference::Address;
+use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_native::{KeyProvider, Prompter, Settings};
+use keyhost_policy::descriptor::Descriptor;
+use keyhost_policy::kind::PluginKind;
+use serde_json::{Map, Value};
+
+use super::cache::Cache;
+use super::chain::Node;
+use super::component::{CheckedBlocks, ComponentProvider};
+use super::native::NativeProvider;
+use super::provider::Provider;
+use super::registry::{ProviderType, Registry};
+use super::team::error::TeamError;
+use crate::built_in;
+use crate::error::{Error, Result};
+use crate::keys::loaded::{Components, Loaded};
+
+/// The implementation of a block's type.
+pub(crate) enum Implementation {
+    Native(ProviderType),
+    Component(Arc<Loaded>),
+}
+
+/// The blocks of one configuration: the type of each, and the providers that are loaded so far.
+pub(crate) struct ProviderBlocks<'a> {
+    pub(super) config: &'a Config,
+    pub(crate) components: Components<'a>,
+    pub(super) registry: Registry,
+    natives: Cache<Address, Arc<NativeProvider>>,
+    kms_types: Cache<Address, ProviderType>,
+    checked: Arc<CheckedBlocks>,
+}
+
+impl<'a> ProviderBlocks<'a> {
+    pub(super) fn new(config: &'a Config, components: Components<'a>) -> Self {
+        Self {
+            config,
+            components,
+            registry: Registry::default(),
+            natives: Cache::default(),
+            kms_types: Cache::default(),
+            checked: Arc::default(),
+        }
+    }
+
+    /// Loads the component of a block.
+    pub(crate) fn load(&self, address: &Address) -> Result<Arc<Loaded>> {
+        let configured = self.config.component(address)?;
+        self.components.load(configured, address.plugin())
+    }
+
+    /// Finds and loads the implementation of a block.
+    pub(crate) fn provider_type(&self, address: &Address) -> Result<Implementation> {
+        if let Some(registered) = self.registered(address) {
+            return Ok(Implementation::Native(registered.clone()));
+        }
+        let loaded = self.load(address)?;
+        if !loaded.component.is_kms() {
+            return Ok(Implementation::Component(loaded));
+        }
+        // The host handles all secrets for a KMS component, so the provider counts as native.
+        let validate = || built_in::kms_type(self.config, address, &loaded);
+        let provider = self.kms_types.get_or_try_insert(address, validate)?;
+        Ok(Implementation::Native(provider))
+    }
+
+    /// The registered type of a block, unless the operator's own component replaces it.
+    pub(crate) fn registered(&self, address: &Address) -> Option<&ProviderType> {
+        let mut components = self.config.components();
+        let is_replaced = components
+            .any(|component| component.name == address.kind() && component.official.is_none());
+        self.registry.get(address.kind()).filter(|_| !is_replaced)
+    }
+
+    /// Whether a block has the built-in type `age`.
+    pub(crate) fn is_age(&self, address: &Address) -> bool {
+        address.kind() == "age" && self.registered(address).is_some()
+    }
+
+    /// Whether a block derives its key locally, without any request.
+    pub(super) fn is_offline(&self, address: &Address) -> bool {
+        let component = || self.config.component(address);
+        self.derives_keys(address) && component().is_ok_and(|it| it.grants.network.is_empty())
+    }
+
+    /// Whether a block is a derivation component, whose secrets are inputs of its key. The secrets
+    /// of other providers are credentials, which may differ each time they are read, so a second
+    /// read cannot confirm them.
+    pub(super) fn derives_keys(&self, address: &Address) -> bool {
+        matches!(
+            self.provider_type(address),
+            Ok(Implementation::Component(_))
+        )
+    }
+
+    /// Whether a block is a team key, rather than a component or registered type of that name.
+    pub(crate) fn is_team(&self, address: &Address) -> bool {
+        self.registered(address).is_some_and(ProviderType::is_team)
+    }
+
+    /// The team key in a provider's chain, if any. Follows references without evaluating any block.
+    pub(crate) fn team_behind(&self, address: &Address) -> Option<Address> {
+        let mut chain = self.config.providers_behind(address).into_iter();
+        chain.find(|address| self.is_team(address))
+    }
+
+    /// The team key from which a method's keys come.
+    pub(crate) fn team_of_method(&self, named: &NamedMethod) -> Option<Address> {
+        self.team_behind(named.method.key_provider()?)
+    }
+
+    /// The team key that encrypts a target.
+    pub(crate) fn team_of(&self, target: &TargetName) -> Option<Address> {
+        self.team_of_method(self.config.target(target).ok()?.methods.first()?)
+    }
+
+    /// Fails if the provider's chain has a team key. Callers use this for data that `keyhost rekey`
+    /// does not re-encrypt, which would become unreadable when its generation is retired.
+    pub(crate) fn refuse_team(&self, address: &Address) -> Result<()> {
+        match self.team_behind(address) {
+            Some(team) => Err(TeamError::NotRekeyed(team).into()),
+            None => Ok(()),
+        }
+    }
+
+    /// The metadata keys of the `key_provider "external"` blocks. OpenTofu stores their
+    /// metadata inside an `external_data` field.
+    pub(crate) fn external_metadata_keys(&self) -> Vec<String> {
+        self.config
+            .addresses(PluginKind::KeyProvider)
+            .filter(|address| address.kind() == "external" && self.registered(address).is_some())
+            .filter_map(|address| Some(self.config.metadata_key(address).ok()?.to_owned()))
+            .collect()
+    }
+
+    /// Configures a block's provider. For a team key it calls `team`, because that provider needs
+    /// access to the configuration's other providers.
+    pub(super) fn node<'p>(
+        &self,
+        address: &Address,
+        prompter: &Arc<dyn Prompter>,
+        team: impl FnOnce() -> Result<Arc<dyn Provider + 'p>>,
+    ) -> Result<Node<'p>> {
+        let metadata_key = self.config.metadata_key(address)?.to_owned();
+        let (provider, descriptor, decoded) = match self.provider_type(address)? {
+            Implementation::Native(native) => {
+                let provider: Arc<dyn Provider> = match &native.configure {
+                    None => team()?,
+                    Some(configure) => self.natives.get_or_try_insert(address, || {
+                        let inner = configure(self.settings(address, &native)?, prompter);
+                        self.native(address, &metadata_key, inner)
+                    })?,
+                };
+                // The node gets no decoded attributes, because a native provider's secrets are
+                // credentials, not inputs of the key.
+                (provider, native.descriptor, Decoded::default())
+            }
+            Implementation::Component(loaded) => {
+                let descriptor = Arc::new(loaded.descriptor.clone());
+                let decoded = self.config.decode(address, &descriptor)?;
+                let provider = Arc::new(ComponentProvider {
+                    address: address.clone(),
+                    metadata_key: metadata_key.clone(),
+                    loaded,
+                    is_bundled: self.config.component(address)?.official.is_some(),
+                    attributes: decoded.attributes.clone(),
+                    checked_blocks: Arc::clone(&self.checked),
+                });
+                (provider as Arc<dyn Provider>, descriptor, decoded)
+            }
+        };
+        Ok(Node {
+            address: address.clone(),
+            metadata_key,
+            provider,
+            descriptor,
+            decoded,
+        })
+    }
+
+    /// The attributes that a block's type declares.
+    pub(crate) fn descriptor(&self, address: &Address) -> Result<Descriptor> {
+        Ok(match self.provider_type(address)? {
+            Implementation::Native(native) => (*native.descriptor).clone(),
+            Implementation::Component(loaded) => loaded.descriptor.clone(),
+        })
+    }
+
+    /// Evaluates the attributes of a block that are not secret.
+    pub(crate) fn plain_attributes(&self, address: &Address) -> Result<Map<String, Value>> {
+        Ok(self
+            .config
+            .decode_plain(address, &self.descriptor(address)?)?)
+    }
+
+    /// Evaluates the block of a native provider.
+    pub(super) fn settings(&self, address: &Address, native: &ProviderType) -> Result<Settings> {
+        let decoded = self.config.decode(address, &native.descriptor)?;
+        if let Some((name, _)) = decoded.keys.first() {
+            let message = format!("{address} is native, and cannot take another provider's key");
+            return Err(self.config.attribute_error(address, name, message).into());
+        }
+        Ok(Settings {
+            attributes: decoded.attributes,
+            secrets: decoded.secrets,
+            directory: self.config.directory().to_owned(),
+        })
+    }
+
+    fn native(
+        &self,
+        address: &Address,
+        metadata_key: &str,
+        inner: keyhost_native::Result<Box<dyn KeyProvider>>,
+    ) -> Result<Arc<NativeProvider>> {
+        let inner = inner.map_err(|cause| Error::Native {
+            address: address.clone(),
+            cause,
+        })?;
+        for warning in inner.warnings() {
+            self.components.log.warn(&address.to_string(), &warning);
+        }
+        Ok(Arc::new(NativeProvider {
+            address: address.clone(),
+            metadata_key: metadata_key.to_owned(),
+            inner,
+        }))
+    }
+}

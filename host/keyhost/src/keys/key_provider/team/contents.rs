@@ -1,0 +1,244 @@
+//! The contents of a team key file: generations, members and recovery keys.
+
+use std::fmt;
+use std::sync::Arc;
+
+use keyhost_config::reference::Address;
+use keyhost_native::Prompter;
+use keyhost_secrets::secret::Secret;
+
+use super::error::refused;
+use super::keys::Key;
+use super::metadata::GenerationRef;
+use crate::error::Result;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::readers::Readers;
+use crate::keys::recovery;
+
+pub(crate) const MAXIMUM_MEMBERS: usize = 500;
+pub(crate) const MAXIMUM_RECOVERY_KEYS: usize = 20;
+pub(crate) const MAXIMUM_GENERATIONS: usize = 1_000;
+pub(crate) const MAXIMUM_REMOVALS: usize = 10_000;
+
+/// The longest name of a key, in bytes.
+pub(crate) const MAXIMUM_NAME_LENGTH: usize = 64;
+
+#[derive(Clone, Default)]
+pub(crate) struct Contents {
+    /// Oldest first. In a complete key file, the last one is the current generation.
+    pub(crate) generations: Vec<Generation>,
+    pub(crate) members: Vec<Member>,
+    pub(crate) recovery: Vec<NamedKey>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Generation {
+    pub(crate) reference: GenerationRef,
+    pub(crate) is_retired: bool,
+    /// The removals that started this generation.
+    pub(crate) removed: Vec<Removal>,
+}
+
+/// The record that a member or recovery key was removed. It lets a merge distinguish a removal on
+/// one branch from an addition on the other.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Removal {
+    /// A key's fingerprint, or a provider's address.
+    pub(crate) id: String,
+    pub(crate) name: String,
+}
+
+#[derive(Clone)]
+pub(crate) struct Member {
+    pub(crate) holder: Holder,
+    /// The current secret, encrypted for the holder.
+    pub(crate) secret: Vec<u8>,
+}
+
+#[derive(Clone)]
+pub(crate) enum Holder {
+    Key(NamedKey),
+    Provider(ProviderKey),
+}
+
+/// A public key whose comment is its name.
+#[derive(Clone, Debug)]
+pub(crate) struct NamedKey(pub(crate) Key);
+
+/// A team member that is a `key_provider` block, with the metadata from which that provider
+/// recovers its key.
+#[derive(Clone)]
+pub(crate) struct ProviderKey {
+    pub(crate) address: Address,
+    /// For each block in this provider's chain (the provider and those that it refers to), the
+    /// block's address and a description of its key source, such as a KMS URL.
+    pub(crate) services: Vec<String>,
+    pub(crate) metadata: StoredMetadata,
+}
+
+impl Contents {
+    pub(crate) fn current(&self) -> &Generation {
+        &self.generations[self.generations.len() - 1]
+    }
+
+    pub(crate) fn position(&self, reference: &GenerationRef) -> Option<usize> {
+        self.generations
+            .iter()
+            .position(|it| it.reference == *reference)
+    }
+
+    /// The word for a generation's status in the file.
+    pub(crate) fn status(&self, generation: &Generation) -> &'static str {
+        match generation.is_retired {
+            true => "retired",
+            false if generation.reference == self.current().reference => "current",
+            false => "accepted",
+        }
+    }
+
+    /// The earlier generations that are not retired.
+    pub(crate) fn accepted(&self) -> impl Iterator<Item = &Generation> {
+        let earlier = &self.generations[..self.generations.len() - 1];
+        earlier.iter().filter(|it| !it.is_retired)
+    }
+
+    pub(crate) fn member_keys(&self) -> impl Iterator<Item = &NamedKey> {
+        self.members.iter().filter_map(|it| match &it.holder {
+            Holder::Key(key) => Some(key),
+            Holder::Provider(_) => None,
+        })
+    }
+
+    pub(crate) fn providers(&self) -> impl Iterator<Item = &ProviderKey> {
+        self.members.iter().filter_map(|it| match &it.holder {
+            Holder::Key(_) => None,
+            Holder::Provider(provider) => Some(provider),
+        })
+    }
+
+    /// All members and recovery keys.
+    pub(crate) fn holders(&self) -> impl Iterator<Item = Holder> {
+        let members = self.members.iter().map(|it| it.holder.clone());
+        members.chain(self.recovery.iter().cloned().map(Holder::Key))
+    }
+
+    /// The IDs of all members and recovery keys.
+    pub(crate) fn ids(&self) -> impl Iterator<Item = String> {
+        let members = self.members.iter().map(|it| it.holder.id());
+        members.chain(self.recovery.iter().map(NamedKey::id))
+    }
+
+    /// The members' public keys, the recovery keys and the current generation, which determine who
+    /// can decrypt a new data key.
+    pub(crate) fn readers(&self) -> Readers {
+        let describe = |key: &NamedKey| key.0.description().clone();
+        Readers {
+            recipients: self.member_keys().map(describe).collect(),
+            recovery: self.recovery.iter().map(describe).collect(),
+            generation: Some(self.current().reference),
+        }
+    }
+
+    /// The metadata entry that encrypts a data key to the recovery keys and, with
+    /// `include_members`, to the members' public keys. Returns `None` if it would have no
+    /// recipient.
+    pub(crate) fn recovery_entry(
+        &self,
+        key: &Secret,
+        include_members: bool,
+        prompter: &Arc<dyn Prompter>,
+    ) -> Result<Option<String>> {
+        let members = self.member_keys().filter(|_| include_members);
+        let members: Vec<_> = members.map(|key| &key.0).collect();
+        let recovery: Vec<_> = self.recovery.iter().map(|key| &key.0).collect();
+        if members.is_empty() && recovery.is_empty() {
+            return Ok(None);
+        }
+        let entry = Key::wrap_data_key(&members, &recovery, key, prompter)
+            .map_err(|error| error.to_string());
+        let entry = entry.and_then(|entry| recovery::check_size(&entry).map(|()| entry));
+        entry.map(Some).map_err(|cause| {
+            refused(format!(
+                "cannot encrypt a data key to the team's members and recovery keys\n  {cause}\n\
+                 help: install the age plugins of all keys, and do not mix post-quantum keys with others"
+            ))
+        })
+    }
+
+    /// Describes the first limit that the contents exceed, if any.
+    pub(crate) fn exceeded_limit(&self) -> Option<String> {
+        let removals = self.generations.iter().map(|it| it.removed.len()).sum();
+        let counts = [
+            (self.members.len(), MAXIMUM_MEMBERS, "members"),
+            (self.recovery.len(), MAXIMUM_RECOVERY_KEYS, "recovery keys"),
+            (self.generations.len(), MAXIMUM_GENERATIONS, "generations"),
+            (removals, MAXIMUM_REMOVALS, "removals"),
+        ];
+        let (_, maximum, what) = counts.iter().find(|(count, maximum, _)| count > maximum)?;
+        Some(format!("more than {maximum} {what}"))
+    }
+}
+
+impl Holder {
+    /// A key's fingerprint, or a provider's address.
+    pub(crate) fn id(&self) -> String {
+        match self {
+            Self::Key(key) => key.id(),
+            Self::Provider(provider) => provider.address.to_string(),
+        }
+    }
+
+    pub(crate) fn removal(&self) -> Removal {
+        let (id, name) = (self.id(), self.name());
+        Removal { id, name }
+    }
+
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Key(key) => key.name().to_owned(),
+            Self::Provider(_) => self.id(),
+        }
+    }
+}
+
+impl fmt::Display for Holder {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Key(key) => key.fmt(formatter),
+            Self::Provider(provider) => provider.address.fmt(formatter),
+        }
+    }
+}
+
+impl NamedKey {
+    pub(crate) fn new(name: &str, key: Key) -> Self {
+        Self(key.with_comment(name))
+    }
+
+    pub(crate) fn id(&self) -> String {
+        self.0.description().fingerprint.clone().unwrap_or_default()
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        self.0.description().comment.as_deref().unwrap_or_default()
+    }
+}
+
+impl fmt::Display for NamedKey {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.description().fmt(formatter)
+    }
+}
+
+pub(crate) fn is_name_character(character: char) -> bool {
+    character.is_alphanumeric() || "@._+-".contains(character)
+}
+
+/// Whether `text` is a valid name for a key. A name must not look like an option or an address on
+/// the command line.
+pub(crate) fn is_name(text: &str) -> bool {
+    (1..=MAXIMUM_NAME_LENGTH).contains(&text.len())
+        && text.chars().all(is_name_character)
+        && !text.starts_with('-')
+        && !text.starts_with("key_provider.")
+}

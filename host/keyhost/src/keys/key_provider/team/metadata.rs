@@ -1,0 +1,109 @@
+//! The metadata that a state or plan stores about its team key.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_secrets::secret::Secret;
+use serde::{Deserialize, Serialize};
+
+use super::error::TeamError;
+use super::secrets::{self, Label};
+use crate::error::{Result, failure};
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::readers::RECOVERY_KEY;
+
+/// The size limit for the team key's metadata entry, in bytes. Real entries are far smaller.
+const MAXIMUM_SIZE: usize = 1 << 10;
+
+/// A generation's ID, which is derived from its secret.
+pub(crate) type Id = [u8; 16];
+
+/// Identifies a generation. The number is not enough, because two Git branches can each start a
+/// generation with the same number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct GenerationRef {
+    pub(crate) number: u32,
+    pub(crate) id: Id,
+}
+
+impl GenerationRef {
+    /// The generation that unauthenticated metadata names, if it has a team key entry. An injected
+    /// entry must not make data look newer than it is, so the lowest number wins.
+    pub(crate) fn of(metadata: &StoredMetadata) -> Option<Self> {
+        let entries = metadata.values().filter_map(|text| Entry::parse(text).ok());
+        entries
+            .map(|it| it.reference)
+            .min_by_key(|reference| reference.number)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fields {
+    generation: u32,
+    generation_id: String,
+    salt: String,
+    mac: String,
+}
+
+/// The provider's metadata entry.
+pub(super) struct Entry {
+    pub(super) reference: GenerationRef,
+    salt: Vec<u8>,
+    mac: Vec<u8>,
+}
+
+impl Entry {
+    pub(super) fn generate(reference: GenerationRef) -> Result<Self> {
+        Ok(Self {
+            reference,
+            salt: secrets::generate()?.expose().to_vec(),
+            mac: Vec::new(),
+        })
+    }
+
+    pub(super) fn parse(text: &str) -> std::result::Result<Self, TeamError> {
+        let parse = || {
+            let text = (text.len() <= MAXIMUM_SIZE).then_some(text)?;
+            let fields: Fields = serde_json::from_str(text).ok()?;
+            Some(Self {
+                reference: GenerationRef {
+                    number: fields.generation,
+                    id: hex::decode(fields.generation_id).ok()?.try_into().ok()?,
+                },
+                salt: STANDARD.decode(fields.salt).ok()?,
+                mac: STANDARD.decode(fields.mac).ok()?,
+            })
+        };
+        parse().ok_or(TeamError::ModifiedMetadata)
+    }
+
+    /// Returns the JSON to store. Its MAC also covers `recovery`: the same data key wrapped to the
+    /// recovery recipients, which is stored in a separate metadata entry.
+    pub(super) fn serialize(&self, secret: &Secret, recovery: Option<&str>) -> Result<String> {
+        let fields = Fields {
+            generation: self.reference.number,
+            generation_id: hex::encode(self.reference.id),
+            salt: STANDARD.encode(&self.salt),
+            mac: STANDARD.encode(Label::Metadata.mac(secret, &self.message(recovery))?),
+        };
+        serde_json::to_string(&fields).map_err(failure)
+    }
+
+    pub(super) fn verify(&self, secret: &Secret, stored: &StoredMetadata) -> Result<()> {
+        let recovery = stored.get(RECOVERY_KEY).map(String::as_str);
+        match Label::Metadata.verifies(secret, &self.message(recovery), &self.mac)? {
+            true => Ok(()),
+            false => Err(TeamError::ModifiedMetadata.into()),
+        }
+    }
+
+    pub(super) fn data_key(&self, secret: &Secret) -> Result<Secret> {
+        secrets::data_key(secret, &self.salt)
+    }
+
+    fn message(&self, recovery: Option<&str>) -> String {
+        let (id, salt) = (hex::encode(self.reference.id), STANDARD.encode(&self.salt));
+        let recovery = recovery.unwrap_or_default();
+        format!("{}\n{id}\n{salt}\n{recovery}", self.reference.number)
+    }
+}

@@ -1,0 +1,213 @@
+//! Runs a standalone component with test secrets, for compliance checks.
+
+use keyhost_config::reference::Address;
+use keyhost_policy::descriptor::Descriptor;
+use keyhost_policy::host_name::HostName;
+use keyhost_sandbox::plugins::component::{Component, Usage};
+use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
+use keyhost_sandbox::plugins::ephemeral_resource::Lease;
+use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::secret::{KeyPair, Secret};
+use keyhost_secrets::sha256::Digest;
+use serde_json::{Map, Value};
+
+use crate::keys::configured::Configured;
+use crate::keys::ephemeral::outputs::Outputs;
+use crate::keys::key_provider::block::Block;
+use crate::keys::key_provider::graph::{DerivationGraph, KeyHandle};
+use crate::keys::key_provider::weakness::KeyError;
+use crate::keys::key_provider::{metadata, secret_attribute};
+
+pub use crate::keys::key_provider::derived::DerivedKeys;
+#[doc(hidden)]
+pub use crate::keys::key_provider::graph::outline::Outline;
+
+/// A decoded configuration block, including its secrets.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// The attributes that the component sees.
+    pub attributes: Map<String, Value>,
+    /// The secret attributes.
+    pub secrets: Vec<(String, Secret)>,
+    /// The keys of referenced key providers.
+    pub keys: Vec<(String, KeyPair)>,
+}
+
+/// A standalone component and its descriptor.
+pub struct LoneComponent<'a> {
+    component: &'a Component,
+    descriptor: &'a Descriptor,
+}
+
+/// A key provider's response. The key is derived on demand.
+pub struct Provided {
+    graph: DerivationGraph,
+    key: KeyHandle,
+    /// The metadata to store.
+    pub metadata: Option<String>,
+    /// The resources that the call used.
+    pub usage: Usage,
+}
+
+impl<'a> LoneComponent<'a> {
+    /// Wraps a loaded component for testing.
+    pub fn new(component: &'a Component, descriptor: &'a Descriptor) -> Self {
+        Self {
+            component,
+            descriptor,
+        }
+    }
+
+    /// Validates a configuration. The host checks the secrets, and the component checks the rest.
+    pub fn check(&self, settings: &Settings) -> Result<(), CallError> {
+        self.component.check(&self.configured(settings)?.given())
+    }
+
+    /// Requests a new key from a key provider, or the key for `stored` metadata.
+    pub fn provide(
+        &self,
+        settings: &Settings,
+        stored: Option<&str>,
+    ) -> Result<Provided, CallError> {
+        let mut graph = DerivationGraph::default();
+        let key = match stored {
+            None => encryption_key,
+            Some(_) => decryption_key,
+        };
+        let block = self.block(settings, key, &mut graph)?;
+        let stored = stored
+            .map(|text| metadata::for_component("given", text, self.component.limits()))
+            .transpose()
+            .map_err(|error| guest_error(ErrorKind::InvalidMetadata, error.to_string()))?;
+        let is_new = stored.is_none();
+        let response = block.provide(self.component, &graph, is_new, stored.as_deref())?;
+        let chooses_keys = self.component.grants().choose_keys;
+        let key = graph.add_result(&response.recipe, response.key, &block.keys, chooses_keys);
+        Ok(Provided {
+            graph,
+            key,
+            metadata: response.metadata,
+            usage: response.usage,
+        })
+    }
+
+    /// Asks a credentials helper where a host's token comes from.
+    pub fn get(&self, settings: &Settings, host: &HostName) -> Result<Answer, CallError> {
+        let given = self.configured(settings)?.given();
+        Ok(self.component.get(&given, host)?.answer)
+    }
+
+    /// Asks a credentials helper whether a client may change a host's stored token.
+    ///
+    /// # Errors
+    /// [`CallError`] if the call fails or the helper denies the change.
+    pub fn allows(
+        &self,
+        settings: &Settings,
+        host: &HostName,
+        change: Change,
+    ) -> Result<(), CallError> {
+        let given = self.configured(settings)?.given();
+        self.component.allows(&given, host, change)
+    }
+
+    /// Opens an ephemeral resource. `now` is in seconds since 1970.
+    ///
+    /// # Errors
+    /// [`CallError`] if the call fails or the outputs do not match the descriptor.
+    pub fn open(&self, settings: &Settings, now: u64) -> Result<(Outputs, Lease), CallError> {
+        let (outputs, lease) = self.configured(settings)?.open(now)?;
+        Ok((outputs?, lease))
+    }
+
+    /// Like [`LoneComponent::open`], but describes how the outputs are computed instead of returning
+    /// them, so that two openings can be compared even if an output is random.
+    #[doc(hidden)]
+    pub fn describe_opening(
+        &self,
+        settings: &Settings,
+        now: u64,
+    ) -> Result<(String, Lease), CallError> {
+        let configured = self.configured(settings)?;
+        let response = self.component.open(&configured.given(), now)?;
+        let (opened, made) = (response.answer, response.made);
+        let concealed = made
+            .concealed
+            .iter()
+            .map(|secret| Digest::of(secret.expose()));
+        let text = format!(
+            "{:?}",
+            (&opened, &made.steps, &made.texts, Vec::from_iter(concealed))
+        );
+        let lease = opened.lease.clone();
+        Outputs::of(self.descriptor, opened, &configured.secret_strings(made))
+            .map_err(CallError::contract)?;
+        Ok((text, lease))
+    }
+
+    fn configured(&self, settings: &Settings) -> Result<Configured, CallError> {
+        let address = Address::new(self.component.kind(), &self.descriptor.id, "");
+        let mut configured = Configured::new(address, self.component, self.descriptor);
+        configured.block = self.block(settings, encryption_key, &mut configured.graph)?;
+        Ok(configured)
+    }
+
+    fn block(
+        &self,
+        settings: &Settings,
+        key_of: fn(&KeyPair) -> Option<&Secret>,
+        graph: &mut DerivationGraph,
+    ) -> Result<Block, CallError> {
+        let secrets = &settings.secrets;
+        let keys = secret_attribute::read_all(graph, self.descriptor, secrets, str::to_owned);
+        let mut keys = keys.map_err(|(name, problem)| {
+            guest_error(ErrorKind::InvalidConfiguration, format!("{name} {problem}"))
+        })?;
+        for (name, pair) in &settings.keys {
+            let missing =
+                || guest_error(ErrorKind::Failure, format!("{name} has no decryption key"));
+            let key = key_of(pair).ok_or_else(missing)?;
+            keys.push((name.clone(), graph.add_key(key.clone(), name.clone())));
+        }
+        Ok(Block {
+            attributes: settings.attributes.clone(),
+            keys,
+        })
+    }
+}
+
+fn guest_error(kind: ErrorKind, message: String) -> CallError {
+    CallError::Guest { kind, message }
+}
+
+fn encryption_key(pair: &KeyPair) -> Option<&Secret> {
+    Some(&pair.encryption_key)
+}
+
+fn decryption_key(pair: &KeyPair) -> Option<&Secret> {
+    pair.decryption_key.as_ref()
+}
+
+impl Provided {
+    /// Why the key is too weak to encrypt new data, or `None` if it is strong enough.
+    pub fn weakness(&self) -> Option<String> {
+        let weakness = self.graph.weakness(self.key)?;
+        Some(weakness.to_string())
+    }
+
+    /// A human-readable description of the key's derivation.
+    pub fn explain(&self) -> String {
+        self.graph.explain(self.key)
+    }
+
+    /// What identifies the key, without deriving it.
+    #[doc(hidden)]
+    pub fn outline(&self) -> Outline {
+        self.graph.outline(self.key)
+    }
+
+    /// Derives the key, reusing recent derivations from `derived`.
+    pub fn key(&self, derived: &DerivedKeys) -> Result<Secret, KeyError> {
+        self.graph.compute_key(self.key, derived)
+    }
+}

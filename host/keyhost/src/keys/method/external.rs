@@ -1,0 +1,83 @@
+//! The client of OpenTofu's external encryption method protocol, version 1. A program receives a
+//! key and a payload as JSON on standard input, and responds with a header line and another payload
+//! on standard output.
+//! <https://opentofu.org/docs/language/state/encryption/#external-experimental-1>
+
+mod request;
+mod response;
+
+use std::process::Command;
+use std::time::Duration;
+
+use keyhost_config::method::ExternalMethod;
+use keyhost_secrets::secret::Secret;
+
+use super::keys::NewKey;
+use crate::keys::key_provider::external::program::TIMEOUT;
+use request::Request;
+use response::PROTOCOL;
+
+/// The absolute limit on a response, in bytes.
+const MAXIMUM_RESPONSE_SIZE: usize = 1 << 30;
+
+/// Programs may compress data, so a response may be this many times as long as the input.
+const MAXIMUM_EXPANSION: usize = 64;
+
+/// The response size that is allowed in addition to [`MAXIMUM_EXPANSION`] times the input, in
+/// bytes.
+const BASE_RESPONSE_SIZE: usize = 64 << 20;
+
+/// Encrypts with a program, then decrypts the result as a check. Returns `None` if the plaintext
+/// does not round-trip.
+pub(super) fn seal(
+    plaintext: &Secret,
+    new_key: &NewKey,
+    external: &ExternalMethod,
+) -> Result<Option<Vec<u8>>, String> {
+    if new_key.key.is_some() != new_key.decryption_key.is_some() {
+        return Ok(None);
+    }
+    let encrypt = &external.encrypt_command;
+    let sealed = run(encrypt, new_key.key.as_ref(), plaintext.expose())?;
+    let decrypt = &external.decrypt_command;
+    let opened = run(decrypt, new_key.decryption_key.as_ref(), sealed.expose());
+    let round_trips = opened.is_ok_and(|opened| opened == *plaintext);
+    Ok(round_trips.then(|| std::mem::take(&mut *sealed.into_bytes())))
+}
+
+/// Runs a program to encrypt or decrypt a payload.
+///
+/// The program inherits this process's environment and working directory, and receives the key only
+/// on standard input. It is killed after [`TIMEOUT`]. The error message is safe to print.
+pub(super) fn run(
+    command: &[String],
+    key: Option<&Secret>,
+    payload: &[u8],
+) -> Result<Secret, String> {
+    run_with_timeout(TIMEOUT, command, key, payload)
+}
+
+/// Parses a complete response of an external method, and returns whether it is valid.
+#[doc(hidden)]
+pub fn read_external_answer(bytes: &[u8]) -> bool {
+    PROTOCOL.parse(bytes).is_ok()
+}
+
+fn run_with_timeout(
+    timeout: Duration,
+    words: &[String],
+    key: Option<&Secret>,
+    payload: &[u8],
+) -> Result<Secret, String> {
+    let maximum = MAXIMUM_EXPANSION
+        .saturating_mul(payload.len())
+        .saturating_add(BASE_RESPONSE_SIZE)
+        .min(MAXIMUM_RESPONSE_SIZE);
+    let mut command = Command::new(&words[0]);
+    let request = Request::new(key, payload);
+    let response = PROTOCOL.call(command.args(&words[1..]), request, timeout, maximum);
+    response.map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,97 @@
+//! Host services for credentials helpers and ephemeral resources: the secrets and keys of their
+//! blocks, and the encrypted store.
+
+mod stable_key;
+mod storage_key;
+
+use std::sync::Arc;
+
+use keyhost_config::Config;
+use keyhost_config::decode::Decoded;
+use keyhost_config::reference::Address;
+use keyhost_secrets::secret::Secret;
+use keyhost_storage::{SealedStorage, Storage};
+
+use crate::error::{Error, Result};
+use crate::keys::configured::Configured;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::block::{Block, InputReader};
+use crate::keys::key_provider::graph::DerivationGraph;
+use crate::keys::key_provider::provider::Request;
+use crate::keys::loaded::Loaded;
+
+/// The key providers and store of a configuration.
+pub(crate) struct Services<'a> {
+    pub(crate) storage: Arc<dyn Storage>,
+    pub(crate) providers: KeyProviders<'a>,
+}
+
+impl<'a> Services<'a> {
+    pub(crate) fn config(&self) -> &'a Config {
+        self.providers.config
+    }
+
+    /// Opens the encrypted store. Its key is created on first use.
+    pub(crate) fn sealed(&self) -> Result<SealedStorage> {
+        storage_key::open(&self.providers, &self.storage)
+    }
+
+    /// Like [`Self::sealed`], but fails instead of creating a key if `bucket` already has entries.
+    pub(crate) fn sealed_for_reading(&self, bucket: &str) -> Result<SealedStorage> {
+        storage_key::require_key_for_entries(&*self.storage, bucket)?;
+        self.sealed()
+    }
+
+    /// Returns a key provider's stable key, which is the same on every call.
+    pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
+        self.providers.blocks.refuse_team(address)?;
+        if self.providers.blocks.registered(address).is_none() {
+            self.config().component(address)?;
+        }
+        stable_key::get(
+            &self.providers,
+            &self.sealed_for_reading(stable_key::BUCKET)?,
+            address,
+        )
+    }
+
+    /// Loads a block's component and decodes the block.
+    pub(crate) fn load(&self, address: &Address) -> Result<Configured> {
+        let loaded = self.providers.blocks.load(address)?;
+        let decoded = self.config().decode(address, &loaded.descriptor)?;
+        self.configure(address, &loaded, decoded)
+    }
+
+    /// Reads a block's secrets, resolves its key references, and has the component validate it.
+    pub(crate) fn configure(
+        &self,
+        address: &Address,
+        loaded: &Loaded,
+        decoded: Decoded,
+    ) -> Result<Configured> {
+        let (component, descriptor) = (&loaded.component, &loaded.descriptor);
+        let reader = InputReader {
+            config: self.config(),
+            address,
+            descriptor,
+            request: Request::New,
+            is_nested: false,
+        };
+        let mut graph = DerivationGraph::default();
+        let keys = reader.read(&decoded, &mut graph, |provider, graph| {
+            Ok(graph.add_key(self.key(provider)?, provider.to_string()))
+        })?;
+        let attributes = decoded.attributes;
+        let configured = Configured {
+            graph,
+            block: Block { attributes, keys },
+            ..Configured::new(address.clone(), component, descriptor)
+        };
+        let checked = component.check(&configured.given());
+        checked.map_err(|cause| Error::Unusable {
+            user: address.to_string(),
+            cause,
+        })?;
+        Ok(configured)
+    }
+}

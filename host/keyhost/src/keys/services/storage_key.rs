@@ -1,0 +1,185 @@
+//! The store's key. It is random, generated once, and encrypted like a state with the `storage`
+//! block's method.
+
+use std::sync::Arc;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::crypto::random;
+use keyhost_secrets::secret::Secret;
+use keyhost_storage::{KEY_LENGTH, SealedStorage, Storage, StorageError};
+use zeroize::Zeroizing;
+
+use crate::error::{Blame, Error, Result};
+use crate::keys::envelope::{Contents, Kind};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::state::{STORAGE_KEY_PREFIX, StateEncryption};
+
+/// The bucket and name of the encrypted key, which is stored without [`SealedStorage`].
+const LOCATION: (&str, &str) = ("storage", "key");
+
+/// The name of the entry that holds the store's key as the previous method encrypted it. The entry
+/// is kept while a fallback is configured.
+const PREVIOUS: &str = "key before";
+
+/// The end of the plaintext that holds the store's key. That plaintext is [`STORAGE_KEY_PREFIX`],
+/// the key in hexadecimal, and this suffix.
+const SUFFIX: &str = "\"}";
+
+/// Opens the store with the settings of its configuration file, ignoring `TF_ENCRYPTION`. If that
+/// fails, this tries the settings merged with `TF_ENCRYPTION`, so that a store created with those
+/// stays readable.
+pub(super) fn open(
+    providers: &KeyProviders<'_>,
+    storage: &Arc<dyn Storage>,
+) -> Result<SealedStorage> {
+    let Some(own) = providers.config.without_override() else {
+        return open_with(providers, storage);
+    };
+    open_with(&providers.for_config(own), storage).or_else(|error| {
+        // Retry with `TF_ENCRYPTION` merged in if the configuration file is incomplete without it,
+        // or if the store already has a key, which may have been encrypted with the merged
+        // settings.
+        match error.blame() == Blame::Configuration || storage.exists(LOCATION.0, LOCATION.1)? {
+            true => open_with(providers, storage).map_err(|_| error),
+            false => Err(error),
+        }
+    })
+}
+
+/// Opens the store, and creates its key if it has none. A key that a fallback decrypted is
+/// re-encrypted with the primary method.
+fn open_with(providers: &KeyProviders<'_>, storage: &Arc<dyn Storage>) -> Result<SealedStorage> {
+    let target = providers.config.target(&TargetName::Storage)?;
+    if let Some(address) = target.methods[0].method.key_provider() {
+        providers.blocks.refuse_team(address)?;
+    }
+    let has_fallback = target.methods.len() > 1;
+    let encryption = StateEncryption::new(target, providers);
+    let (bucket, name) = LOCATION;
+    let mut sealed = storage.get(bucket, name)?;
+    if sealed.is_none() {
+        let key = Secret::new(random::bytes(KEY_LENGTH).map_err(failed)?);
+        let new = seal(&encryption, &key)?;
+        // Check that the key round-trips before storing it.
+        unseal(&encryption, new.clone())?;
+        if storage.set_if_absent(bucket, name, &new)? {
+            return Ok(SealedStorage::new(Arc::clone(storage), key));
+        }
+        // Another process won the race, so use its key.
+        sealed = storage.get(bucket, name)?;
+    }
+    let sealed = sealed.ok_or(Error::DamagedStorage)?;
+    let (key, by_fallback) = match unseal(&encryption, sealed.clone()) {
+        Ok((key, true)) => {
+            storage.set(bucket, PREVIOUS, &sealed)?;
+            (key, true)
+        }
+        Ok(opened) => {
+            // Check that the entry exists, because deleting a missing entry is still a write, which
+            // a read-only user may not do.
+            if !has_fallback && storage.exists(bucket, PREVIOUS)? {
+                storage.delete(bucket, PREVIOUS)?;
+            }
+            opened
+        }
+        // The key may have been re-encrypted with a mistyped passphrase, so try the copy from
+        // before that.
+        Err(error) => match storage.get(bucket, PREVIOUS)? {
+            Some(previous) => unseal(&encryption, previous).map_err(|_| error)?,
+            None => return Err(error),
+        },
+    };
+    if by_fallback {
+        storage.set(bucket, name, &seal(&encryption, &key)?)?;
+    }
+    Ok(SealedStorage::new(Arc::clone(storage), key))
+}
+
+/// Fails if `bucket` has entries but the store's encryption key is gone. With a new key, those
+/// entries would look corrupt.
+pub(super) fn require_key_for_entries(storage: &dyn Storage, bucket: &str) -> Result<()> {
+    let has_key = || storage.exists(LOCATION.0, LOCATION.1);
+    // Check for the key again, because another process may have just created it and stored the
+    // first entry.
+    if has_key()? || storage.keys(bucket)?.is_empty() || has_key()? {
+        return Ok(());
+    }
+    Err(StorageError::MissingKey.into())
+}
+
+/// Returns the key, and whether a fallback decrypted it.
+fn unseal(encryption: &StateEncryption<'_>, sealed: Vec<u8>) -> Result<(Secret, bool)> {
+    let contents = Contents::of(Zeroizing::new(sealed)).map_err(|_| Error::DamagedStorage)?;
+    let opened = encryption.open(contents, Kind::State);
+    let opened = opened.map_err(|cause| Error::StorageKey(Box::new(cause)))?;
+    let encoded = opened.plaintext.expose();
+    let encoded = encoded.strip_prefix(STORAGE_KEY_PREFIX.as_bytes());
+    let encoded = encoded.and_then(|encoded| encoded.strip_suffix(SUFFIX.as_bytes()));
+    let key = hex::decode(encoded.ok_or(Error::DamagedStorage)?);
+    let key = key.map_err(|_| Error::DamagedStorage)?;
+    let key = Secret::new(key);
+    if key.len() != KEY_LENGTH {
+        return Err(Error::DamagedStorage);
+    }
+    Ok((key, opened.by_fallback))
+}
+
+fn seal(encryption: &StateEncryption<'_>, key: &Secret) -> Result<Vec<u8>> {
+    let key = Zeroizing::new(hex::encode(key.expose()));
+    let plaintext = Secret::from([STORAGE_KEY_PREFIX, &key, SUFFIX].concat());
+    let sealed = encryption.seal(plaintext, Kind::State)?;
+    let mut bytes = Vec::new();
+    sealed.write(&mut bytes).map_err(failed)?;
+    Ok(bytes)
+}
+
+fn failed(reason: impl ToString) -> StorageError {
+    StorageError::Failed(LOCATION.0.to_owned(), reason.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use keyhost_config::Config;
+    use keyhost_config::inputs::Inputs;
+    use keyhost_config::source::Source;
+    use keyhost_config::syntax::Syntax;
+    use keyhost_policy::log::NoLog;
+    use keyhost_sandbox::component::cache::Cache;
+    use keyhost_storage::MemoryStorage;
+
+    use super::*;
+
+    /// With a replacement key, everything that the old key encrypted would be lost.
+    #[test]
+    fn a_damaged_key_is_never_replaced() {
+        let key: Vec<u8> = (0..32).collect();
+        let text = format!(
+            "storage \"file\" {{\n  path = \"unused\"\n  method = method.aes_gcm.a\n}}
+encryption {{\n  method \"aes_gcm\" \"a\" {{
+    keys = {{ encryption_key = {key:?}, decryption_key = {key:?} }}\n  }}\n}}\n"
+        );
+        let source = Source::new("test".to_owned(), text);
+        let config = Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default());
+        let config = config.expect("configuration");
+        let providers = KeyProviders::new(&config, Cache::none(), Arc::new(NoLog));
+        let storage: Arc<dyn Storage> = Arc::new(MemoryStorage::default());
+        let (bucket, name) = LOCATION;
+        open(&providers, &storage).expect("a new key");
+        open(&providers, &storage).expect("the existing key");
+        let intact = storage.get(bucket, name).expect("read").expect("a key");
+        let text = String::from_utf8(intact.clone()).expect("JSON");
+        for damaged in [
+            Vec::new(),
+            b"{}".to_vec(),
+            intact[..intact.len() / 2].to_vec(),
+            text.replace("encrypted_data\":\"", "encrypted_data\":\"AAAA")
+                .into_bytes(),
+        ] {
+            storage.set(bucket, name, &damaged).expect("write");
+            assert!(open(&providers, &storage).is_err());
+            assert_eq!(storage.get(bucket, name).expect("read"), Some(damaged));
+        }
+    }
+}

@@ -1,0 +1,301 @@
+//! Encrypts and decrypts states and plans as OpenTofu does. A target's primary method encrypts, and
+//! decryption also tries its fallbacks.
+
+pub(crate) mod drift;
+pub(crate) mod fallbacks;
+pub mod indent;
+pub mod inspection;
+
+use std::io;
+
+use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
+use keyhost_config::target::{NamedMethod, Target, TargetName};
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::threads::side_by_side;
+
+use crate::error::{Error, Result};
+use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind, is_plan};
+use crate::keys::external_key_provider::metadata::{Wrapping, unwrap};
+use crate::keys::external_key_provider::names;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::method::{self, NewKey};
+use crate::keys::readers::{RECOVERY_KEY, Readers};
+
+/// The prefix that marks a plaintext as a store's key. A store may use the same method as states,
+/// so an attacker who can write a state could replace it with the store's encrypted key. The prefix
+/// lets keyhost refuse to return that key as a state.
+pub(crate) const STORAGE_KEY_PREFIX: &str = "{\"keyhost_storage_key\":\"";
+
+/// The plaintext of a state or plan, and how it was decrypted.
+#[derive(Debug)]
+pub struct Opened {
+    /// The exact plaintext.
+    pub plaintext: Secret,
+    /// The method that decrypted it, as `method.TYPE.NAME`.
+    pub method: String,
+    /// Whether that method is a fallback.
+    pub by_fallback: bool,
+    /// Whether some clients may fail to decrypt the file, because one of the copies of a key
+    /// provider's metadata in it was modified, or the method was renamed.
+    pub is_altered: bool,
+}
+
+/// The output of encrypting a state or plan.
+#[derive(Debug)]
+pub enum Sealed {
+    /// The encrypted file.
+    Envelope(Envelope),
+    /// The plaintext, because the primary method is `unencrypted`.
+    Unencrypted(Secret),
+}
+
+impl Sealed {
+    /// Writes the file's bytes.
+    pub fn write(&self, writer: &mut dyn io::Write) -> io::Result<()> {
+        match self {
+            Self::Envelope(envelope) => envelope.write(writer),
+            Self::Unencrypted(plaintext) => writer.write_all(plaintext.expose()),
+        }
+    }
+}
+
+/// A state or plan that was re-encrypted with a new key.
+#[derive(Debug)]
+pub struct Rotated {
+    /// The new contents of the file.
+    pub sealed: Sealed,
+    /// The method that decrypted the old file, as `method.TYPE.NAME`.
+    pub opened_by: String,
+    /// Whether that method is a fallback.
+    pub by_fallback: bool,
+}
+
+/// The details of a decrypted file that re-encryption reuses.
+#[derive(Default)]
+struct Source {
+    /// The serial and lineage, if the plaintext has been parsed as a state.
+    identity: Option<Identity>,
+    wrapping: Wrapping,
+}
+
+/// Encrypts and decrypts states or plans with the methods of one target. Threads can share it.
+pub struct StateEncryption<'a> {
+    target: Target,
+    providers: &'a KeyProviders<'a>,
+}
+
+impl<'a> StateEncryption<'a> {
+    /// Uses the first method of `target` to encrypt, and all of its methods to decrypt.
+    pub fn new(target: Target, providers: &'a KeyProviders<'a>) -> Self {
+        Self { target, providers }
+    }
+
+    /// The target whose methods are used.
+    pub fn target(&self) -> &Target {
+        &self.target
+    }
+
+    /// Decrypts a state or plan.
+    ///
+    /// # Errors
+    /// If no method decrypts the file, or the plaintext does not match its envelope or `kind`. Data
+    /// that fails authentication is never returned.
+    pub fn open(&self, contents: Contents, kind: Kind) -> Result<Opened> {
+        Ok(self.open_with_source(contents, kind)?.0)
+    }
+
+    /// Encrypts a state or plan with a new key.
+    pub fn seal(&self, plaintext: Secret, kind: Kind) -> Result<Sealed> {
+        self.seal_with_identity(plaintext, kind, None)
+    }
+
+    /// Like [`StateEncryption::seal`], with the state's serial and lineage already parsed by
+    /// [`Contents::with_identity`].
+    #[doc(hidden)]
+    pub fn seal_with_identity(
+        &self,
+        plaintext: Secret,
+        kind: Kind,
+        identity: Option<Identity>,
+    ) -> Result<Sealed> {
+        let source = Source {
+            identity,
+            ..Source::default()
+        };
+        self.seal_with_key(plaintext, kind, self.new_key()?, source)
+    }
+
+    /// Decrypts a state or plan and re-encrypts it with a new key.
+    pub fn rotate(&self, contents: Contents, kind: Kind) -> Result<Rotated> {
+        let (new_key, opened) =
+            side_by_side(|| self.new_key(), || self.open_with_source(contents, kind));
+        let (opened, source) = opened?;
+        Ok(Rotated {
+            sealed: self.seal_with_key(opened.plaintext, kind, new_key?, source)?,
+            opened_by: opened.method,
+            by_fallback: opened.by_fallback,
+        })
+    }
+
+    /// Whether a new key would change the readers of a file that the primary method decrypts.
+    ///
+    /// # Errors
+    /// If the key provider or the `recovery` block cannot be used.
+    pub fn changes_readers(&self, stored: Readers) -> Result<bool> {
+        let Some(address) = self.target.methods[0].method.key_provider() else {
+            return Ok(false);
+        };
+        let drift = drift::Drift::compare(self.providers, address, stored, &[])?;
+        Ok(drift.stored.differs_from(&drift.configured))
+    }
+
+    fn open_with_source(&self, contents: Contents, kind: Kind) -> Result<(Opened, Source)> {
+        let mut envelope = match contents {
+            Contents::Encrypted(envelope) => envelope,
+            Contents::Plain(actual, plaintext) => {
+                return Ok((
+                    self.accept_unencrypted(plaintext, actual, kind)?,
+                    Source::default(),
+                ));
+            }
+        };
+        let mut data = std::mem::take(&mut envelope.encrypted_data);
+        let (mut metadata, wrapping) = unwrap(std::mem::take(&mut envelope.metadata));
+        wrapping.restore(
+            &mut metadata,
+            &self.providers.blocks.external_metadata_keys(),
+        );
+        let find = |address: &Address| match self.target.name {
+            // The store's key also protects new data, so `lasting_key` refuses to decrypt it with a
+            // key that an attacker could know.
+            TargetName::Storage => self.providers.lasting_key(address, &metadata),
+            TargetName::Plan => (self.providers.check_plan(address, &metadata))
+                .and_then(|()| self.providers.decryption_key(address, &metadata)),
+            _ => self.providers.decryption_key(address, &metadata),
+        };
+        let mut attempts = Vec::new();
+        for (position, NamedMethod { address, method }) in self.target.methods.iter().enumerate() {
+            let plaintext = match method::open(method, &mut data, &find) {
+                Ok(plaintext) => plaintext,
+                Err(error) => {
+                    attempts.push((address.clone(), error));
+                    continue;
+                }
+            };
+            self.refuse_storage_key(&plaintext, kind)?;
+            match envelope.verified_identity(plaintext.expose(), kind) {
+                // An external method need not authenticate, so it may return garbage for the
+                // ciphertext of another method. Go on to the next method.
+                Err(error) if matches!(method, Method::External(_)) => {
+                    attempts.push((address.clone(), error.into()));
+                }
+                Err(error) => return Err(error.into()),
+                Ok(identity) => {
+                    let opened = Opened {
+                        plaintext,
+                        method: address.clone(),
+                        by_fallback: position > 0,
+                        is_altered: wrapping.is_altered
+                            || !self.agent_can_decrypt(address, method, &wrapping),
+                    };
+                    return Ok((opened, Source { identity, wrapping }));
+                }
+            }
+        }
+        Err(Error::Closed {
+            attempts,
+            metadata_keys: metadata.into_keys().collect(),
+        })
+    }
+
+    /// Whether the agent of `keyhost exec` would find the metadata that this method needs.
+    fn agent_can_decrypt(&self, address: &str, method: &Method, wrapping: &Wrapping) -> bool {
+        let provider = method.key_provider();
+        let key = provider.and_then(|provider| self.providers.config.metadata_key(provider).ok());
+        key.is_none_or(|key| wrapping.agent_finds_metadata(&names::metadata_key(address), key))
+    }
+
+    /// Refuses a plaintext that looks like a store's key, unless the target is the store. A store
+    /// may use the same method as states. Decrypting its key as a state would reveal the key.
+    /// Encrypting such a plaintext as a state would let its author install a known key in the
+    /// store.
+    fn refuse_storage_key(&self, plaintext: &Secret, kind: Kind) -> Result<()> {
+        let is_storage_key = plaintext
+            .expose()
+            .starts_with(STORAGE_KEY_PREFIX.as_bytes());
+        match is_storage_key && self.target.name != TargetName::Storage {
+            true => Err(EnvelopeError::Content(kind).into()),
+            false => Ok(()),
+        }
+    }
+
+    /// Accepts an unencrypted state or plan if the target has an `unencrypted` method.
+    fn accept_unencrypted(&self, plaintext: Secret, actual: Kind, kind: Kind) -> Result<Opened> {
+        if actual != kind {
+            return Err(EnvelopeError::Content(kind).into());
+        }
+        let methods = &self.target.methods;
+        let position = methods
+            .iter()
+            .position(|method| matches!(method.method, Method::Unencrypted))
+            .ok_or(Error::Plain)?;
+        Ok(Opened {
+            plaintext,
+            method: methods[position].address.clone(),
+            by_fallback: position > 0,
+            is_altered: false,
+        })
+    }
+
+    /// Obtains the key with which the primary method encrypts one file.
+    fn new_key(&self) -> Result<NewKey> {
+        let NamedMethod { address, method } = &self.target.methods[0];
+        method::new_key(method.keys(), self.providers).map_err(|cause| Error::NoKey {
+            method: address.clone(),
+            cause: Box::new(cause),
+        })
+    }
+
+    fn seal_with_key(
+        &self,
+        plaintext: Secret,
+        kind: Kind,
+        mut new_key: NewKey,
+        Source { identity, wrapping }: Source,
+    ) -> Result<Sealed> {
+        let identity = match kind {
+            Kind::State if identity.is_some() => identity,
+            Kind::State => Some(Identity::of_state(plaintext.expose())?),
+            Kind::Plan if is_plan(plaintext.expose()) => None,
+            Kind::Plan => return Err(EnvelopeError::Content(kind).into()),
+        };
+        self.refuse_storage_key(&plaintext, kind)?;
+        let named = &self.target.methods[0];
+        let NamedMethod { address, method } = named;
+        if let Method::Unencrypted = method {
+            return Ok(Sealed::Unencrypted(plaintext));
+        }
+        if self.target.name == TargetName::Storage {
+            // A recovery identity is never used to decrypt the store, so a recovery copy of its key
+            // would only expose the tokens to the recovery recipients.
+            new_key.metadata.remove(RECOVERY_KEY);
+        }
+        let encrypted_data = method::seal(named, plaintext, &new_key)?;
+        // Under `keyhost exec`, `tofu` gets the key of an `aes_gcm` method from the agent, so the
+        // metadata also needs a copy under the name that the agent reads.
+        let is_for_agent = matches!(method, Method::AesGcm { .. })
+            && method.key_provider().is_some()
+            && self.target.name != TargetName::Storage;
+        let agent_key = is_for_agent.then(|| names::metadata_key(address));
+        let mut external = self.providers.blocks.external_metadata_keys();
+        external.retain(|key| new_key.metadata.contains_key(key));
+        Ok(Sealed::Envelope(Envelope {
+            identity,
+            metadata: wrapping
+                .with_external(external)
+                .wrap(new_key.metadata, agent_key),
+            encrypted_data,
+        }))
+    }
+}

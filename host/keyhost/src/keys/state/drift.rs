@@ -1,0 +1,142 @@
+//! How the key of stored data differs from one that the configuration would create now.
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::shown_text::sanitize;
+use serde_json::Value;
+
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::keys::key_provider::team::error::TeamError;
+use crate::keys::key_provider::team::{self, Team};
+use crate::keys::readers::Readers;
+use crate::keys::recovery;
+
+/// The key derivation settings to compare. Decryption takes them from the metadata, so it succeeds
+/// even if the configuration has changed them.
+const PARAMETERS: [&str; 5] = [
+    "hash_function",
+    "iterations",
+    "key_length",
+    "memory_kib",
+    "parallelism",
+];
+
+/// The differences between stored metadata and the configuration.
+#[derive(Clone, Debug)]
+pub(crate) struct Drift {
+    /// The readers that the metadata lists.
+    pub(super) stored: Readers,
+    /// The readers that a new key would have.
+    pub(super) configured: Readers,
+    /// A description of each key derivation setting that differs.
+    parameters: Vec<String>,
+}
+
+impl Drift {
+    /// Compares stored metadata, without its `external_data` wrappers, with the key provider at
+    /// `address`.
+    ///
+    /// # Errors
+    /// If the provider or the `recovery` block cannot be used.
+    pub(crate) fn of(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        metadata: &StoredMetadata,
+    ) -> Result<Self> {
+        Self::compare(
+            providers,
+            address,
+            Readers::of(metadata),
+            &parameters(metadata),
+        )
+    }
+
+    pub(super) fn compare(
+        providers: &KeyProviders<'_>,
+        address: &Address,
+        stored: Readers,
+        old: &[(String, Value)],
+    ) -> Result<Self> {
+        let team = providers.blocks.team_behind(address);
+        // Create a new key only if the stored metadata has settings or recipients to compare with
+        // the new key's. The metadata of a KMS key has neither, and this user might lack the
+        // permission to create such a key. A team's readers come from its key file instead.
+        let new = match (stored.recipients.is_empty() || team.is_some()) && old.is_empty() {
+            true => StoredMetadata::new(),
+            false => providers.provide(address, &Purpose::Encrypt)?.metadata,
+        };
+        let configured = match team {
+            Some(team) => {
+                let team = Team::load(providers, &team)?;
+                team::recovery::check_block(providers.config, &team)?;
+                team.file.contents.readers()
+            }
+            None => Readers {
+                recovery: recovery::recipients(providers.config)?,
+                ..Readers::of(&new)
+            },
+        };
+        let changed = parameters(&new).into_iter().filter_map(|(name, expected)| {
+            let (_, found) = old
+                .iter()
+                .find(|(other, found)| *other == name && *found != expected)?;
+            Some(sanitize(&format!(
+                "{name} is {found}, but {expected} is configured"
+            )))
+        });
+        Ok(Self {
+            stored,
+            configured,
+            parameters: changed.collect(),
+        })
+    }
+
+    /// Describes every difference.
+    pub(crate) fn describe(&self) -> Vec<String> {
+        let mut lines = self.parameters.clone();
+        let extra = self.stored.without(&self.configured).labels();
+        if let (Some(stored), Some(current)) = (self.stored.generation, self.configured.generation)
+        {
+            // A new member can decrypt the state through the key file without being in its
+            // metadata, so only readers that are no longer configured matter.
+            if stored == current {
+                let unlisted = extra.into_iter().map(TeamError::UnlistedReader);
+                lines.extend(unlisted.map(|error| error.to_string()));
+            } else if stored.number < current.number {
+                lines.push(format!(
+                    "it uses generation {}, but the current one is {}",
+                    stored.number, current.number
+                ));
+                lines.extend((extra.iter()).map(|it| format!("{it} was removed, but can read it")));
+            }
+            return lines;
+        }
+        if !extra.is_empty() && !self.stored.differs_from(&self.configured) {
+            lines.push("the metadata does not identify its age recipients".to_owned());
+            return lines;
+        }
+        let missing = self.configured.without(&self.stored).labels();
+        lines.extend(
+            extra
+                .iter()
+                .map(|reader| format!("{reader} can read it, but is not configured")),
+        );
+        lines.extend(
+            missing
+                .iter()
+                .map(|reader| format!("{reader} is configured, but cannot read it")),
+        );
+        lines
+    }
+}
+
+fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {
+    let mut found = Vec::new();
+    for (key, text) in metadata {
+        let entry: Value = serde_json::from_str(text).unwrap_or_default();
+        let get = |name: &&str| Some((format!("{name} of {key}"), entry.get(name)?.clone()));
+        found.extend(PARAMETERS.iter().filter_map(get));
+    }
+    found
+}

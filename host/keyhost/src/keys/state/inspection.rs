@@ -1,0 +1,328 @@
+//! Reads the unencrypted parts of an envelope.
+//!
+//! All of this data is untrusted and unauthenticated. Long strings are truncated, but the caller
+//! must still sanitize them before display.
+
+use keyhost_policy::limits::Limits;
+use keyhost_secrets::shown_text::cut;
+use serde_json::{Map, Value};
+
+use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind};
+use crate::keys::external_key_provider::metadata::unwrap;
+use crate::keys::external_key_provider::names::{COMMON_KEY, is_method_key};
+use crate::keys::key_provider::metadata;
+use crate::keys::readers::{self, Readers};
+
+/// The maximum number of metadata entries shown.
+const MAXIMUM_ENTRIES: usize = 100;
+
+/// The maximum number of values shown per entry, including nested ones.
+const MAXIMUM_VALUES: usize = 100;
+
+/// The maximum total size of an envelope's metadata, in bytes, up to which a copy is made to
+/// extract the entries inside `external_data` wrappers.
+const MAXIMUM_UNWRAPPED: u64 = 4 << 20;
+
+/// The information about a file that is available without a key.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Inspection {
+    /// Whether the file holds a state or a plan.
+    pub kind: Kind,
+    /// Serial and lineage. Plans have none.
+    pub identity: Option<Identity>,
+    /// The envelope's details, if the file is encrypted.
+    pub envelope: Option<EnvelopeFacts>,
+}
+
+/// The unencrypted details of an envelope.
+#[derive(Clone, Debug, PartialEq)]
+pub struct EnvelopeFacts {
+    /// The length of nonce, ciphertext and tag, in bytes.
+    pub encrypted_data: usize,
+    /// The providers' metadata, sorted by key. Entries that only duplicate it for `tofu` under
+    /// `keyhost exec` are omitted.
+    pub metadata: Vec<Entry>,
+    /// The number of entries omitted from `metadata`, which holds at most 100.
+    pub more: usize,
+}
+
+/// One provider's metadata.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Entry {
+    /// The provider's address or alias.
+    pub key: String,
+    /// The length of the stored metadata, in bytes.
+    pub length: usize,
+    /// The parameters, or why they cannot be read.
+    pub parameters: Result<Parameters, String>,
+}
+
+/// The parameters that one provider stored.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Parameters {
+    /// The stored values, at most `MAXIMUM_VALUES` including nested ones. For a key wrapped with
+    /// age, `recipients` is never truncated.
+    pub values: Map<String, Value>,
+    /// The number of omitted values, not counting those nested in them.
+    pub more: usize,
+}
+
+impl Inspection {
+    /// Inspects a file's contents.
+    pub fn of(contents: &Contents) -> Result<Self, EnvelopeError> {
+        Self::read(contents, false)
+    }
+
+    /// Like [`Inspection::of`], but an `external` entry that holds age recipients is replaced
+    /// by the entries inside it.
+    pub fn with_recipients(contents: &Contents) -> Result<Self, EnvelopeError> {
+        Self::read(contents, true)
+    }
+
+    fn read(contents: &Contents, unwraps_recipients: bool) -> Result<Self, EnvelopeError> {
+        Ok(match contents {
+            Contents::Plain(Kind::Plan, _) => Self {
+                kind: Kind::Plan,
+                identity: None,
+                envelope: None,
+            },
+            Contents::Plain(Kind::State, plaintext) => Self {
+                kind: Kind::State,
+                identity: Some(truncated(&Identity::of_state(plaintext.expose())?)),
+                envelope: None,
+            },
+            Contents::Encrypted(envelope) => Self::of_envelope(envelope, unwraps_recipients),
+        })
+    }
+
+    fn of_envelope(envelope: &Envelope, unwraps_recipients: bool) -> Self {
+        // The agent's metadata entries contain the key providers' metadata, which is usually also
+        // stored in other entries. Such copies are hidden.
+        let lengths = envelope.metadata.values().map(|text| text.len() as u64);
+        let is_small = lengths.sum::<u64>() <= MAXIMUM_UNWRAPPED;
+        let unwrapped = is_small.then(|| unwrap(envelope.metadata.clone()));
+        let is_altered = unwrapped
+            .as_ref()
+            .is_some_and(|(_, found)| found.is_altered);
+        // Another program can write an entry under a metadata key that the agent also uses. Such
+        // an entry duplicates nothing, so it is shown.
+        let is_foreign =
+            |key: &str| (unwrapped.as_ref()).is_some_and(|(all, _)| all.contains_key(key));
+        let has_recipients = unwraps_recipients
+            && unwrapped
+                .as_ref()
+                .is_some_and(|(all, _)| Readers::of(all) != Readers::default());
+        let skips_common = has_recipients || envelope.metadata.keys().any(|key| is_method_key(key));
+        let is_copy = |key: &str| is_method_key(key) || key == COMMON_KEY && skips_common;
+        let is_shown = |key: &str| is_altered || !is_copy(key) || is_foreign(key);
+        let mut entries: Vec<_> = envelope
+            .metadata
+            .iter()
+            .filter(|(key, _)| is_shown(key))
+            .collect();
+        if entries.is_empty() {
+            let inner = unwrapped
+                .as_ref()
+                .map_or(&envelope.metadata, |(inner, _)| inner);
+            entries = inner.iter().collect();
+        }
+        let more = entries.len().saturating_sub(MAXIMUM_ENTRIES);
+        let entries = entries.into_iter().take(MAXIMUM_ENTRIES);
+        let entries = entries.map(|(key, text)| {
+            let key = cut(key);
+            Entry {
+                parameters: parameters(&key, text),
+                length: text.len(),
+                key,
+            }
+        });
+        Self {
+            kind: envelope.kind(),
+            identity: envelope.identity.as_ref().map(truncated),
+            envelope: Some(EnvelopeFacts {
+                encrypted_data: envelope.encrypted_data.len(),
+                metadata: entries.collect(),
+                more,
+            }),
+        }
+    }
+}
+
+fn truncated(identity: &Identity) -> Identity {
+    Identity {
+        serial: identity.serial,
+        lineage: cut(&identity.lineage),
+    }
+}
+
+fn parameters(key: &str, text: &str) -> Result<Parameters, String> {
+    let recipients = readers::recipients_of(text);
+    if recipients.is_none() {
+        metadata::check(key, text, &Limits::default()).map_err(|error| error.to_string())?;
+    }
+    let Ok(Value::Object(mut fields)) = serde_json::from_str(text) else {
+        return Err("not a JSON object".to_owned());
+    };
+    let mut budget = Budget {
+        remaining: MAXIMUM_VALUES,
+        more: 0,
+    };
+    if recipients.is_some() {
+        fields.remove("recipients");
+    }
+    let mut values = budget.fields(fields);
+    if let Some(recipients) = recipients {
+        values.insert("recipients".to_owned(), serde_json::json!(recipients));
+    }
+    Ok(Parameters {
+        values,
+        more: budget.more,
+    })
+}
+
+/// Counts how many more values may be shown, and how many were omitted.
+struct Budget {
+    remaining: usize,
+    more: usize,
+}
+
+impl Budget {
+    fn fields(&mut self, fields: Map<String, Value>) -> Map<String, Value> {
+        let fields = fields.into_iter();
+        let truncated = fields.filter_map(|(name, value)| Some((cut(&name), self.value(value)?)));
+        truncated.collect()
+    }
+
+    /// Truncates a value, or omits it if the budget is used up. The recursion is bounded, because
+    /// the metadata's depth has been checked.
+    fn value(&mut self, value: Value) -> Option<Value> {
+        if self.remaining == 0 {
+            self.more += 1;
+            return None;
+        }
+        self.remaining -= 1;
+        Some(match value {
+            Value::String(text) => Value::String(cut(&text)),
+            Value::Array(elements) => {
+                let elements = elements.into_iter();
+                let truncated = elements.filter_map(|value| self.value(value));
+                let mut truncated: Vec<_> = truncated.collect();
+                // Free the unused capacity: `collect` can reuse the original allocation, which is
+                // sized for all elements.
+                truncated.shrink_to_fit();
+                Value::Array(truncated)
+            }
+            Value::Object(fields) => Value::Object(self.fields(fields)),
+            other => other,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine;
+    use base64::engine::general_purpose::STANDARD;
+    use serde_json::json;
+    use zeroize::Zeroizing;
+
+    use super::{Inspection, MAXIMUM_ENTRIES, MAXIMUM_VALUES, Parameters};
+    use crate::keys::envelope::{Contents, Kind};
+
+    fn inspect(envelope: &serde_json::Value) -> Inspection {
+        let bytes = Zeroizing::new(envelope.to_string().into_bytes());
+        let contents = Contents::of(bytes).expect("contents");
+        Inspection::of(&contents).expect("inspection")
+    }
+
+    #[test]
+    fn strings_are_truncated_but_not_sanitized() {
+        let metadata = json!({
+            "salt": "AA==",
+            "\u{1b}[2J": ["\u{202e}evil", {"deep\r": "\u{0}"}],
+            "long": "x".repeat(50_000),
+        });
+        let envelope = json!({
+            "serial": 1,
+            "lineage": "\u{1b}]0;title\u{7}",
+            "meta": {"a\nb": STANDARD.encode(metadata.to_string())},
+            "encrypted_data": "",
+            "encryption_version": "v0",
+        });
+        let inspection = inspect(&envelope);
+        let identity = inspection.identity.expect("identity");
+        assert_eq!(identity.lineage, "\u{1b}]0;title\u{7}");
+        let facts = inspection.envelope.expect("envelope");
+        assert_eq!(facts.metadata[0].key, "a\nb");
+        let parameters = facts.metadata[0].parameters.as_ref().expect("parameters");
+        let Parameters { values, more } = parameters;
+        assert_eq!(*more, 0);
+        let text = serde_json::to_string(values).expect("JSON");
+        assert!(text.len() < 1_500, "{}", text.len());
+        assert_eq!(values["salt"], json!("AA=="));
+        assert_eq!(
+            values["\u{1b}[2J"],
+            json!(["\u{202e}evil", {"deep\r": "\u{0}"}])
+        );
+    }
+
+    /// Uses the maximum number of entries that an envelope may have, each with more values than are
+    /// shown.
+    #[test]
+    fn excess_metadata_is_counted_but_omitted() {
+        let flat: Vec<_> = (0..1_000).map(|number| format!("\"{number}\":0")).collect();
+        let nested = format!("{{\"a\":[{}{{}}]}}", "0,".repeat(5_000));
+        let values = [format!("{{{}}}", flat.join(",")), nested];
+        let meta: serde_json::Map<_, _> = (0..1_000)
+            .map(|number| {
+                let text = STANDARD.encode(&values[number % 2]);
+                (format!("k{number:03}"), json!(text))
+            })
+            .collect();
+        let inspection = inspect(&json!({
+            "meta": meta,
+            "encrypted_data": "AAAA",
+            "encryption_version": "v0",
+        }));
+        let facts = inspection.envelope.expect("envelope");
+        assert_eq!((facts.metadata.len(), facts.more), (MAXIMUM_ENTRIES, 900));
+        for (entry, left_out) in facts.metadata.iter().zip([900, 4_902].iter().cycle()) {
+            let Parameters { values, more } = entry.parameters.as_ref().expect("parameters");
+            assert_eq!(more, left_out);
+            let nested = values.get("a").and_then(|value| value.as_array());
+            assert_eq!(
+                values.len() + nested.map_or(0, Vec::len),
+                MAXIMUM_VALUES,
+                "{}",
+                entry.key
+            );
+        }
+    }
+
+    #[test]
+    fn unreadable_metadata_is_reported_as_an_error() {
+        let huge = format!("{{\"a\":\"{}\"}}", "x".repeat(70_000));
+        for (text, reason) in [
+            ("[]", "the metadata k is not a JSON object"),
+            ("{", "the metadata k is not valid JSON at line 1 column 1"),
+            (huge.as_str(), "limits { metadata ="),
+        ] {
+            let envelope = json!({
+                "meta": {"k": STANDARD.encode(text)},
+                "encrypted_data": "AAAA",
+                "encryption_version": "v0",
+            });
+            let inspection = inspect(&envelope);
+            assert_eq!(inspection.kind, Kind::Plan);
+            let facts = inspection.envelope.expect("envelope");
+            assert_eq!(
+                (facts.encrypted_data, facts.metadata[0].length),
+                (3, text.len())
+            );
+            let error = facts.metadata[0]
+                .parameters
+                .as_ref()
+                .expect_err("unreadable");
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+}

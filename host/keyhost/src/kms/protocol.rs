@@ -1,0 +1,160 @@
+//! Wrapping and unwrapping a data key, independent of how requests are sent.
+
+use keyhost_policy::kms::Service;
+use keyhost_sandbox::plugins::component::{Component, Given, Usage};
+use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
+use keyhost_secrets::crypto::encoding::{self, Encoding};
+use keyhost_secrets::crypto::random;
+use keyhost_secrets::secret::Secret;
+
+use super::body;
+use super::endpoints::Endpoints;
+use super::error::Error;
+use super::fixed::ApprovedValues;
+use super::interface::{self, StoredParts};
+use super::response::Response;
+use super::scheme::Scheme;
+use crate::keys::key_provider::metadata;
+use crate::keys::key_provider::weakness::MINIMUM_LENGTH;
+
+/// Sends requests to a KMS.
+pub trait Transport {
+    /// Authenticates and posts a JSON body. It must not follow redirects.
+    fn post(&self, url: &str, body: &Secret) -> Result<Response, Error>;
+}
+
+/// Wraps and unwraps data keys for one KMS block, according to its validated service description.
+pub struct Protocol {
+    pub(super) component: Component,
+    pub(super) given: Given,
+    pub(super) service: Service,
+    pub(super) scheme: Scheme,
+    /// The host name in the component's wrap URL, before any `endpoint_override` is applied.
+    pub(super) host: String,
+    pub(super) endpoints: Endpoints,
+    pub(super) encoding: Encoding,
+    pub(super) key_length: usize,
+    /// The values that stored metadata may supply. `None` for bundled components, whose stored
+    /// values the host does not restrict.
+    pub(super) approved_values: Option<ApprovedValues>,
+}
+
+/// A new data key.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct WrappedKey {
+    /// The plaintext data key.
+    pub key: Secret,
+    /// The metadata to store.
+    pub metadata: String,
+    /// The resources that the component used.
+    pub usage: Usage,
+}
+
+impl Protocol {
+    /// The description of the service, which the operator approves with a `kms` grant.
+    pub fn service(&self) -> &Service {
+        &self.service
+    }
+
+    /// The URL that receives new data keys.
+    pub fn destination(&self) -> &str {
+        self.endpoints.wrap.as_str()
+    }
+
+    /// Describes how new keys are generated.
+    pub fn explain(&self) -> String {
+        format!(
+            "a random {}-byte key, sent to {}",
+            self.key_length,
+            self.destination()
+        )
+    }
+
+    /// Generates and wraps a data key. Before using the key, the caller must unwrap it once to
+    /// check that the metadata recovers it.
+    pub fn wrap(&self, transport: &dyn Transport) -> Result<WrappedKey, Error> {
+        if self.key_length < MINIMUM_LENGTH {
+            return Err(Error::Configuration(format!(
+                "key_length must be at least {MINIMUM_LENGTH} to encrypt new data"
+            )));
+        }
+        let key =
+            random::bytes(self.key_length).map_err(|error| Error::Transport(error.to_string()))?;
+        let key = Secret::new(key);
+        let body = body::wrap(&self.service, &encoding::encode(&key, self.encoding));
+        let response = transport
+            .post(self.destination(), &body)?
+            .for_component(&key)?;
+        let result = match interface::metadata(&self.component, &self.given, &response) {
+            Err(CallError::Guest { message, .. }) => return Err(Error::Response(message)),
+            result => result?,
+        };
+        metadata::check_new(
+            self.component.name(),
+            &result.answer,
+            self.component.limits(),
+        )
+        .map_err(|error| CallError::contract(error.to_string()))?;
+        Ok(WrappedKey {
+            key,
+            metadata: result.answer,
+            usage: result.usage,
+        })
+    }
+
+    /// Recovers the data key from `stored` metadata, which is untrusted.
+    pub fn unwrap(&self, transport: &dyn Transport, stored: &str) -> Result<Secret, Error> {
+        let (url, body, _) = self.unwrap_request(stored)?;
+        self.send_unwrap(transport, &url, body)
+    }
+
+    pub(super) fn send_unwrap(
+        &self,
+        transport: &dyn Transport,
+        url: &str,
+        body: String,
+    ) -> Result<Secret, Error> {
+        transport.post(url, &body.into())?.key(&self.service)
+    }
+
+    /// Returns the URL and body that [`Protocol::unwrap`] would send, and the resources
+    /// that the component used.
+    pub fn unwrap_request(&self, stored: &str) -> Result<(String, String, Usage), Error> {
+        let (mut parts, usage) = self.stored_parts(stored)?;
+        let (url, body) = self.unwrap_request_of(&mut parts)?;
+        Ok((url, body, usage))
+    }
+
+    /// The URL and body of the unwrap request with these stored values.
+    #[doc(hidden)]
+    pub fn unwrap_request_of(&self, parts: &mut StoredParts) -> Result<(String, String), Error> {
+        if let Some(approved) = &self.approved_values {
+            approved.enforce(&self.service, &mut parts.fields)?;
+        }
+        let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
+        Ok((url, body::unwrap(&self.service, &parts.fields)?))
+    }
+
+    /// The values that the component extracts from stored metadata, before the host validates them.
+    #[doc(hidden)]
+    pub fn stored_parts(&self, stored: &str) -> Result<(StoredParts, Usage), Error> {
+        let stored =
+            metadata::for_component(self.component.name(), stored, self.component.limits())
+                .map_err(|error| Error::Metadata(error.to_string()))?;
+        match interface::unwrap(&self.component, &self.given, &stored) {
+            Err(Error::Component(CallError::Guest {
+                kind: ErrorKind::InvalidMetadata,
+                message,
+            })) => Err(Error::Metadata(message)),
+            result => result,
+        }
+    }
+
+    /// Stops checking the field values in stored metadata against the grants. This is for the
+    /// compliance suite, whose cases can hold values that only an earlier grant would approve.
+    #[doc(hidden)]
+    pub fn approve_any_stored_value(&mut self) {
+        self.approved_values = None;
+    }
+}

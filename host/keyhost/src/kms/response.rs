@@ -1,0 +1,262 @@
+//! Parses KMS responses, and limits what the component, the host and the user each see of them.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use keyhost_policy::kms::Service;
+use keyhost_secrets::secret::Secret;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
+use zeroize::Zeroizing;
+
+use super::error::{Error, Rule};
+use super::reason::{self, Hidden, redactions};
+use crate::keys::key_provider::weakness::MINIMUM_LENGTH;
+
+/// The largest response body, in bytes.
+pub(super) const MAX_RESPONSE: usize = 256 << 10;
+
+/// The longest data key, in bytes. It is the limit of OpenTofu's `gcp_kms`.
+pub(super) const MAX_KEY: u16 = 1024;
+
+/// A response, and the credentials that were sent with its request.
+#[derive(Debug)]
+pub struct Response {
+    pub(super) status: u16,
+    body: Secret,
+    credentials: Vec<Secret>,
+}
+
+impl Response {
+    /// Creates a response.
+    pub fn new(status: u16, body: Secret, credentials: Vec<Secret>) -> Self {
+        Self {
+            status,
+            body,
+            credentials,
+        }
+    }
+
+    /// Returns the body of a successful wrap response, for the component to read. Fails if the body
+    /// contains the data key or a credential.
+    pub(super) fn for_component(&self, key: &Secret) -> Result<String, Error> {
+        let body = serde_json::from_slice::<Map<_, _>>(self.success(Hidden::Key(key))?);
+        let text = Value::from(body.map_err(|_| not_an_object())?).to_string();
+        let echoes =
+            |credential: &Secret| echoes_credential(&text, credential.expose().trim_ascii());
+        if redactions([key]).occur_in(text.as_bytes()) || self.credentials.iter().any(echoes) {
+            return Err(Rule::Echo.violated("the wrap response contains the data key or a credential, so the component may not see it"));
+        }
+        Ok(text)
+    }
+
+    /// Extracts the data key from an unwrap response.
+    pub(super) fn key(&self, service: &Service) -> Result<Secret, Error> {
+        let mut body = self.success(Hidden::AnyKey(service))?;
+        if let Some(name) = service.response_enclosure() {
+            body = field(body, name)?;
+        }
+        if let Some((name, id)) = &service.key_id {
+            let actual = field(body, name).ok();
+            let actual = actual.and_then(|json| serde_json::from_slice::<String>(json).ok());
+            if actual.as_ref() != Some(id) {
+                return Err(Rule::KeyId.violated(format!(
+                    "`{name}` in the unwrap response is not the approved key \"{id}\""
+                )));
+            }
+        }
+        let key_field = service
+            .response_key_field
+            .as_ref()
+            .unwrap_or(&service.key_field);
+        let encoding = &service.encoding;
+        let invalid = || {
+            Error::Response(format!(
+                "`{key_field}` is not a key of 1 to {MAX_KEY} bytes in {encoding}"
+            ))
+        };
+        let text: Zeroizing<String> =
+            serde_json::from_slice(field(body, key_field)?).map_err(|_| invalid())?;
+        let engine = if encoding == "base64url" {
+            URL_SAFE_NO_PAD
+        } else {
+            STANDARD_NO_PAD
+        };
+        match engine.decode(text.trim_end_matches('=')).map(Secret::new) {
+            Ok(key) if (1..=MAX_KEY.into()).contains(&key.len()) => Ok(key),
+            _ => Err(invalid()),
+        }
+    }
+
+    /// Returns the body, unless it is too large or has an error status.
+    pub(super) fn success(&self, hidden: Hidden<'_>) -> Result<&[u8], Error> {
+        if self.body.len() > MAX_RESPONSE {
+            return Err(Error::Response(format!(
+                "it is larger than {} KiB",
+                MAX_RESPONSE >> 10
+            )));
+        }
+        match self.status {
+            200..300 => Ok(self.body.expose()),
+            status => Err(Error::Status(
+                status,
+                reason::find(self.body.expose(), &self.credentials, hidden),
+            )),
+        }
+    }
+}
+
+/// Whether a response echoes a credential. Matching is narrow, since a false positive would make
+/// the provider unusable: a short token such as `vault` may also be an ordinary word, and a JWT
+/// starts like the JWE that some services return.
+fn echoes_credential(json: &str, credential: &[u8]) -> bool {
+    const TAIL: usize = 32;
+    if credential.len() < MINIMUM_LENGTH {
+        let found = |start: &[u8]| {
+            memchr::memmem::find(json.as_bytes(), &[start, credential, b"\""].concat()).is_some()
+        };
+        return !credential.is_empty() && (found(b":\"") || found(b"[\"") || found(b" "));
+    }
+    let tail = Secret::from(&credential[credential.len().saturating_sub(TAIL)..]);
+    redactions([&tail]).occur_in(json.as_bytes())
+}
+
+/// Borrows a field's JSON, so that the key is not copied. Parser errors quote their input,
+/// and are therefore dropped.
+pub(super) fn field<'a>(json: &'a [u8], name: &str) -> Result<&'a [u8], Error> {
+    let mut object: BTreeMap<String, &RawValue> =
+        serde_json::from_slice(json).map_err(|_| not_an_object())?;
+    let value = object
+        .remove(name)
+        .ok_or_else(|| Error::Response(format!("missing field `{name}`")))?;
+    Ok(value.get().as_bytes())
+}
+
+fn not_an_object() -> Error {
+    Error::Response("expected a JSON object".to_owned())
+}
+
+/// For fuzzing and tests: parses `body` as each kind of response, and returns all text that the
+/// component or the user would see.
+pub fn parse_all(body: &[u8], key: &Secret, token: &Secret) -> String {
+    let mut service = Service::default();
+    service.key_field = "plaintext".to_owned();
+    let mut visible = String::new();
+    for (status, nested) in [(200, false), (200, true), (400, false)] {
+        service.nested = nested;
+        let response = Response::new(status, body.into(), vec![token.clone()]);
+        visible += &response
+            .for_component(key)
+            .unwrap_or_else(|error| error.to_string());
+        for key_id in [None, Some(("kid".to_owned(), "k".to_owned()))] {
+            service.key_id = key_id;
+            visible.extend(response.key(&service).err().map(|error| error.to_string()));
+        }
+    }
+    visible
+}
+
+#[cfg(test)]
+mod tests {
+    use keyhost_secrets::crypto::encoding::{Encoding, encode};
+    use keyhost_secrets::crypto::random::Random;
+
+    use super::{Response, Secret, parse_all};
+
+    #[test]
+    fn an_echoed_secret_reaches_neither_the_component_nor_the_user() {
+        let mut random = Random::new(Some(1));
+        let mut secret = |length| Secret::new(random.bytes(length).expect("seeded"));
+        for length in 16..64 {
+            let (key, token) = (secret(length), encode(&secret(length - 12), Encoding::Hex));
+            let encodings = [Encoding::Hex, Encoding::Base64, Encoding::Base64Url];
+            for echo in encodings
+                .map(|encoding| encode(&key, encoding))
+                .iter()
+                .chain([&token])
+            {
+                let echo = str::from_utf8(echo.expose()).expect("ASCII");
+                let escaped: String = echo.bytes().map(|byte| format!("\\u{byte:04x}")).collect();
+                for shape in [
+                    r#"{"message":"got @"}"#,
+                    r#"{"errors":["@"]}"#,
+                    r#"{"data":"@"}"#,
+                    "\"@",
+                ] {
+                    for form in [echo, &escaped] {
+                        let visible = parse_all(shape.replace('@', form).as_bytes(), &key, &token);
+                        assert!(!visible.contains(&echo[..8]), "{shape}: {visible}");
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_ciphertext_that_resembles_the_token_is_not_an_echo() {
+        let header = "eyJhbGciOiJSUzI1NiIsImtpZCI6";
+        for (token, ciphertext) in [
+            ("vault".to_owned(), "vault:v1:abc".to_owned()),
+            (
+                format!("{header}.{}", "signature".repeat(5)),
+                format!("{header}.abc"),
+            ),
+        ] {
+            let body = format!(r#"{{"ciphertext":"{ciphertext}"}}"#);
+            let response = Response::new(200, body.clone().into(), vec![token.into()]);
+            assert_eq!(
+                response.for_component(&Secret::new(vec![7; 32])).ok(),
+                Some(body)
+            );
+        }
+    }
+
+    #[test]
+    fn a_response_without_a_secret_is_visible() {
+        let (key, token) = (Secret::new(vec![7; 32]), "swordfish".to_owned().into());
+        let visible = parse_all(br#"{"message":"no such key"}"#, &key, &token);
+        assert!(visible.contains("HTTP 400: no such key"), "{visible}");
+    }
+
+    #[test]
+    fn a_short_credential_counts_as_echoed_only_as_the_last_word_of_a_json_string() {
+        for (token, body, is_echo) in [
+            ("swordfish", r#"{"a":"@"}"#, true),
+            ("swordfish", r#"{"a":["@"]}"#, true),
+            ("swordfish", r#"{"a":"Bearer @"}"#, true),
+            ("swordfish", r#"{"@":"a"}"#, false),
+            ("", r#"{"a":"@"}"#, false),
+            ("fifteen-bytes-1", r#"{"a":"id=@;"}"#, false),
+            ("sixteen-bytes-12", r#"{"a":"id=@;"}"#, true),
+        ] {
+            let body = body.replace('@', token);
+            let response = Response::new(200, body.clone().into(), vec![token.to_owned().into()]);
+            let result = response.for_component(&Secret::new(vec![7; 32]));
+            assert_eq!(result.is_err(), is_echo, "{body}");
+        }
+    }
+
+    #[test]
+    fn an_unwrapped_key_has_1_to_1024_bytes() {
+        let mut service = super::Service::default();
+        service.key_field = "plaintext".to_owned();
+        for (length, is_accepted) in [(0, false), (1, true), (1024, true), (1025, false)] {
+            let key = Secret::new(vec![7; length]);
+            let encoded = encode(&key, Encoding::Base64);
+            let body = [br#"{"plaintext":""#, encoded.expose(), br#""}"#].concat();
+            let result = Response::new(200, Secret::new(body), Vec::new()).key(&service);
+            assert_eq!(result.ok(), is_accepted.then_some(key), "{length}");
+        }
+    }
+
+    #[test]
+    fn a_response_has_at_most_256_kib() {
+        for (size, is_accepted) in [(256 << 10, true), ((256 << 10) + 1, false)] {
+            let body = " ".repeat(size - 2) + "{}";
+            let response = Response::new(200, body.into(), Vec::new());
+            let result = response.for_component(&Secret::new(vec![7; 32]));
+            assert_eq!(result.is_ok(), is_accepted, "{size}");
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! Sends requests to the agent.
+
+use std::io::{self, ErrorKind};
+use std::net::Shutdown;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{fmt, fs};
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::env_path;
+use keyhost_secrets::secret::KeyPair;
+use rustix::process::geteuid;
+use zeroize::Zeroizing;
+
+use super::protocol::{self, Operation, Payload, Request, Response, unexpected_response};
+use crate::error::{Error, Result, failure};
+use crate::keys::credentials::action::CredentialsAction;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
+use crate::keys::key_provider::output::{DecryptionKey, Output};
+use crate::keys::key_provider::remote::RemoteKeys;
+use crate::opentofu::unit::caller::{Caller, identity};
+use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
+use crate::opentofu::unit::environment::Environment;
+
+/// A client of the agent, for one configuration.
+///
+/// A request returns `Ok(None)` if the agent has stopped or does not serve this configuration.
+/// The caller then derives its keys itself.
+#[derive(Clone)]
+pub struct Client {
+    socket: PathBuf,
+    config: PathBuf,
+    caller: Caller,
+}
+
+/// Omits `caller`, whose variables can be secret.
+impl fmt::Debug for Client {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (formatter.debug_struct("Client"))
+            .field("socket", &self.socket)
+            .field("config", &self.config)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Client {
+    /// A client of the agent that started this process, if there is one.
+    pub fn from_environment(config: &Path) -> Option<Self> {
+        let socket = env_path::get(SOCKET_VARIABLE)?;
+        Some(Self::new(socket, config))
+    }
+
+    /// A client of the agent at `socket`. It connects once per request.
+    pub fn new(socket: PathBuf, config: &Path) -> Self {
+        Self {
+            socket,
+            config: identity(config),
+            caller: Caller::new(&Environment::current(), Path::new("")),
+        }
+    }
+
+    /// Sets the workspace. The default is the workspace that is selected in the working directory.
+    #[must_use]
+    pub fn workspace(mut self, name: &str) -> Self {
+        self.caller.workspace = Some(name.to_owned());
+        self
+    }
+
+    /// Requests the keys of the state that the parent process, `tofu`, works on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn started_by_tofu(self) -> Self {
+        self.calling_as(Caller::started_by_tofu(&Environment::current()))
+    }
+
+    pub(super) fn calling_as(self, caller: Caller) -> Self {
+        Self { caller, ..self }
+    }
+
+    /// Whether the agent is running and serves this configuration.
+    pub fn is_available(&self) -> bool {
+        matches!(self.send(Operation::Presence), Ok(Some(_)))
+    }
+
+    /// Returns the agent's key for new data and, when decrypting, the key of the stored data.
+    ///
+    /// # Errors
+    /// [`Error::Run`] with the agent's message.
+    pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
+        let Some(mut output) =
+            self.key(Operation::SharedKey(address.to_string(), PathBuf::new()))?
+        else {
+            return Ok(None);
+        };
+        if let Some(stored) = purpose.stored() {
+            let Some(old) =
+                self.decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))?
+            else {
+                return Ok(None);
+            };
+            output.keys.decryption_key = Some(old.key);
+        }
+        Ok(Some(output))
+    }
+
+    /// Runs a credentials helper in the agent and returns its output.
+    ///
+    /// # Errors
+    /// [`Error::Run`] with the agent's message.
+    pub fn credentials(
+        &self,
+        helper: Option<&str>,
+        action: &CredentialsAction,
+    ) -> Result<Option<Zeroizing<String>>> {
+        let (helper, action) = (helper.map(str::to_owned), action.clone());
+        match self.send(Operation::Credentials { helper, action })? {
+            None => Ok(None),
+            Some(Response::Text(text)) => Ok(Some(text)),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    fn decryption_key(&self, operation: Operation) -> Result<Option<DecryptionKey>> {
+        Ok(self.key(operation)?.map(|output| DecryptionKey {
+            key: output.keys.encryption_key,
+            metadata_keys: output.metadata.into_keys().collect(),
+        }))
+    }
+
+    fn key(&self, operation: Operation) -> Result<Option<Output>> {
+        match self.send(operation)? {
+            None => Ok(None),
+            Some(Response::Key(key, metadata)) => {
+                let keys = KeyPair {
+                    encryption_key: key.decode()?,
+                    decryption_key: None,
+                };
+                Ok(Some(Output { keys, metadata }))
+            }
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    pub(crate) fn send(&self, operation: Operation) -> Result<Option<Response>> {
+        self.send_with(operation, &mut Payload::default())
+    }
+
+    /// Sends a request with `payload`. If the agent handles the request, `payload` is replaced with
+    /// the payload of the response.
+    pub(crate) fn send_with(
+        &self,
+        operation: Operation,
+        payload: &mut Payload,
+    ) -> Result<Option<Response>> {
+        if !self.is_socket_private() || self.config.to_str().is_none() {
+            return Ok(None);
+        }
+        let request = Request {
+            version: protocol::VERSION,
+            config: self.config.clone(),
+            caller: self.caller.clone(),
+            operation,
+        };
+        match self.exchange(&request, payload) {
+            Ok((Response::Declined, _)) => Ok(None),
+            Ok((response @ Response::Outdated(_), _)) => Ok(Some(response)),
+            Ok((Response::Failed(message, blame), _)) => Err(Error::Run { message, blame }),
+            Ok((response, result)) => {
+                *payload = result;
+                Ok(Some(response))
+            }
+            Err(error) if has_stopped(&error) => Ok(None),
+            Err(error) => Err(failure(format!(
+                "the request to `keyhost exec` failed\n  {error}"
+            ))),
+        }
+    }
+
+    /// Whether only this user has access to the socket's directory. In any other directory, another
+    /// user could listen at the socket's path after the agent stops.
+    fn is_socket_private(&self) -> bool {
+        let directory = self
+            .socket
+            .parent()
+            .and_then(|parent| fs::symlink_metadata(parent).ok());
+        directory.is_some_and(|directory| {
+            directory.is_dir()
+                && directory.uid() == geteuid().as_raw()
+                && directory.mode() & 0o077 == 0
+        })
+    }
+
+    fn exchange(&self, request: &Request, payload: &[u8]) -> io::Result<(Response, Payload)> {
+        let stream = UnixStream::connect(&self.socket)?;
+        protocol::write(&stream, request, payload)?;
+        stream.shutdown(Shutdown::Write)?;
+        protocol::read(&stream)
+    }
+}
+
+impl RemoteKeys for Client {
+    fn is_available(&self) -> bool {
+        self.is_available()
+    }
+
+    fn new_key(&self, address: &Address) -> Result<Option<Output>> {
+        self.key(Operation::NewKey(address.to_string()))
+    }
+
+    fn stored_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        self.decryption_key(Operation::StoredKey(address.to_string(), stored.clone()))
+    }
+
+    fn skipped_recipients(&self, address: &Address) -> Result<Option<Vec<String>>> {
+        match self.send(Operation::SkippedRecipients(address.to_string()))? {
+            None => Ok(None),
+            Some(Response::Text(text)) => Ok(Some(text.lines().map(str::to_owned).collect())),
+            Some(_) => Err(unexpected_response()),
+        }
+    }
+
+    fn lasting_key(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<Option<DecryptionKey>> {
+        self.decryption_key(Operation::LastingKey(address.to_string(), stored.clone()))
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Gets keys from `agent` for as long as that agent serves this configuration.
+    #[must_use]
+    pub fn with_agent(mut self, agent: Option<Client>) -> Self {
+        self.remote = agent.map(|client| Arc::new(client) as _);
+        self
+    }
+}
+
+fn has_stopped(error: &io::Error) -> bool {
+    use ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, NotFound, UnexpectedEof};
+    matches!(
+        error.kind(),
+        BrokenPipe | ConnectionRefused | ConnectionReset | NotFound | UnexpectedEof
+    )
+}

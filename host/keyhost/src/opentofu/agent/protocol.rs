@@ -1,0 +1,273 @@
+//! The agent's wire format. A connection carries one request and one response. Each is a line of
+//! JSON, optionally followed by a binary payload.
+
+use std::ffi::OsString;
+use std::io::{self, Read, Write};
+use std::path::PathBuf;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::file;
+use keyhost_secrets::secret::Secret;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use crate::error::{Blame, Error, Result, failure};
+use crate::keys::credentials::action::CredentialsAction;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::opentofu::unit::caller::Caller;
+
+/// The protocol version. Requests from keyhost 0.1.0 have no version field and count as version 0,
+/// which is a subset of this version.
+pub(crate) const VERSION: u32 = 1;
+
+/// The maximum size of the JSON line, in bytes. The line can hold the metadata of a whole chain of
+/// key providers.
+const MAXIMUM_HEADER_SIZE: usize = 8 << 20;
+
+/// The maximum size of a message, including a state or plan in its payload, in bytes.
+pub(crate) const MAXIMUM_SIZE: usize = 1 << 30;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Request {
+    #[serde(default)]
+    pub(crate) version: u32,
+    /// The [identity](crate::unit::caller::identity) of the caller's configuration.
+    pub(crate) config: PathBuf,
+    #[serde(default)]
+    pub(crate) caller: Caller,
+    #[serde(alias = "wanted")]
+    pub(crate) operation: Operation,
+}
+
+/// An operation that a client requests. Each unnamed `String` field is the address of a key
+/// provider.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Operation {
+    /// Checks whether the agent serves this caller.
+    Presence,
+    /// The key for everything that `tofu` writes. The path is ignored, and only clients of protocol
+    /// version 0 set it.
+    SharedKey(String, PathBuf),
+    /// A new key for a single file.
+    NewKey(String),
+    /// The key of existing data.
+    StoredKey(String, StoredMetadata),
+    /// The key of existing data, if it is strong enough to protect new data too.
+    LastingKey(String, StoredMetadata),
+    /// The reasons why configured recipients get no copy of new keys, one per line.
+    SkippedRecipients(String),
+    Credentials {
+        helper: Option<String>,
+        action: CredentialsAction,
+    },
+    /// A call from the generated `TF_ENCRYPTION`, with the metadata that `tofu` sent.
+    Tofu(Call, Option<StoredMetadata>),
+}
+
+/// The settings of one key provider or method in the generated `TF_ENCRYPTION`. They are encoded in
+/// its command line, and tell keyhost what `tofu` is calling it for.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Call {
+    /// Whether a `keyhost.hcl` nearer to the caller takes precedence.
+    pub(crate) lookup: bool,
+    #[serde(with = "SerializedTarget")]
+    pub(crate) target: TargetName,
+    pub(crate) role: Role,
+    pub(crate) plaintext: Plaintext,
+    #[serde(default)]
+    pub(crate) keys: Keys,
+    /// Whether the command re-encrypts the state, as `keyhost rekey` does, and so is expected to
+    /// change its readers to the configured ones.
+    #[serde(default)]
+    pub(crate) is_rekey: bool,
+}
+
+/// The keys that [`Role::Decrypt`] tries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Keys {
+    /// The keys of the state's own configuration. The keys of parent configurations are
+    /// tried too, unless the target is `enforced` or the state has a team key.
+    #[default]
+    Usual,
+    /// The keys of the unit's configuration and of parent configurations, even if the unit's target
+    /// is enforced or its state has a team key.
+    WithParents,
+    /// Only the recovery identity.
+    Recovery,
+}
+
+/// The unencrypted data that `TF_ENCRYPTION` allows. A unit's own configuration may be stricter.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Plaintext {
+    pub(crate) states: bool,
+    pub(crate) plans: bool,
+    #[serde(default)]
+    pub(crate) remote_states: RemoteDefault,
+    /// Whether the user requested a migration that adds a method to a target in
+    /// `TF_ENCRYPTION`.
+    pub(crate) is_migration: bool,
+    /// Whether `tofu` writes states unencrypted, rather than only reading such states.
+    #[serde(default)]
+    pub(crate) writes_states: bool,
+    #[serde(default)]
+    pub(crate) new_plans: NewPlans,
+}
+
+/// How `TF_ENCRYPTION` treats a plan that `tofu` saves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum NewPlans {
+    /// `TF_ENCRYPTION` encrypts the plan, or the user asked to migrate away from keyhost.
+    #[default]
+    AsRequested,
+    /// `TF_ENCRYPTION` selects the `unencrypted` method.
+    Unencrypted,
+    /// `TF_ENCRYPTION` has no `plan` target, so only the module's own `plan` block can encrypt the
+    /// plan.
+    Absent,
+}
+
+/// How `TF_ENCRYPTION` treats a `terraform_remote_state` that has no method of its own.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum RemoteDefault {
+    /// `TF_ENCRYPTION` requires encryption, or the command reads no remote state.
+    #[default]
+    Encrypted,
+    /// `TF_ENCRYPTION` also accepts unencrypted states.
+    Unencrypted,
+    /// `TF_ENCRYPTION` has no default for remote states, so only the default in the module's own
+    /// `encryption` block can require encryption.
+    Absent,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "TargetName")]
+enum SerializedTarget {
+    State,
+    Plan,
+    Remote(String),
+    Storage,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Role {
+    /// The key provider of the method that encrypts. `aad` is that method's associated data.
+    Write {
+        aad: Vec<u8>,
+        decryption: Decryption,
+        /// The metadata keys that a written state will have: first this provider's, then those of
+        /// the [`Role::Copy`] providers. Empty if the command writes no state, or migrates it.
+        #[serde(default)]
+        written_keys: Vec<String>,
+    },
+    /// A key provider that stores a copy of the encrypting provider's metadata under another
+    /// metadata key, such as `COMMON_KEY`.
+    Copy,
+    /// The key provider of a method that only decrypts.
+    Read { config: PathBuf, provider: String },
+    /// A key provider that only passes stored metadata to the agent, which records it for
+    /// [`Role::Decrypt`].
+    Record,
+    /// The last fallback: an external method that has the agent try every applicable key.
+    Decrypt,
+    /// The `encrypt_command` of the [`Role::Decrypt`] method. It always fails.
+    Encrypt,
+    /// A key provider whose key is never used. Its request gives the agent a chance to refuse a
+    /// unit that must be encrypted.
+    Probe,
+    /// The program that Terragrunt runs in place of `tofu`. Its call goes to this socket instead of
+    /// the agent.
+    Relay(PathBuf),
+}
+
+/// Whether a key provider returns the key of stored data.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum Decryption {
+    /// The provider returns the key, and fails if it cannot.
+    Required,
+    /// The provider returns the key if it can. Otherwise a fallback decrypts the data.
+    Optional,
+    /// The provider never returns the key, so a fallback decrypts the data, which makes `tofu`
+    /// rewrite the state.
+    Never,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Response {
+    /// The caller has another configuration, or other variables, and must derive its keys itself.
+    Declined,
+    /// Like `Declined`, and the reason is that the file at this path has changed. Only
+    /// [`Operation::Tofu`] gets this response, because its sender is the same program as the agent
+    /// and so knows this variant.
+    Outdated(OsString),
+    Key(HexKey, StoredMetadata),
+    KeyPair {
+        encryption: HexKey,
+        decryption: Option<HexKey>,
+        metadata: StoredMetadata,
+    },
+    Text(Zeroizing<String>),
+    /// The payload holds the decrypted data.
+    Plaintext,
+    Failed(String, Blame),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct HexKey(Zeroizing<String>);
+
+impl HexKey {
+    pub(crate) fn new(key: &Secret) -> Self {
+        Self(hex::encode(key.expose()).into())
+    }
+
+    pub(crate) fn decode(self) -> Result<Secret> {
+        let key = hex::decode(self.0.as_bytes()).map(Secret::new);
+        key.map_err(|_| unexpected_response())
+    }
+}
+
+pub(crate) type Payload = Zeroizing<Vec<u8>>;
+
+pub(crate) fn write(
+    mut stream: impl Write,
+    header: &impl Serialize,
+    payload: &[u8],
+) -> io::Result<()> {
+    stream.write_all(&Zeroizing::new(serde_json::to_vec(header)?))?;
+    stream.write_all(b"\n")?;
+    stream.write_all(payload)
+}
+
+/// Reads a message up to the end of the stream.
+pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Payload)> {
+    #[derive(Deserialize)]
+    struct Versioned {
+        version: u32,
+    }
+
+    let invalid = |message: &str| io::Error::new(io::ErrorKind::InvalidData, message);
+    let mut bytes = file::read_from(stream, MAXIMUM_SIZE)?;
+    let length = memchr::memchr(b'\n', &bytes).map_or(bytes.len(), |end| end + 1);
+    if length > MAXIMUM_HEADER_SIZE {
+        return Err(invalid("the message is too long"));
+    }
+    if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
+        && version > VERSION
+    {
+        return Err(invalid(&format!(
+            "protocol version {version} is newer than {VERSION}\nhelp: use the same version of keyhost inside and outside `keyhost exec`"
+        )));
+    }
+    // Discard the parser's error message, because it could quote a secret.
+    let header =
+        serde_json::from_slice(&bytes[..length]).map_err(|error| match error.is_eof() {
+            true => io::ErrorKind::UnexpectedEof.into(),
+            false => invalid("the message is malformed"),
+        })?;
+    bytes.drain(..length);
+    Ok((header, bytes))
+}
+
+pub(crate) fn unexpected_response() -> Error {
+    failure("unexpected response from `keyhost exec`")
+}

@@ -1,0 +1,258 @@
+//! Responds to the external key providers of the generated `TF_ENCRYPTION`.
+
+use keyhost_config::method::Method;
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::crypto::random;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::shown_text;
+use keyhost_secrets::threads::side_by_side;
+
+use super::checks::{check_own_block, check_saved_plan};
+use super::dispatch::Resolved;
+use super::event::EventKind;
+use super::protocol::{Call, Decryption, HexKey, Response, Role};
+use super::session::Session;
+use super::sessions::Agent;
+use crate::error::{Error, Result, failure};
+use crate::keys::external_key_provider::metadata::unwrap;
+use crate::keys::key_provider::cache::lock;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::output::{DecryptionKey, Output};
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::error::shown;
+use crate::opentofu::unit::resolver::Unit;
+
+/// How many sets of stored metadata are kept per directory and workspace. One is not enough,
+/// because `tofu` reads remote states in parallel.
+const MAXIMUM_STORED: usize = 64;
+
+impl Agent {
+    /// Returns the provider's session key: one key for everything that this command encrypts
+    /// with that provider.
+    pub(crate) fn encryption_key(&self, session: &Session, address: &Address) -> Result<Output> {
+        self.check_given_secrets(session, address)?;
+        let providers = session.providers();
+        providers.confirmed(address, |address| providers.session_key(address))
+    }
+
+    pub(super) fn provide(
+        &self,
+        resolved: &Resolved<'_>,
+        stored: Option<StoredMetadata>,
+    ) -> Result<Response> {
+        let Resolved {
+            call, caller, unit, ..
+        } = resolved;
+        let session = &*self.session(&unit.loaded);
+        let is_serving = self.socket.get().is_some();
+        if let Role::Write {
+            aad, written_keys, ..
+        } = &call.role
+        {
+            let address = encrypting_provider(session, &call.target, Some(aad))?;
+            self.check_backend(unit)?;
+            self.check_given_secrets(session, &address)?;
+            if let Some((own, _)) = written_keys.split_at_checked(1) {
+                // If the agent is not serving on a socket, `Role::Copy` providers return no
+                // metadata, so the state gets only this provider's own entry.
+                let keys = if is_serving { written_keys } else { own };
+                check_own_block(unit, &address, Some(keys))?;
+            }
+        }
+        self.record_metadata(caller, call, stored.as_ref());
+        if let Some(stored) = &stored {
+            self.check_readers(resolved, stored)?;
+        }
+        let target = &call.target;
+        let decryption_key = |address: &Address, decryption| match (&stored, decryption) {
+            (None, _) | (_, Decryption::Never) => Ok(None),
+            (Some(stored), Decryption::Optional) if is_serving => {
+                Ok(self.stored_key_or_defer(session, target, address, stored))
+            }
+            (Some(stored), Decryption::Optional) => self
+                .stored_key(session, target, address, stored)
+                .or_else(|error| self.other_key(resolved, stored).ok_or(error))
+                .map(|found| Some(found.key)),
+            (Some(stored), Decryption::Required) => self
+                .stored_key(session, target, address, stored)
+                .map(|found| Some(found.key)),
+        };
+        // `tofu` requires an encryption key even from a provider that never encrypts.
+        let unused = Secret::new(random::bytes(32).map_err(failure)?);
+        let (encryption, decryption, metadata) = match &call.role {
+            // `Decryption::Never` means that an agent is rewriting the state, but that agent has
+            // stopped. This process lacks the agent's variables, so it could derive a different
+            // key.
+            Role::Write {
+                decryption: Decryption::Never,
+                ..
+            } if !is_serving => {
+                return Err(failure("the agent has stopped"));
+            }
+            Role::Write { decryption, .. } => {
+                // A shell under `exec` can run `tofu` many times. Forget earlier wrong passphrases,
+                // so that each new run can prompt again.
+                if stored.is_none() && call.target == TargetName::State && !call.is_rekey {
+                    allow_prompts(session);
+                }
+                let address = encrypting_provider(session, &call.target, None)?;
+                let (new, old) = side_by_side(
+                    || self.encryption_key(session, &address),
+                    || decryption_key(&address, *decryption),
+                );
+                let (old, new) = (old?, new?);
+                if unit.may_use_other_location(caller) {
+                    check_saved_plan(unit, stored.as_ref(), &new.metadata)?;
+                }
+                if let (Some(stored), TargetName::State) = (&stored, &call.target)
+                    && !matches!(decryption, Decryption::Never)
+                {
+                    self.warn_about_readers(unit, stored, &new.metadata);
+                }
+                self.emit(
+                    caller,
+                    &call.target,
+                    EventKind::NewKey(new.metadata.clone()),
+                );
+                (new.keys.encryption_key, old, new.metadata)
+            }
+            // The metadata can be copied only while the agent's server is running. Without it, each
+            // provider runs in its own process, which cannot know the metadata that the encrypting
+            // provider returned.
+            Role::Copy if is_serving => {
+                let address = encrypting_provider(session, &call.target, None)?;
+                (
+                    unused,
+                    None,
+                    self.encryption_key(session, &address)?.metadata,
+                )
+            }
+            Role::Read { config, provider } if config == session.identity() => {
+                let address = provider.parse().map_err(failure)?;
+                if session.providers().is_only_member(&address) {
+                    return Ok(Response::Declined);
+                }
+                (
+                    unused,
+                    decryption_key(&address, Decryption::Optional)?,
+                    StoredMetadata::new(),
+                )
+            }
+            // Return a dummy decryption key, because `tofu` skips an external method that has none.
+            Role::Record => (unused.clone(), Some(unused), StoredMetadata::new()),
+            _ => (unused, None, StoredMetadata::new()),
+        };
+        Ok(Response::KeyPair {
+            encryption: HexKey::new(&encryption),
+            decryption: decryption.as_ref().map(HexKey::new),
+            metadata,
+        })
+    }
+
+    pub(super) fn record_metadata(
+        &self,
+        caller: &Caller,
+        call: &Call,
+        stored: Option<&StoredMetadata>,
+    ) {
+        let stored =
+            stored.filter(|stored| !(stored.is_empty() && matches!(call.role, Role::Copy)));
+        self.record(caller, |activity| {
+            if let Some(stored) = stored {
+                self.emit(caller, &call.target, EventKind::Stored(stored.clone()));
+                let entry = (call.target.clone(), stored.clone());
+                activity.stored.retain(|other| *other != entry);
+                activity.stored.insert(0, entry);
+                activity.stored.truncate(MAXIMUM_STORED);
+            }
+        });
+    }
+
+    /// Like [`Self::stored_key`], but saves an error in the session for the last fallback to
+    /// report. A failing key provider would stop `tofu` from trying its fallbacks.
+    pub(super) fn stored_key_or_defer(
+        &self,
+        session: &Session,
+        target: &TargetName,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Option<Secret> {
+        match self.stored_key(session, target, address, stored) {
+            Ok(found) => Some(found.key),
+            Err(error) => {
+                lock(&session.deferred).insert(address.clone(), (stored.clone(), error));
+                None
+            }
+        }
+    }
+
+    pub(super) fn stored_key(
+        &self,
+        session: &Session,
+        target: &TargetName,
+        address: &Address,
+        stored: &StoredMetadata,
+    ) -> Result<DecryptionKey> {
+        let deferred = lock(&session.deferred).remove(address);
+        let providers = session.providers();
+        if *target == TargetName::Plan {
+            providers.check_plan(address, stored)?;
+        }
+        // With a recovery identity, use `shared_decryption_key` even if the agent is not serving,
+        // because `decryption_key` does not fall back from that identity to the key provider.
+        let is_shared = self.socket.get().is_some() || providers.has_recovery_identity();
+        match deferred {
+            Some((metadata, error)) if metadata == *stored => Err(error),
+            _ if is_shared => providers.shared_decryption_key(address, stored),
+            _ => providers.decryption_key(address, stored),
+        }
+    }
+}
+
+/// Clears the cached failures that the user can fix at another prompt.
+fn allow_prompts(session: &Session) {
+    session.providers().teams.unlocked.forget_failures();
+    #[cfg(feature = "age")]
+    keyhost_native::age::forget_failed_prompts();
+    lock(&session.deferred).retain(
+        |_, (_, error)| !matches!(error, Error::Native { address, .. } if address.kind() == "age"),
+    );
+}
+
+/// The key providers' metadata in a unit's state, if it is local and encrypted.
+pub(super) fn local_metadata(unit: &Unit) -> Option<StoredMetadata> {
+    Some(unwrap(unit.site.backend.local_metadata(&unit.workspace)?).0)
+}
+
+/// The suffix that names a unit in messages: ` of DIRECTORY`, or an empty string for the working
+/// directory.
+pub(super) fn module_suffix(unit: &Unit) -> String {
+    match shown(unit.site.source()).as_str() {
+        "." => String::new(),
+        directory => format!(" of {directory}"),
+    }
+}
+
+/// The key provider that encrypts a target. All modules of a command share one `TF_ENCRYPTION`,
+/// so they can differ in their keys but not in the cipher or its associated data.
+fn encrypting_provider(
+    session: &Session,
+    target: &TargetName,
+    expected_aad: Option<&Vec<u8>>,
+) -> Result<Address> {
+    let target = session.config().target(&session.target_or_state(target))?;
+    let named = &target.methods[0];
+    match (&named.method, named.method.key_provider()) {
+        (Method::AesGcm { aad, .. }, Some(address))
+            if expected_aad.is_none_or(|expected| expected == aad) =>
+        {
+            Ok(address.clone())
+        }
+        _ => Err(failure(format!(
+            "{} in {} differs in type or aad from the method that `keyhost exec` started with\nhelp: start `keyhost exec` in this module's directory and workspace",
+            named.address,
+            shown_text::path(session.path())
+        ))),
+    }
+}

@@ -1,0 +1,134 @@
+//! Detects that a write would change who can read a state.
+
+use keyhost_config::reference::Address;
+use keyhost_config::target::TargetName;
+
+use super::dispatch::Resolved;
+use super::provide::module_suffix;
+use super::sessions::Agent;
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::team::error::TeamError;
+use crate::keys::readers::Readers;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::resolver::Unit;
+
+const SETTING: &str = "refuse_reader_changes";
+
+impl Agent {
+    /// Warns if the next write changes the state's readers. This is not an error: either the state
+    /// or the checkout is out of date, and only the user knows which.
+    pub(super) fn warn_about_readers(
+        &self,
+        unit: &Unit,
+        stored: &StoredMetadata,
+        new: &StoredMetadata,
+    ) {
+        let (stored, new) = (Readers::of(stored), Readers::of(new));
+        let changes = stored.changes(&new);
+        // A team key needs no warning, because it already refuses a state that is newer than the
+        // checkout's key file.
+        if changes.is_empty() || stored.generation.and(new.generation).is_some() {
+            return;
+        }
+        let suffix = module_suffix(unit);
+        self.warn_once(&format!(
+            "the next write changes who can read the state{suffix}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
+            changes.join("\n  ")
+        ));
+    }
+
+    /// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is
+    /// the state's metadata, which `tofu` may have read from any metadata key.
+    pub(super) fn check_readers(
+        &self,
+        resolved: &Resolved<'_>,
+        stored: &StoredMetadata,
+    ) -> Result<()> {
+        let (call, session) = (resolved.call, self.session(&resolved.unit.loaded));
+        let target = session.config().target(&TargetName::State);
+        let address = target
+            .ok()
+            .and_then(|it| it.methods[0].method.key_provider().cloned());
+        let Some(address) = address.filter(|_| call.target == TargetName::State) else {
+            return Ok(());
+        };
+        let new = || Ok(self.encryption_key(&session, &address)?.metadata);
+        match call.is_rekey {
+            true if session.has_team() => check_rekey(stored, &new()?),
+            true => Ok(()),
+            false => {
+                refuse_reader_changes(session.providers(), &address, resolved.caller, stored, new)
+            }
+        }
+    }
+}
+
+/// Refuses a rekey that drops a reader without changing the team key's generation. A member who was
+/// added on another branch has the team's secret, so a new data key would only hide that member's
+/// access.
+fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
+    let (stored, new) = (Readers::of(stored), Readers::of(new));
+    match stored.without(&new).labels().first() {
+        Some(reader) if stored.generation == new.generation => {
+            Err(TeamError::UnlistedReader(reader.clone()).into())
+        }
+        _ => Ok(()),
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Applies `refuse_reader_changes` for the `tofu` that started this process.
+    ///
+    /// # Errors
+    /// [`UnitError::ReaderChange`] if the state's `stored` and `new` metadata differ in readers.
+    #[doc(hidden)]
+    pub fn check_readers_for_tofu(
+        &self,
+        address: &Address,
+        stored: &StoredMetadata,
+        new: &StoredMetadata,
+    ) -> Result<()> {
+        let caller = Caller::started_by_tofu(&Environment::current());
+        refuse_reader_changes(self, address, &caller, stored, || Ok(new.clone()))
+    }
+}
+
+/// Whether an `age` block in the provider's chain sets `refuse_reader_changes`, to any value.
+pub(crate) fn may_refuse_reader_changes(providers: &KeyProviders<'_>, address: &Address) -> bool {
+    !blocks_with_setting(providers, address).is_empty()
+}
+
+fn refuse_reader_changes(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    caller: &Caller,
+    stored: &StoredMetadata,
+    new: impl FnOnce() -> Result<StoredMetadata>,
+) -> Result<()> {
+    if stored.is_empty() || caller.command.only_reads_state() {
+        return Ok(());
+    }
+    let mut is_on = false;
+    for block in blocks_with_setting(providers, address) {
+        is_on |= providers.blocks.plain_attributes(&block)?.get(SETTING) == Some(&true.into());
+    }
+    if !is_on {
+        return Ok(());
+    }
+    match Readers::of(stored).changes(&Readers::of(&new()?)) {
+        changes if changes.is_empty() => Ok(()),
+        changes => Err(UnitError::ReaderChange(changes).into()),
+    }
+}
+
+fn blocks_with_setting(providers: &KeyProviders<'_>, address: &Address) -> Vec<Address> {
+    let chain = providers.config.providers_behind(address).into_iter();
+    let blocks = chain.filter(|it| providers.blocks.is_age(it));
+    blocks
+        .filter(|it| providers.config.has_attribute(it, SETTING))
+        .collect()
+}

@@ -1,0 +1,80 @@
+//! Prepares keys before `tofu` starts, so that any prompts appear first.
+
+use std::path::Path;
+
+use keyhost_config::target::TargetName;
+use keyhost_secrets::threads::side_by_side;
+
+use super::provide::local_metadata;
+use super::session::Session;
+use super::sessions::Agent;
+use crate::error::Result;
+use crate::keys::key_provider::cache::lock;
+use crate::opentofu::unit::resolver::Unit;
+
+impl Agent {
+    /// Prepares the keys that `tofu` will request for the module in `directory`. Call this before
+    /// starting `tofu`, which prints over prompts and kills a key provider after 60 seconds.
+    ///
+    /// # Errors
+    /// If there is no key for new data, or this user could not decrypt that data.
+    pub fn unlock(&self, directory: &Path) -> Result<()> {
+        self.unlock_unit(&self.resolve(&self.caller(directory))?)
+    }
+
+    pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
+        let session = self.session(&unit.loaded);
+        *lock(&self.named) = Some(session.identity().to_owned());
+        let config = session.config();
+        let new_keys = || {
+            for name in [TargetName::State, TargetName::Plan] {
+                if config.has_target(&name)
+                    && let Some(address) = config.target(&name)?.methods[0].method.key_provider()
+                {
+                    self.encryption_key(&session, address)?;
+                }
+            }
+            Ok(())
+        };
+        // A failure to get the state's key is ignored here, and reported when `tofu` reads the
+        // state.
+        let stored_key = || {
+            let stored = local_metadata(unit)?;
+            let methods = config.target(&TargetName::State).ok()?.methods;
+            let mut addresses = methods
+                .iter()
+                .filter_map(|named| named.method.key_provider());
+            addresses.find_map(|address| {
+                self.stored_key_or_defer(&session, &TargetName::State, address, &stored)
+            })
+        };
+        let (local_key, result) = side_by_side(stored_key, new_keys);
+        if result.is_ok() {
+            unlock_identities(&session, local_key.is_some());
+        }
+        result
+    }
+}
+
+/// Unlocks the age identities and team keys for `terraform_remote_state` data and, unless
+/// `has_state_key`, for the module's own state. That data is not available yet, so this generates a
+/// new key instead, whose round-trip check causes the same prompts.
+fn unlock_identities(session: &Session, has_state_key: bool) {
+    let config = session.config();
+    let names = config.targets().filter(|name| match name {
+        TargetName::State => !has_state_key,
+        other => matches!(other, TargetName::Remote(_)),
+    });
+    for named in names
+        .filter_map(|name| config.target(&name).ok())
+        .flat_map(|target| target.methods)
+    {
+        if let Some(address) = named.method.key_provider().filter(|address| {
+            address.kind() == "age" || session.providers().blocks.is_team(address)
+        }) {
+            // Ignore a failure, because the method may never be needed. If it is needed, `tofu`
+            // reports the error.
+            let _ = session.providers().session_key(address);
+        }
+    }
+}

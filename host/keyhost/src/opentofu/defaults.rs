@@ -1,0 +1,30 @@
+//! Default locations of the user's configuration, cache and store.
+
+use std::path::PathBuf;
+
+use keyhost_config::lookup;
+use keyhost_secrets::env_path;
+
+use crate::opentofu::unit::find_config;
+
+/// The name of the configuration file in the working directory.
+pub const CONFIG: &str = lookup::FILE_NAME;
+
+/// The configuration that `KEYHOST_CONFIG` names.
+pub fn named_config() -> Option<PathBuf> {
+    env_path::get("KEYHOST_CONFIG")
+}
+
+/// [`named_config`], or else the result of the [lookup], or else [`CONFIG`].
+pub fn config() -> PathBuf {
+    let found = named_config().or_else(|| find_config("".as_ref()).ok()?);
+    found.unwrap_or_else(|| CONFIG.into())
+}
+
+/// The compile cache: `$KEYHOST_CACHE_DIR`, `$XDG_CACHE_HOME/keyhost` or
+/// `~/.cache/keyhost`.
+pub fn cache() -> Option<PathBuf> {
+    let default = || Some(env_path::home()?.join(".cache"));
+    let cache_home = env_path::absolute("XDG_CACHE_HOME").or_else(default);
+    env_path::get("KEYHOST_CACHE_DIR").or_else(|| Some(cache_home?.join("keyhost")))
+}

@@ -1,0 +1,169 @@
+//! Lists the directories that have a module, each with a verdict: keyhost can access its
+//! states (`Covered`), it has none that belong to this repository (`Skipped`), or it may
+//! have states that keyhost cannot access (`Unknown`).
+//!
+//! `keyhost status` and `keyhost rekey` work on the same list.
+
+mod in_order;
+mod locate;
+mod scan;
+mod slots;
+mod verdicts;
+mod visit;
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::Context;
+use keyhost_config::inputs::Inputs;
+
+use crate::error::{Error, Result};
+use crate::opentofu::agent::{Agent, Options, Server};
+use crate::opentofu::tofu::runner::{Launch, Runner};
+use crate::opentofu::tofu::{Encryption, Migration, Module};
+use crate::opentofu::unit::caller::identity;
+pub use crate::opentofu::unit::discovery::Skipped;
+use crate::opentofu::unit::location;
+use crate::opentofu::unit::resolver::Unit;
+#[doc(hidden)]
+pub use visit::{Schedule, Visited};
+
+/// Finds the states below some directories, and gives access to them.
+pub struct Inventory<'a> {
+    encryption: Encryption,
+    migration: Migration,
+    program: Option<OsString>,
+    /// The variable values and other inputs with which keyhost's configurations are loaded.
+    inputs: Inputs,
+    backend_inputs: Inputs,
+    /// Caches the contents of the files that were read, because a pipe can be read only once.
+    context: Context,
+    options: Box<Factory<'a>>,
+    /// The agents' servers. Modules whose commands start from the same keyhost configuration
+    /// share one, so that each secret is read once.
+    servers: Vec<Server>,
+}
+
+type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
+
+/// A directory, or one of its backend locations.
+#[non_exhaustive]
+pub struct Entry {
+    /// The directory. Its path starts with the directory that was searched.
+    pub directory: PathBuf,
+    /// Whether keyhost can access the directory's states.
+    pub verdict: Verdict,
+}
+
+/// Whether keyhost can access the states of a directory.
+#[non_exhaustive]
+pub enum Verdict {
+    /// [`Inventory::open`] gives access to the states in this location.
+    Covered(Box<Location>),
+    /// The directory has no state that belongs to this repository.
+    Skipped(Skipped),
+    /// The directory may have states that keyhost cannot access.
+    Unknown(Error),
+}
+
+/// One backend location of a module or Terragrunt unit.
+pub struct Location {
+    inner: location::Location,
+    launch: Launch,
+    /// The index of this location's server in [`Inventory::servers`].
+    server: usize,
+}
+
+impl Location {
+    /// The backend's type and the location of the default workspace in it, without credentials.
+    pub fn describe(&self) -> String {
+        let backend = &self.inner.site.backend;
+        backend.describe(keyhost_config::workspace::DEFAULT, &self.launch.environment)
+    }
+
+    /// A warning for the user that the module may have states in other locations too.
+    pub fn warning(&self) -> Option<&str> {
+        self.inner.warning.as_deref()
+    }
+}
+
+impl<'a> Inventory<'a> {
+    /// Creates an inventory. `options` returns the agent's settings for a module's directory and
+    /// the given inputs. `migration` replaces any migration that is set on `encryption`.
+    pub fn new(
+        encryption: Encryption,
+        migration: Migration,
+        inputs: Inputs,
+        options: impl Fn(&Path, Inputs) -> Result<Options> + 'a,
+    ) -> Self {
+        Self {
+            encryption,
+            migration,
+            program: None,
+            backend_inputs: inputs.clone(),
+            inputs,
+            context: Context::default(),
+            options: Box::new(options),
+            servers: Vec::new(),
+        }
+    }
+
+    /// Runs this program, a name in `PATH` or a path, instead of `tofu` or `KEYHOST_TOFU`. A
+    /// Terragrunt unit's own setting still takes precedence.
+    #[must_use]
+    pub fn program(mut self, program: impl Into<OsString>) -> Self {
+        self.program = Some(program.into());
+        self
+    }
+
+    /// Configures the backend of a location from [`Inventory::scan`].
+    ///
+    /// # Errors
+    /// If `tofu` cannot configure the backend, or would upload plaintext to it.
+    pub fn open(&self, location: &Location) -> Result<Module<'_>> {
+        let Location {
+            inner,
+            launch,
+            server,
+        } = location;
+        Module::at(self.runner(*server), inner.clone(), launch.clone())
+    }
+
+    /// The default workspace of a location, and the agent that serves it.
+    pub(crate) fn unit_at(&self, location: &Location) -> Result<(&Agent, Unit)> {
+        Ok((
+            self.servers[location.server].agent(),
+            self.resolve(location)?,
+        ))
+    }
+
+    /// Like [`Inventory::unit_at`], for a directory whose locations are unknown.
+    pub(crate) fn unit_in(&mut self, directory: &Path) -> Result<(&Agent, Unit)> {
+        let server = self.server(directory)?;
+        let agent = self.servers[server].agent();
+        Ok((agent, agent.resolve(&agent.caller(directory))?))
+    }
+
+    fn runner(&self, server: usize) -> Runner<'_> {
+        Runner {
+            server: &self.servers[server],
+            encryption: self.encryption.clone(),
+            migration: self.migration.clone(),
+            program: self.program.clone(),
+        }
+    }
+
+    /// Starts the server for a directory's configuration unless it is running, and returns its
+    /// index in [`Inventory::servers`].
+    fn server(&mut self, directory: &Path) -> Result<usize> {
+        let options = (self.options)(directory, self.inputs.clone())?;
+        let (config, mut servers) = (identity(&options.path), self.servers.iter());
+        if let Some(position) = servers.position(|it| it.agent().root().identity() == config) {
+            return Ok(position);
+        }
+        self.servers.push(Server::start(Agent::new(
+            options.context(self.context.fork()),
+        )?)?);
+        Ok(self.servers.len() - 1)
+    }
+}

@@ -1,0 +1,115 @@
+//! The backend locations of one module or Terragrunt unit.
+
+use std::path::Path;
+
+use keyhost_config::inputs::Inputs;
+
+use crate::error::Result;
+use crate::opentofu::agent::Server;
+use crate::opentofu::tofu::dependency::Outputs;
+use crate::opentofu::tofu::runner::{Launch, Runner};
+use crate::opentofu::tofu::terragrunt::{Rendered, Terragrunt};
+use crate::opentofu::tofu::{Encryption, Migration, Module};
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::caller::canonical;
+use crate::opentofu::unit::command_line::CommandLine;
+use crate::opentofu::unit::discovery::Candidate;
+use crate::opentofu::unit::location::{Evidence, Location};
+use crate::opentofu::unit::site;
+use crate::opentofu::unit::tree::Listing;
+
+pub(super) type Located = (Vec<Location>, Launch);
+
+pub(super) fn module(
+    runner: &Runner<'_>,
+    candidate: &Candidate,
+    inputs: &Inputs,
+) -> Result<Located> {
+    let launch = Launch::direct(runner);
+    let evidence = Evidence {
+        module: site::Module {
+            source: &candidate.source,
+            working: &candidate.source,
+            context: runner.agent().root().config().context(),
+            inputs,
+            init: &CommandLine::new(vec!["init".to_owned()], &launch.environment),
+        },
+        declared: &candidate.declared,
+        environment: &launch.environment,
+        backend_files: &candidate.backend_files,
+        is_unit: false,
+    };
+    Ok((evidence.locations()?, launch))
+}
+
+pub(super) fn unit(
+    runner: &Runner<'_>,
+    candidate: &Candidate,
+    rendered: &Rendered,
+    outputs: &mut Outputs,
+) -> Result<Located> {
+    let (working, launch) = Terragrunt::new(runner, candidate).prepare(rendered, outputs)?;
+    let evidence = Evidence {
+        module: site::Module {
+            source: &candidate.source,
+            working: &working,
+            context: runner.agent().root().config().context(),
+            inputs: &launch.environment.inputs(),
+            init: &launch.init.clone().unwrap_or_default(),
+        },
+        declared: &candidate.declared,
+        environment: &launch.environment,
+        backend_files: &[],
+        is_unit: true,
+    };
+    Ok((evidence.locations()?, launch))
+}
+
+impl<'a> Module<'a> {
+    /// Uses the root module or Terragrunt unit in `directory`, which must have one backend
+    /// location. `migration` replaces any migration that is set on `encryption`.
+    /// [`Inventory`](super::Inventory) handles any number of modules and locations.
+    ///
+    /// # Errors
+    /// If the configuration is invalid, the location is unknown, or Terragrunt or `tofu` fails.
+    pub fn open(
+        server: &'a Server,
+        encryption: Encryption,
+        migration: Migration,
+        directory: &Path,
+    ) -> Result<Self> {
+        let runner = Runner {
+            server,
+            encryption,
+            migration,
+            program: None,
+        };
+        let (resolver, source) = (&server.agent().resolver, canonical(directory));
+        let candidate = Candidate {
+            listing: Listing::read(directory)
+                .map_err(|error| UnitError::unreadable(directory, &error))?,
+            declared: resolver.lookup.declared(&source)?,
+            backend_files: Vec::new(),
+            source,
+        };
+        let (locations, launch) = if candidate.listing.is_unit() {
+            let outputs = &mut Outputs::default();
+            let rendered = Terragrunt::new(&runner, &candidate).render(outputs)?;
+            unit(
+                &runner,
+                &candidate,
+                &rendered.ok_or(UnitError::NoModule)?,
+                outputs,
+            )?
+        } else {
+            module(&runner, &candidate, &resolver.loader.inputs)?
+        };
+        let [location] = locations
+            .try_into()
+            .map_err(|_| UnitError::SeveralLocations)?;
+        if let Some(warning) = &location.warning {
+            server.agent().warn_once(warning);
+        }
+        Self::at(runner, location, launch)
+    }
+}

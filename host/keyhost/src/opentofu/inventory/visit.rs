@@ -1,0 +1,206 @@
+//! Works on many states in parallel, and reports them in the order of the inventory.
+
+use std::collections::BTreeSet;
+use std::mem;
+use std::num::NonZeroUsize;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use keyhost_secrets::threads;
+
+use super::in_order::{InOrder, Position};
+use super::slots::{Purpose, Slots};
+use super::{Entry, Inventory, Location, Verdict};
+use crate::error::{Error, Result};
+use crate::keys::key_provider::cache::lock;
+use crate::opentofu::tofu::runner::Runner;
+use crate::opentofu::tofu::{Module, TofuError};
+
+/// The settings of [`Inventory::visit`].
+pub struct Schedule<'a> {
+    /// The maximum number of states in progress at once.
+    pub jobs: NonZeroUsize,
+    /// See [`Module::lock_timeout`].
+    pub lock_timeout: Duration,
+    /// Once this is set, the states in progress are finished and no other is started.
+    pub is_interrupted: &'a AtomicBool,
+}
+
+/// The result for a state, or the error of an entry whose states cannot be listed.
+pub struct Visited<T> {
+    /// The index of the entry in the list that was passed to [`Inventory::visit`].
+    pub entry: usize,
+    /// The state's workspace, or `None` if the error concerns the whole entry.
+    pub workspace: Option<String>,
+    /// The result of the work.
+    pub result: Result<T>,
+}
+
+impl Inventory<'_> {
+    /// Runs `work` on each state of the `entries`, even if it fails for some of them. Once `report`
+    /// returns [`ControlFlow::Break`], no more states are started.
+    #[doc(hidden)]
+    pub fn visit<T: Send>(
+        &self,
+        entries: Vec<Entry>,
+        schedule: &Schedule<'_>,
+        work: impl Fn(&Module<'_>, &str) -> Result<T> + Sync,
+        mut report: impl FnMut(Visited<T>) -> ControlFlow<()> + Send,
+    ) {
+        let runners: Vec<_> = (0..self.servers.len()).map(|it| self.runner(it)).collect();
+        // To use a method that the module declares, `tofu` must run in the module's own directory.
+        // All locations share one `.terraform` there, so only one job can run at a time.
+        let jobs = match self.migration.uses_module_method() {
+            true => 1,
+            false => schedule.jobs.get(),
+        };
+        let can_prompt = (runners.iter()).any(|it| it.agent().options.callbacks.can_prompt());
+        let visit = Visit {
+            slots: Slots::new(jobs),
+            runners,
+            jobs,
+            is_cancelled: AtomicBool::new(false),
+            output: Mutex::new((InOrder::new(), &mut report)),
+            work: &work,
+            schedule,
+        };
+        let (mut batch, mut seen) = (Vec::new(), BTreeSet::new());
+        for (number, Entry { verdict, .. }) in entries.into_iter().enumerate() {
+            // The first state that may cause a particular prompt runs alone, so that the user can
+            // tell which state the prompt is for.
+            if let Verdict::Covered(location) = &verdict
+                && can_prompt
+                && seen.insert(self.config_with_command(location))
+            {
+                visit.in_parallel(mem::take(&mut batch));
+                visit.first_state_alone(number, verdict);
+            } else {
+                batch.push((number, verdict));
+            }
+        }
+        visit.in_parallel(batch);
+    }
+
+    /// Groups locations by the prompts that they may cause. Returns the path of the location's
+    /// configuration if that gets a secret from a command. All other locations return `None`,
+    /// because they share the same prompts: those of the user's private keys and of backends.
+    fn config_with_command(&self, location: &Location) -> Option<PathBuf> {
+        let loaded = self.resolve(location).ok()?.loaded;
+        (loaded.config.has_secret_command()).then(|| loaded.variant.identity.clone())
+    }
+}
+
+type Work<'a, T> = dyn Fn(&Module<'_>, &str) -> Result<T> + Sync + 'a;
+type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
+
+/// The results that wait for earlier ones, and the callback that receives them. `None` stands for a
+/// state that was not started.
+type Output<'a, T> = (InOrder<Option<Visited<T>>>, &'a mut Report<'a, T>);
+
+struct Visit<'a, T> {
+    /// One for each of [`Inventory::servers`].
+    runners: Vec<Runner<'a>>,
+    schedule: &'a Schedule<'a>,
+    jobs: usize,
+    slots: Slots,
+    is_cancelled: AtomicBool,
+    work: &'a Work<'a, T>,
+    output: Mutex<Output<'a, T>>,
+}
+
+impl<'a, T: Send> Visit<'a, T> {
+    fn in_parallel(&self, entries: Vec<(usize, Verdict)>) {
+        let (count, queue) = (entries.len(), Mutex::new(entries.into_iter()));
+        let next = || lock(&queue).next();
+        threads::map(&vec![(); count], self.jobs, |()| {
+            next().map(|(entry, verdict)| self.entry(entry, verdict))
+        });
+    }
+
+    /// Visits an inventory entry's states with a limit of one job. [`Visit::entry`] restores the
+    /// limit as soon as the first state has finished.
+    fn first_state_alone(&self, entry: usize, verdict: Verdict) {
+        self.slots.set_limit(1);
+        self.entry(entry, verdict);
+        self.slots.set_limit(self.jobs);
+    }
+
+    fn entry(&self, entry: usize, verdict: Verdict) {
+        let opened = match verdict {
+            Verdict::Covered(location) => self.open(entry, *location),
+            Verdict::Unknown(error) => Some(Err(error)),
+            Verdict::Skipped(_) => None,
+        };
+        let position = |part, parts| Position { entry, part, parts };
+        // After an interrupt, a failure to open the backend is not reported, because the signal
+        // itself may have caused it.
+        let (module, workspaces) = match opened.filter(|_| !self.is_stopped()) {
+            Some(Ok(opened)) => opened,
+            Some(Err(error)) => return self.report(position(0, 1), None, Some(Err(error))),
+            None => return self.report(position(0, 1), None, None),
+        };
+        let workspaces: Vec<_> = workspaces.iter().enumerate().collect();
+        threads::map(&workspaces, self.jobs, |&(part, name)| {
+            let result = self.state(&module, name);
+            self.slots.set_limit(self.jobs);
+            self.report(position(part, workspaces.len()), Some(name), result);
+        });
+    }
+
+    fn open(&self, entry: usize, location: Location) -> Option<Result<(Module<'a>, Vec<String>)>> {
+        let _slot = self.slots.take(Purpose::Entry(entry));
+        if self.is_stopped() {
+            return None;
+        }
+        let runner = self.runners[location.server].clone();
+        let module = Module::at(runner, location.inner, location.launch);
+        Some(module.and_then(|module| {
+            let workspaces = module.workspaces()?;
+            Ok((module.lock_timeout(self.schedule.lock_timeout), workspaces))
+        }))
+    }
+
+    fn state(&self, module: &Module<'_>, workspace: &str) -> Option<Result<T>> {
+        let _slot = self.slots.take(Purpose::State(module.location(workspace)));
+        if self.is_stopped() {
+            return None;
+        }
+        match (self.work)(module, workspace) {
+            // The interrupt has cancelled the prompt for a key, so the state counts as not started.
+            Err(error) if self.is_interrupted() && !concerns_backend(&error) => None,
+            result => Some(result),
+        }
+    }
+
+    fn report(&self, position: Position, workspace: Option<&str>, result: Option<Result<T>>) {
+        let visited = result.map(|result| Visited {
+            entry: position.entry,
+            workspace: workspace.map(str::to_owned),
+            result,
+        });
+        let (order, report) = &mut *lock(&self.output);
+        for visited in order.add(position, visited).into_iter().flatten() {
+            if report(visited).is_break() {
+                self.is_cancelled.store(true, Ordering::SeqCst);
+            }
+        }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.schedule.is_interrupted.load(Ordering::SeqCst)
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_interrupted() || self.is_cancelled.load(Ordering::SeqCst)
+    }
+}
+
+fn concerns_backend(error: &Error) -> bool {
+    matches!(
+        error,
+        Error::Rekey(_) | Error::Tofu(TofuError::Failed { .. } | TofuError::Locked { .. })
+    )
+}

@@ -1,0 +1,233 @@
+//! Reports how a state in its backend is encrypted.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::shown_text::sanitize;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::error::Result;
+use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::team::Team;
+use crate::keys::readers::{RECOVERY_KEY, Readers};
+use crate::keys::state::drift::Drift;
+use crate::keys::state::fallbacks;
+use crate::opentofu::agent::Session;
+use crate::opentofu::tofu::messages::UNENCRYPTED;
+use crate::opentofu::tofu::observed::Observed;
+use crate::opentofu::tofu::{Access, Migration, Module, is_unencrypted};
+
+/// The encryption of one state.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Status {
+    /// Whether the workspace has a state.
+    pub exists: bool,
+    /// Whether the state is encrypted.
+    pub encrypted: bool,
+    /// The method with which this user decrypted the state.
+    pub method: Option<String>,
+    /// The key providers, by the names under which the state stores their metadata.
+    pub providers: Vec<String>,
+    /// The age recipients, according to the state's unauthenticated metadata.
+    #[serde(flatten)]
+    pub readers: Readers,
+    /// How the state differs from the configuration. Empty if it matches.
+    pub problems: Vec<String>,
+    /// The backend's type and the state's location in it.
+    pub location: String,
+    /// The version of each key provider's KMS key, if the metadata names one.
+    pub key_versions: BTreeMap<String, String>,
+    /// The team key, if the state was encrypted with a generation that the configured key file
+    /// contains.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub team: Option<TeamStatus>,
+    /// How many entries at the end of `problems` are caused by fallback settings, which `rekey`
+    /// does not fix.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub fallback_problems: usize,
+    /// Whether a fallback or another configuration decrypted the state.
+    #[serde(skip)]
+    pub(crate) has_other_key: bool,
+}
+
+/// The team key of a state. Its age and SSH members are among the state's recipients.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct TeamStatus {
+    /// The key file.
+    pub file: String,
+    /// The state's generation.
+    pub generation: u32,
+    /// The current generation, which encrypts new data.
+    pub current: u32,
+    /// The earlier generations that are not retired.
+    pub accepted: Vec<u32>,
+    /// The members that are key providers.
+    pub providers: Vec<String>,
+}
+
+impl Module<'_> {
+    /// Reads the state of a workspace and compares it with the configuration. Nothing is written.
+    /// In a [recovery drill](crate::tofu::Encryption::recovery_drill), it checks only that the
+    /// recovery identity decrypts the state.
+    ///
+    /// # Errors
+    /// If the backend cannot be read or the configuration cannot be used.
+    pub fn status(&self, workspace: &str) -> Result<Status> {
+        let unit = self.unit(workspace)?;
+        let session = self.runner.agent().session(&unit.loaded);
+        let mut status = self.compare(workspace, &session)?;
+        // Report forgeable fallbacks even if the workspace has no state, because an attacker could
+        // plant one there.
+        if !self.runner.encryption.is_drill {
+            let providers = session.providers();
+            let forgeable = fallbacks::forgeable(providers)?;
+            let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
+            problems.extend(fallbacks::of_module(providers, &unit.site.working));
+            status.fallback_problems = problems.len();
+            status.problems.extend(problems);
+        }
+        Ok(status)
+    }
+
+    /// Like `status`, but does not report fallbacks that would accept a forged state.
+    pub(crate) fn compare(&self, workspace: &str, session: &Session) -> Result<Status> {
+        let (mut status, read) = self.examine(workspace)?;
+        if !status.exists {
+            return Ok(status);
+        }
+        if self.runner.encryption.is_drill {
+            let problem = (!status.encrypted).then(|| "it has no recovery key".to_owned());
+            status.problems.extend(problem);
+            return Ok(status);
+        }
+        if status.encrypted == is_unencrypted(session.config(), &TargetName::State) {
+            let problem = match status.encrypted {
+                true => "the configuration leaves states unencrypted",
+                false => "anyone with access to the backend can read it",
+            };
+            status.problems.push(problem.to_owned());
+        }
+        if let Some((method, false)) = &read.method {
+            status
+                .problems
+                .push(format!("only the fallback {method} decrypts it"));
+        }
+        if (status.method.is_some() || !status.readers.recipients.is_empty())
+            && let Some(address) = session.config().target(&TargetName::State)?.methods[0]
+                .method
+                .key_provider()
+        {
+            let providers = session.providers();
+            status
+                .problems
+                .extend(Drift::of(providers, address, &read.stored)?.describe());
+            let skipped = providers.skipped_recipients(address)?.into_iter();
+            status.problems.extend(skipped.map(|reason| {
+                format!("a configured key cannot read it; replace or remove that key\n  {reason}")
+            }));
+            if let Some(team) = providers.blocks.team_behind(address) {
+                let team = Team::load(providers, &team)?;
+                status.add_team(&team);
+                status.problems.extend(team.changed_age_members(providers)?);
+            }
+        }
+        Ok(status)
+    }
+
+    fn examine(&self, workspace: &str) -> Result<(Status, Observed)> {
+        let encryption = &self.encryption(Access::ReadOnly, Migration::None);
+        let (read, location) = (self.read(workspace, encryption)?, self.location(workspace));
+        if read.has_no_state() {
+            return Ok((
+                Status {
+                    location,
+                    ..Status::default()
+                },
+                read,
+            ));
+        }
+        if !read.process.succeeded
+            && read.failure.is_none()
+            && !read.process.failed_with(UNENCRYPTED)
+        {
+            return Err(read.error("tofu failed to read the state").into());
+        }
+        let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);
+        let status = Status {
+            exists: true,
+            encrypted: read.method.is_some() || read.failure.is_some(),
+            method: read.method.clone().map(|(method, _)| method),
+            providers: providers.map(|key| sanitize(key)).collect(),
+            readers: Readers::of(&read.stored),
+            problems: Vec::from_iter(read.failure.clone()),
+            location,
+            key_versions: key_versions(&read.stored),
+            has_other_key: matches!(read.method, Some((_, false))),
+            ..Status::default()
+        };
+        Ok((status, read))
+    }
+}
+
+impl Status {
+    /// Whether the state's only problem is that this user cannot decrypt it. That can result from a
+    /// cancelled prompt or a missing key, so it does not show that the state differs from the
+    /// configuration.
+    #[doc(hidden)]
+    pub fn is_only_undecryptable(&self) -> bool {
+        self.encrypted && self.method.is_none() && self.problems.len() == 1
+    }
+
+    fn add_team(&mut self, team: &Team) {
+        let contents = &team.file.contents;
+        let reference = self.readers.generation;
+        let Some(reference) = reference.filter(|reference| contents.position(reference).is_some())
+        else {
+            return;
+        };
+        // Add the members who joined after the last write. They are not in the state's metadata,
+        // but can decrypt the state through the key file.
+        let joined = contents.readers().without(&self.readers).recipients;
+        self.readers.recipients.extend(joined);
+        self.team = Some(TeamStatus {
+            file: team.block.name(),
+            generation: reference.number,
+            current: contents.current().reference.number,
+            accepted: contents.accepted().map(|it| it.reference.number).collect(),
+            providers: (contents.providers().map(|it| it.address.to_string())).collect(),
+        });
+    }
+}
+
+/// Returns the KMS key version of each metadata entry that reveals one. Azure stores the version in
+/// a field, and OpenBao and Vault in the ciphertext's prefix. AWS and Google keep it inside an
+/// opaque ciphertext, so their entries are omitted.
+fn key_versions(metadata: &StoredMetadata) -> BTreeMap<String, String> {
+    let version = |text: &str| {
+        let entry: Value = serde_json::from_str(text).ok()?;
+        match entry.get("key_version").or(entry.get("version")) {
+            Some(Value::String(version)) if !version.is_empty() => return Some(sanitize(version)),
+            Some(Value::Number(version)) => return Some(version.to_string()),
+            _ => {}
+        }
+        let ciphertext = entry["ciphertext"].as_str()?;
+        let decoded = STANDARD
+            .decode(ciphertext)
+            .unwrap_or_else(|_| ciphertext.into());
+        let (version, _) = str::from_utf8(&decoded)
+            .ok()?
+            .strip_prefix("vault:v")?
+            .split_once(':')?;
+        Some(sanitize(version))
+    };
+    let entries = metadata.iter();
+    entries
+        .filter_map(|(key, text)| Some((sanitize(key), version(text)?)))
+        .collect()
+}

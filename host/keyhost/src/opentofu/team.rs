@@ -1,0 +1,130 @@
+//! The workflows of `keyhost team`. They exist for that command, and are not part of the stable
+//! API.
+
+mod changes;
+mod cleanup;
+mod draft;
+mod edit;
+mod git;
+mod merge;
+mod new_member;
+mod remove;
+mod retire;
+mod setup;
+mod summary;
+mod users;
+mod verify;
+
+#[cfg(all(test, feature = "age"))]
+mod tests;
+
+use std::path::Path;
+
+use keyhost_config::reference::Address;
+use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
+use keyhost_policy::kind::PluginKind;
+
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::team::TeamBlock;
+use crate::keys::key_provider::team::contents::Contents;
+use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::key_provider::team::keys::PrivateKeys;
+use crate::keys::key_provider::team::metadata::GenerationRef;
+
+pub use changes::Outcome;
+pub use cleanup::Cleanup;
+pub use new_member::NewMember;
+pub use remove::Confirm;
+pub use retire::Retirement;
+pub use setup::{Setup, consequences, is_convertible};
+pub use summary::{GenerationSummary, KeySummary, Summary};
+
+pub use crate::keys::key_provider::team::file::MAXIMUM_SIZE;
+pub use crate::keys::key_provider::team::unlock::Unlocked;
+
+/// The key file of a `key_provider "team"` block.
+pub struct TeamKey<'a> {
+    providers: &'a KeyProviders<'a>,
+    block: TeamBlock,
+}
+
+impl<'a> TeamKey<'a> {
+    /// The named team key, or else the one that encrypts states, or else the only one.
+    ///
+    /// # Errors
+    /// [`Error::Config`](crate::Error::Config) if there is no such block.
+    pub fn find(providers: &'a KeyProviders<'a>, named: Option<&Address>) -> Result<Self> {
+        let all = blocks(providers);
+        let chosen = named
+            .cloned()
+            .or(providers.blocks.team_of(&TargetName::State));
+        let message = match (chosen, &all[..]) {
+            (Some(address), _) if all.contains(&address) => return Self::new(providers, &address),
+            (Some(address), _) => format!("the configuration has no team key {address}"),
+            (None, [only]) => return Self::new(providers, only),
+            (None, []) if providers.config.has_target(&TargetName::State) => {
+                "the configuration has no team key\nhelp: run `keyhost team convert`".to_owned()
+            }
+            (None, []) => {
+                "the configuration has no team key\nhelp: run `keyhost team init`".to_owned()
+            }
+            (None, [first, ..]) => format!(
+                "the configuration has several team keys\nhelp: choose one, as in `--key {first}`"
+            ),
+        };
+        Err(ConfigError::new(message).into())
+    }
+
+    /// Whether the configuration has a team key.
+    pub fn is_configured(providers: &KeyProviders<'_>) -> bool {
+        !blocks(providers).is_empty()
+    }
+
+    fn new(providers: &'a KeyProviders<'a>, address: &Address) -> Result<Self> {
+        let block = TeamBlock::evaluate(&providers.blocks, address)?;
+        Ok(Self { providers, block })
+    }
+
+    /// Whether the block's `file` attribute depends on a variable or the workspace.
+    pub fn varies(&self) -> bool {
+        let config = self.providers.config;
+        (config.varying_attributes(&self.block.address)).contains(&"file")
+    }
+
+    /// Whether the block's `file` attribute depends on `variable`.
+    pub fn depends_on(&self, variable: &str) -> bool {
+        (self.providers.config).attribute_uses(&self.block.address, "file", variable)
+    }
+
+    /// The path of the key file.
+    pub fn path(&self) -> &Path {
+        &self.block.path
+    }
+}
+
+fn blocks(providers: &KeyProviders<'_>) -> Vec<Address> {
+    let all = providers.config.addresses(PluginKind::KeyProvider);
+    all.filter(|it| providers.blocks.is_team(it))
+        .cloned()
+        .collect()
+}
+
+/// Runs the parsers of the key file and the metadata, and returns the text that a user would see.
+pub fn describe_for_fuzzing(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes).into_owned();
+    GenerationRef::of(&[(String::new(), text)].into());
+    let file = match KeyFile::parse(bytes, "input") {
+        Ok(file) => file,
+        Err(error) => return error.to_string(),
+    };
+    let _ = file.open(&[0; 32][..].into());
+    let secrets: Vec<_> = (file.contents.members.iter().map(|it| &it.secret[..])).collect();
+    PrivateKeys::of_user(Some([][..].into()), None).fit(&secrets);
+    let summary = Summary::of(&file, false);
+    let services = summary.members.into_iter().flat_map(|it| it.services);
+    let removed = summary.generations.into_iter().flat_map(|it| it.removed);
+    let changes = changes::describe(&Contents::default(), &file.contents);
+    services.chain(removed).chain(changes).collect()
+}

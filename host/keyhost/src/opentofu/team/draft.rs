@@ -1,0 +1,198 @@
+//! The steps of changing a key file: locking it, starting a generation, and writing it atomically.
+
+use std::fs::{self, File, TryLockError};
+use std::io;
+
+use keyhost_secrets::secret::Secret;
+
+use super::TeamKey;
+use super::changes::Outcome;
+use crate::error::{Error, Result};
+use crate::keys::file::{self, Access, LockedFile};
+use crate::keys::key_provider::team::contents::{
+    Contents, Generation, Holder, Member, NamedKey, Removal,
+};
+use crate::keys::key_provider::team::error::{TeamError, refused};
+use crate::keys::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
+use crate::keys::key_provider::team::member::describe_services;
+use crate::keys::key_provider::team::metadata::GenerationRef;
+use crate::keys::key_provider::team::secrets::{self, Secrets};
+use crate::keys::key_provider::team::unlock::Effort;
+use crate::opentofu::unit::caller::canonical;
+
+/// Keeps other `keyhost team` commands from writing the file.
+pub(super) struct Lock {
+    /// The lock is on the directory, because the key file itself is replaced on each write, and may
+    /// not exist yet.
+    _directory: File,
+    /// The open key file, if it exists. It detects a change by any other program, such as Git.
+    file: Option<LockedFile>,
+}
+
+/// The next version of a key file.
+#[derive(Default)]
+pub(super) struct Draft {
+    pub(super) contents: Contents,
+    pub(super) secrets: Secrets,
+}
+
+impl TeamKey<'_> {
+    pub(super) fn lock(&self) -> Result<Lock> {
+        let path = fs::canonicalize(self.path()).unwrap_or_else(|_| self.path().to_owned());
+        let directory = File::open(canonical(path.parent().unwrap_or(&path)));
+        let directory = directory.map_err(|error| self.io_error("write", &error))?;
+        // Only `WouldBlock` is an error, because some network file systems cannot lock a directory.
+        // `LockedFile` still detects a concurrent change there.
+        if let Err(TryLockError::WouldBlock) = directory.try_lock() {
+            return Err(refused(format!(
+                "another `keyhost team` command is changing {}\nhelp: wait for it to finish",
+                self.block.name()
+            )));
+        }
+        let file = match LockedFile::open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            result => Some(result.map_err(|error| self.io_error("read", &error))?),
+        };
+        Ok(Lock {
+            _directory: directory,
+            file,
+        })
+    }
+
+    /// Parses the locked file.
+    pub(super) fn read(&self, lock: &Lock) -> Result<KeyFile> {
+        let file = lock.file.as_ref().ok_or(io::ErrorKind::NotFound.into());
+        let bytes = file.and_then(|file| file.read(MAXIMUM_SIZE));
+        let bytes = bytes.map_err(|error| unreadable(self.path(), &error))?;
+        Ok(KeyFile::parse(&bytes, &self.block.name())?)
+    }
+
+    /// Unlocks and authenticates a key file, and returns an editable copy.
+    pub(super) fn draft(&self, file: &KeyFile) -> Result<Draft> {
+        Ok(Draft {
+            secrets: self.block.unlock(self.providers, file, Effort::Any)?,
+            contents: file.contents.clone(),
+        })
+    }
+
+    /// Appends a generation, and encrypts its new secret for the draft's members.
+    pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
+        let (secret, last) = (secrets::generate()?, draft.contents.generations.last());
+        let number = last.map_or(Some(1), |it| it.reference.number.checked_add(1));
+        draft.contents.generations.push(Generation {
+            reference: GenerationRef {
+                number: number.ok_or_else(|| refused("there is no higher generation number"))?,
+                id: secrets::id(&secret)?,
+            },
+            is_retired: false,
+            removed,
+        });
+        self.check_limits(&draft.contents)?;
+        for member in &mut draft.contents.members {
+            *member = match &member.holder {
+                Holder::Key(key) => self.wrap_for_key(key.clone(), &secret)?,
+                Holder::Provider(key) => {
+                    self.check_unchanged(member, &draft.secrets)?;
+                    let wrapped = Member::for_provider(self.providers, &key.address, &secret);
+                    wrapped.map_err(|error| unusable(member, &error.to_string()))?
+                }
+            };
+        }
+        draft.secrets.push(secret);
+        Ok(())
+    }
+
+    pub(super) fn wrap_for_key(&self, key: NamedKey, secret: &Secret) -> Result<Member> {
+        let wrapped = key.0.wrap_secret(secret, &self.providers.user.prompter());
+        Ok(Member {
+            secret: wrapped
+                .map_err(|error| refused(format!("cannot encrypt to {key}\n  {error}")))?,
+            holder: Holder::Key(key),
+        })
+    }
+
+    /// Refuses a member that is a key provider if its block was edited, since the edit could send
+    /// the team's next secret to an attacker. A changed service no longer matches the description
+    /// in the key file, and a changed passphrase fails to decrypt the member's copy of the secret.
+    pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
+        let Holder::Provider(key) = &member.holder else {
+            return Ok(());
+        };
+        let failed = |error: Error| unusable(member, &error.to_string());
+        let services = describe_services(self.providers, &key.address).map_err(failed)?;
+        if services != key.services {
+            let (old, new) = (key.services.join(", "), services.join(", "));
+            let cause = format!("it was added as {old}\n  it is now {new}");
+            return Err(unusable(member, &cause));
+        }
+        let secret = key.unwrap_secret(self.providers, &member.secret);
+        match secrets.contains(&secret.map_err(failed)?) {
+            true => Ok(()),
+            false => Err(unusable(member, "it decrypts another secret")),
+        }
+    }
+
+    pub(super) fn check_limits(&self, contents: &Contents) -> Result<()> {
+        contents.exceeded_limit().map_or(Ok(()), |excess| {
+            Err(refused(format!(
+                "{} would have {excess}\nhelp: remove keys that are not needed; to drop the history, add a second team key, and move the states to it",
+                self.block.name()
+            )))
+        })
+    }
+
+    /// Replaces the file, after checking that this user can unlock the new version. Writes nothing
+    /// if the draft has no changes.
+    pub(super) fn commit(&self, lock: &Lock, old: &Contents, draft: &Draft) -> Result<Outcome> {
+        let mut outcome = Outcome::new(old, &draft.contents);
+        if outcome.changes.is_empty() {
+            return Ok(outcome);
+        }
+        let (text, name) = (format(&draft.contents, &draft.secrets)?, self.block.name());
+        let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
+        // Every later state write needs a recovery entry, so check that one can be created.
+        file.contents.recovery_entry(
+            &secrets::generate()?,
+            true,
+            &self.providers.user.prompter(),
+        )?;
+        match self.block.unlock(self.providers, &file, Effort::Any) {
+            Err(Error::Team(TeamError::Locked { reasons, .. })) => {
+                return Err(refused(format!(
+                    "refusing to write a {name} that you could not unlock\n  {}\nhelp: include your own public key as a member",
+                    reasons.join("\n  ")
+                )));
+            }
+            result => result?,
+        };
+        let content = |writer: &mut dyn io::Write| writer.write_all(text.as_bytes());
+        let written = match &lock.file {
+            Some(file) => file.replace(&content, Access::Kept(0o644)),
+            None => file::replace(self.path(), &content, Access::Kept(0o644)),
+        };
+        outcome.warnings = written.map_err(|error| self.io_error("write", &error))?;
+        Ok(outcome)
+    }
+
+    fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {
+        TeamError::Io {
+            action,
+            file: self.block.name(),
+            cause: error.to_string(),
+        }
+    }
+}
+
+impl Lock {
+    pub(super) fn has_file(&self) -> bool {
+        self.file.is_some()
+    }
+}
+
+fn unusable(member: &Member, cause: &str) -> Error {
+    let address = &member.holder;
+    refused(format!(
+        "cannot give the new secret to {address}\n  {cause}\n\
+         help: if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"
+    ))
+}

@@ -1,0 +1,163 @@
+//! Creates a key file, adds members and rotates the secret.
+
+use std::collections::BTreeSet;
+
+use keyhost_config::reference::Address;
+
+use super::TeamKey;
+use super::changes::Outcome;
+use super::draft::Draft;
+use super::new_member::{Candidate, NewMember};
+use crate::error::Result;
+use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey};
+use crate::keys::key_provider::team::error::refused;
+use crate::keys::key_provider::team::recovery;
+
+impl TeamKey<'_> {
+    /// Creates the file. The keys of the `recovery` block become recovery keys too. An existing
+    /// file is kept if it has the same keys, so that an interrupted setup can be repeated.
+    ///
+    /// # Errors
+    /// If a member is unusable, this user could not unlock the file, or a file with other keys
+    /// exists.
+    pub fn create(&self, members: &[NewMember], recovery: &[NewMember]) -> Result<Outcome> {
+        let lock = self.lock()?;
+        let configured = recovery::block_keys(self.providers.config)?.into_iter();
+        let configured = configured.map(|key| NewMember::of_key(key, "recovery"));
+        let is_member = |key: &NewMember| members.iter().any(|it| it.id() == key.id());
+        let mut recovery = recovery.to_vec();
+        recovery.extend(configured.filter(|key| !is_member(key)));
+        if lock.has_file() {
+            let file = self.read(&lock)?;
+            let requested = members.iter().chain(&recovery).map(NewMember::id);
+            if file.contents.ids().collect::<BTreeSet<_>>() != requested.collect() {
+                return Err(refused(format!(
+                    "{} already exists\nhelp: change its members with `keyhost team add` and `keyhost team remove`",
+                    file.name
+                )));
+            }
+            return self.commit(&lock, &file.contents, &self.draft(&file)?);
+        }
+        let mut draft = Draft::default();
+        self.start_generation(&mut draft, Vec::new())?;
+        self.add_members(&mut draft, members)?;
+        self.add_recovery_keys(&mut draft.contents, &recovery)?;
+        self.commit(&lock, &Contents::default(), &draft)
+    }
+
+    /// Adds members. Adding a provider again after its key has changed starts a generation, because
+    /// the old key still unlocks earlier versions of the file.
+    ///
+    /// # Errors
+    /// If the file cannot be unlocked or written, or a member is unusable.
+    pub fn add(&self, members: &[NewMember]) -> Result<Outcome> {
+        self.edit(|draft| self.add_members(draft, members))
+    }
+
+    /// Adds recovery keys, and starts a generation if any is new. An outdated checkout then lacks
+    /// the new secret and cannot read the re-encrypted states. If it could read them, it could
+    /// write them back without the new recovery keys.
+    ///
+    /// # Errors
+    /// As for [`TeamKey::add`] and [`TeamKey::rotate`].
+    pub fn add_recovery(&self, keys: &[NewMember]) -> Result<Outcome> {
+        self.edit(|draft| {
+            let count = draft.contents.recovery.len();
+            self.add_recovery_keys(&mut draft.contents, keys)?;
+            match draft.contents.recovery.len() == count {
+                true => Ok(()),
+                false => self.start_generation(draft, Vec::new()),
+            }
+        })
+    }
+
+    /// Starts a generation: creates a new secret, and encrypts it for the current members.
+    ///
+    /// # Errors
+    /// If the file cannot be unlocked or written, or a member that is a key provider has changed or
+    /// is unreachable.
+    pub fn rotate(&self) -> Result<Outcome> {
+        self.edit(|draft| self.start_generation(draft, Vec::new()))
+    }
+
+    fn edit(&self, change: impl FnOnce(&mut Draft) -> Result<()>) -> Result<Outcome> {
+        let lock = self.lock()?;
+        let file = self.read(&lock)?;
+        let mut draft = self.draft(&file)?;
+        change(&mut draft)?;
+        self.commit(&lock, &file.contents, &draft)
+    }
+
+    fn add_members(&self, draft: &mut Draft, members: &[NewMember]) -> Result<()> {
+        let (contents, secret) = (&mut draft.contents, &draft.secrets[draft.secrets.len() - 1]);
+        let mut has_replaced = false;
+        for new in members {
+            let id = new.id();
+            if let Some(key) = contents.recovery.iter().find(|key| key.id() == id) {
+                return Err(has_other_role(key, "a recovery key"));
+            }
+            let existing = contents.members.iter().position(|it| it.holder.id() == id);
+            match (&new.0, existing) {
+                (Candidate::Named(key), Some(existing)) => {
+                    contents.members[existing].holder = Holder::Key(key.clone());
+                }
+                (_, Some(existing))
+                    if (self.check_unchanged(&contents.members[existing], &draft.secrets))
+                        .is_ok() => {}
+                (Candidate::Key(key) | Candidate::Named(key), _) => {
+                    contents
+                        .members
+                        .push(self.wrap_for_key(key.clone(), secret)?);
+                }
+                (Candidate::Provider(address), _) => {
+                    self.refuse_team_member(address)?;
+                    let member = Member::for_provider(self.providers, address, secret)?;
+                    has_replaced |= existing.is_some();
+                    match existing {
+                        Some(position) => contents.members[position] = member,
+                        None => contents.members.push(member),
+                    }
+                }
+            }
+            self.check_limits(contents)?;
+        }
+        match has_replaced {
+            true => self.start_generation(draft, Vec::new()),
+            false => Ok(()),
+        }
+    }
+
+    fn refuse_team_member(&self, address: &Address) -> Result<()> {
+        match self.providers.blocks.team_behind(address) {
+            None => Ok(()),
+            Some(team) => Err(refused(format!(
+                "{team} is a team key, so it cannot be a member of one\nhelp: add its members instead"
+            ))),
+        }
+    }
+
+    fn add_recovery_keys(&self, contents: &mut Contents, keys: &[NewMember]) -> Result<()> {
+        for new in keys {
+            let (Candidate::Key(key) | Candidate::Named(key)) = &new.0 else {
+                return Err(refused(format!(
+                    "{} cannot be a recovery key\nhelp: use an age or SSH public key",
+                    new.id()
+                )));
+            };
+            if let Some(member) = contents.member_keys().find(|it| it.id() == key.id()) {
+                return Err(has_other_role(member, "a member"));
+            }
+            match contents.recovery.iter_mut().find(|it| it.id() == key.id()) {
+                None => contents.recovery.push(key.clone()),
+                Some(existing) if matches!(new.0, Candidate::Named(_)) => *existing = key.clone(),
+                Some(_) => {}
+            }
+            self.check_limits(contents)?;
+        }
+        Ok(())
+    }
+}
+
+fn has_other_role(key: &NamedKey, role: &str) -> crate::Error {
+    refused(format!("{key} is already {role}\nhelp: use another key"))
+}

@@ -1,0 +1,249 @@
+//! Stops accepting earlier generations, once no state needs them.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::relative;
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+use keyhost_secrets::message;
+use keyhost_secrets::shown_text::sanitize;
+
+use super::changes::Outcome;
+use super::draft::{Draft, Lock};
+use super::users::Use;
+use super::{TeamKey, git};
+use crate::error::Result;
+use crate::keys::key_provider::team::TeamBlock;
+use crate::keys::key_provider::team::error::refused;
+use crate::keys::state::fallbacks;
+use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::inventory::{Entry, Inventory, Location, Verdict};
+use crate::opentofu::tofu::{Module, Status};
+use crate::opentofu::unit::caller::{canonical, identity};
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::error::{module_name, shown};
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::tree::repository;
+
+/// A retirement in progress. It holds the key file's write lock.
+pub struct Retirement<'a> {
+    key: &'a TeamKey<'a>,
+    lock: Lock,
+    draft: Draft,
+    /// The configuration whose fallbacks the caller is going to remove.
+    edited: Option<PathBuf>,
+    /// Why some states may still need an earlier generation or a fallback.
+    blockers: Vec<String>,
+    /// The fallbacks that accept data from outside the team.
+    fallbacks: Vec<String>,
+    states: usize,
+}
+
+impl<'a> TeamKey<'a> {
+    /// Starts a retirement: takes the write lock and decrypts the key file.
+    ///
+    /// Fallbacks that accept data from outside the team do not block the retirement if they are in
+    /// the configuration at `edited`. The caller must remove those between [`Retirement::check`]
+    /// and [`Retirement::finish`].
+    ///
+    /// # Errors
+    /// If the file cannot be unlocked.
+    pub fn retire(&'a self, edited: Option<&Path>) -> Result<Retirement<'a>> {
+        let lock = self.lock()?;
+        Ok(Retirement {
+            draft: self.draft(&self.read(&lock)?)?,
+            key: self,
+            lock,
+            edited: edited.map(identity),
+            blockers: Vec::new(),
+            fallbacks: Vec::new(),
+            states: 0,
+        })
+    }
+}
+
+impl Retirement<'_> {
+    /// The directory that has to be examined. If the configuration at `config` was found by
+    /// searching (`is_found`), this is the root of its repository. If the user named the
+    /// configuration, it is the root of the working directory's repository.
+    pub fn repository(config: &Path, is_found: bool) -> PathBuf {
+        let top = relative(&Lookup::new(Environment::current(), Some(config), is_found).top());
+        match top.as_os_str().is_empty() {
+            true => ".".into(),
+            false => top,
+        }
+    }
+
+    /// Whether a directory is in a Git repository. If not, modules outside the directory might
+    /// use the key file without being found.
+    pub fn is_in_repository(directory: &Path) -> bool {
+        repository(&canonical(directory)).is_some()
+    }
+
+    /// Blocks the retirement if a directory that will be searched may lack some of its modules.
+    pub fn require_complete(&mut self, directory: &Path) {
+        match git::missing_module(directory) {
+            Ok(Some(file)) => self.blockers.push(format!(
+                "the sparse checkout lacks {}\nhelp: run `git sparse-checkout disable`, or use a full clone",
+                sanitize(&file)
+            )),
+            Err(git::Unavailable) if Self::is_in_repository(directory) => self.blockers.push(
+                "Git cannot list the repository's files, so some modules may not be checked out\nhelp: check that `git ls-files` works here".to_owned(),
+            ),
+            Ok(None) | Err(git::Unavailable) => {}
+        }
+    }
+
+    /// Examines the states of one inventory entry, if they might use this team key. Returns a
+    /// warning if they cannot be checked but need not block the retirement.
+    pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
+        let (name, key) = (module_name(&canonical(&entry.directory)), self.key);
+        let find_use = |found: Result<(&Agent, Unit)>| {
+            found.map_or(Use::Direct, |(agent, unit)| key.use_by(agent, &unit, true))
+        };
+        let (usage, location) = match entry.verdict {
+            Verdict::Skipped(_) => return None,
+            Verdict::Covered(location) => (find_use(inventory.unit_at(&location)), Ok(location)),
+            Verdict::Unknown(error) => (find_use(inventory.unit_in(&entry.directory)), Err(error)),
+        };
+        if usage == Use::None {
+            return None;
+        }
+        let examined = location.and_then(|location| {
+            let warning = location.warning().filter(|_| usage == Use::Direct);
+            self.blockers.extend(warning.map(str::to_owned));
+            self.examine_location(inventory, &location, &name)
+        });
+        let error = examined.err()?;
+        // The module has its own key, and this user may have no access to another team's backend.
+        // So the failure is only a warning.
+        if usage == Use::OnRequest {
+            let (cause, file) = (error.to_string(), key.block.name());
+            let cause = cause.lines().next().unwrap_or_default();
+            return Some(format!(
+                "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
+            ));
+        }
+        self.blockers.push(format!("{name}: {error}"));
+        None
+    }
+
+    /// Returns the number of states on the current generation.
+    ///
+    /// # Errors
+    /// If a state may still need an earlier generation or a fallback.
+    pub fn check(&self) -> Result<usize> {
+        match self.blockers.is_empty() {
+            true => Ok(self.states),
+            false => Err(self.refusal(&self.blockers, "run `keyhost rekey` on these directories")),
+        }
+    }
+
+    /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
+    /// earlier generation is not retired yet, in which case [`Retirement::finish`] reports the
+    /// fallbacks as an error.
+    pub fn remaining_fallbacks(&self) -> Option<&[String]> {
+        (self.draft.contents.accepted().next().is_none()).then_some(&self.fallbacks)
+    }
+
+    /// Retires the earlier generations.
+    ///
+    /// # Errors
+    /// As for [`Retirement::check`], and if a fallback still accepts data from outside the team.
+    pub fn finish(mut self) -> Result<Outcome> {
+        self.check()?;
+        if !self.fallbacks.is_empty() {
+            return Err(self.refusal(
+                &self.fallbacks,
+                "remove the fallback, as `keyhost team retire --remove-fallbacks` does in this configuration",
+            ));
+        }
+        let old = self.draft.contents.clone();
+        for generation in self.draft.contents.generations.iter_mut().rev().skip(1) {
+            generation.is_retired = true;
+        }
+        self.key.commit(&self.lock, &old, &self.draft)
+    }
+
+    fn refusal(&self, causes: &[String], help: &str) -> crate::Error {
+        let causes = causes.iter().map(|cause| cause.replace("\n  ", "\n    "));
+        let (file, causes) = (self.key.block.name(), Vec::from_iter(causes).join("\n  "));
+        let text = format!("cannot retire earlier keys for {file}\n  {causes}");
+        refused(message::with_help(&text, Some(help)))
+    }
+
+    fn examine_location(
+        &mut self,
+        inventory: &Inventory<'_>,
+        location: &Location,
+        name: &str,
+    ) -> Result<()> {
+        let module = inventory.open(location)?;
+        for workspace in module.workspaces()? {
+            let name = match workspace.as_str() {
+                workspace::DEFAULT => name.to_owned(),
+                other => format!("{name} (workspace {})", sanitize(other)),
+            };
+            self.examine_state(&module, &workspace, &name)?;
+        }
+        Ok(())
+    }
+
+    fn examine_state(&mut self, module: &Module<'_>, workspace: &str, name: &str) -> Result<()> {
+        let (agent, unit) = (module.runner.agent(), module.unit(workspace)?);
+        if self.key.use_by(agent, &unit, false) == Use::None {
+            return Ok(());
+        }
+        let session = agent.session(&unit.loaded);
+        let (status, providers) = (module.compare(workspace, &session)?, session.providers());
+        let team = providers.blocks.team_of(&TargetName::State);
+        let team = team
+            .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
+            .transpose()?;
+        if !team.is_some_and(|block| self.key.has_path(&block.path)) {
+            if self.needs_retiring_key(&status, &session)? {
+                self.blockers.push(format!(
+                    "{name}: it has not moved to its own key\nhelp: run `keyhost rekey --migrate-from parent` there"
+                ));
+            }
+            return Ok(());
+        }
+        self.states += usize::from(status.exists);
+        (self.blockers).extend(status.problems.iter().map(|it| format!("{name}: {it}")));
+        if self.edited.as_deref() != Some(session.identity()) {
+            let config = shown(session.path());
+            for fallback in fallbacks::forgeable(providers)? {
+                self.add_fallback(format!("{config}: {}", fallbacks::describe(&fallback)));
+            }
+        }
+        if let Some(problem) = fallbacks::of_module(providers, &unit.site.working) {
+            self.add_fallback(format!("{}: {problem}", module_name(unit.site.source())));
+        }
+        Ok(())
+    }
+
+    /// For a module that is configured with another key: whether its state is still encrypted with
+    /// an earlier generation of this team key, or possibly with a fallback that is being removed.
+    fn needs_retiring_key(&self, status: &Status, session: &Session) -> Result<bool> {
+        let mut accepted = self.draft.contents.accepted();
+        if accepted.any(|it| Some(it.reference) == status.readers.generation) {
+            return Ok(true);
+        }
+        let (config, is_edited) = (session.config(), self.edited.is_some());
+        if !is_edited || status.providers.is_empty() || status.readers.generation.is_some() {
+            return Ok(false);
+        }
+        let own = config.target(&TargetName::State)?.methods.remove(0).method;
+        let own = own.key_provider().map(|it| config.metadata_key(it));
+        let has_own_metadata = |key: &str| status.providers.iter().any(|it| it == key);
+        Ok(status.has_other_key
+            || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
+    }
+
+    fn add_fallback(&mut self, problem: String) {
+        if !self.fallbacks.contains(&problem) {
+            self.fallbacks.push(problem);
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! Adds a team key to the text of a configuration.
+
+use std::path::Path;
+
+use keyhost_config::encryption_editor::EncryptionEditor;
+use keyhost_config::reference::Address;
+use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_native::Settings;
+use serde_json::Value;
+
+use super::new_member::NewMember;
+use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::team::error::refused;
+use crate::keys::key_provider::team::keys::Key;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::survey::Survey;
+use crate::opentofu::unit::tree::Listing;
+
+/// The attributes that select the user's credentials, not the key.
+const IDENTITY_ATTRIBUTES: [&str; 2] = ["identity", "identity_file"];
+
+/// The result of adding a team key to a configuration.
+#[non_exhaustive]
+pub struct Setup {
+    /// The edited configuration.
+    pub text: String,
+    /// The initial members: the previous readers of the states.
+    pub members: Vec<NewMember>,
+    /// The method that is now the fallback, if there was one.
+    pub fallback: Option<String>,
+}
+
+impl Setup {
+    /// Adds a team key that replaces the state's current method, which becomes the fallback. `text`
+    /// is the source of the configuration of `providers`, which has no team key yet. `file` is an
+    /// HCL expression for the key file's path.
+    ///
+    /// # Errors
+    /// If one key file cannot represent the current readers, or the text cannot be edited.
+    pub fn new(providers: &KeyProviders<'_>, text: &str, file: &str) -> Result<Self> {
+        let (config, mut editor) = (providers.config, EncryptionEditor::new(text));
+        let state = config.has_target(&TargetName::State);
+        let state = state
+            .then(|| config.target(&TargetName::State))
+            .transpose()?;
+        let old = state.as_ref().map(|target| &target.methods[0]);
+        let provider = old.and_then(|named| named.method.key_provider());
+        let members = provider.map(|address| members(providers, address));
+        let copy = |address: Option<String>, names: &[&str]| -> String {
+            let lines = names.iter();
+            let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
+            lines.map(|line| format!("  {line}\n")).collect()
+        };
+        let age = provider.filter(|address| providers.blocks.is_age(address));
+        let identity = copy(age.map(Address::to_string), &IDENTITY_ATTRIBUTES);
+        let aad = copy(old.map(|named| named.address.clone()), &["aad"]);
+        let name = unused_method_name(providers, old);
+        let method = format!("method.aes_gcm.{name}");
+        editor.add_block(&format!(
+            "key_provider \"team\" \"main\" {{\n  file = {file}\n{identity}}}"
+        ))?;
+        editor.add_block(&format!(
+            "method \"aes_gcm\" \"{name}\" {{\n  keys = key_provider.team.main\n{aad}}}"
+        ))?;
+        for name in config.targets().filter(|name| *name != TargetName::Storage) {
+            let first = config.target(&name)?.methods.remove(0).address;
+            let is_remote = matches!(name, TargetName::Remote(_));
+            if !is_remote || old.is_some_and(|old| old.address == first) {
+                editor.prepend_method(&name, &method)?;
+            }
+        }
+        for name in [TargetName::State, TargetName::Plan] {
+            if old.is_none() && !config.has_target(&name) {
+                editor.add_block(&format!("{name} {{\n  method = {method}\n}}"))?;
+            }
+        }
+        Ok(Self {
+            text: editor.finish(),
+            members: members.transpose()?.unwrap_or_default(),
+            fallback: old.map(|named| named.address.clone()),
+        })
+    }
+}
+
+/// Whether the states are encrypted with an `age` block. Anyone who knows its public keys can forge
+/// such a state, so a team key would be safer.
+pub fn is_convertible(providers: &KeyProviders<'_>) -> bool {
+    let target = providers.config.target(&TargetName::State);
+    target.is_ok_and(|target| {
+        let address = target.methods[0].method.key_provider();
+        address.is_some_and(|address| providers.blocks.is_age(address))
+    })
+}
+
+/// Notes on how converting the configuration at `path` to a team key can affect the rest of the
+/// repository.
+pub fn consequences(path: &Path) -> Vec<&'static str> {
+    let (tree, mut survey) = (
+        Lookup::new(Environment::current(), Some(path), true).tree(),
+        Survey::default(),
+    );
+    tree.listings.iter().for_each(|listing| survey.add(listing));
+    let notes = [
+        (
+            survey.reads_remote_state,
+            "a terraform_remote_state that reads across configurations, or reads an unencrypted state, now needs a method in `remote_state_data_sources`",
+        ),
+        (
+            tree.configs.len() > 1 && tree.listings.iter().any(Listing::is_unit),
+            "with TG_DOWNLOAD_DIR, configurations without a team key now have to initialize their dependencies first",
+        ),
+    ];
+    let notes = notes.into_iter().filter(|(applies, _)| *applies);
+    notes.map(|(_, note)| note).collect()
+}
+
+/// The members that replace a provider: the recipients of an `age` block, or else the provider.
+fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMember>> {
+    for block in providers.config.providers_behind(address) {
+        refuse_varying(providers, &block)?;
+    }
+    if !providers.blocks.is_age(address) {
+        return Ok(vec![NewMember::provider(address.clone())]);
+    }
+    let keys = recipients(providers, address)?.into_iter();
+    Ok(keys.map(|key| NewMember::of_key(key, "")).collect())
+}
+
+/// The public keys in an `age` block's `recipients` and `recipients_file`.
+pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<Key>> {
+    let settings = Settings {
+        attributes: providers.blocks.plain_attributes(address)?,
+        directory: providers.config.directory().to_owned(),
+        ..Settings::default()
+    };
+    let inline = settings
+        .attributes
+        .get("recipients")
+        .and_then(Value::as_array);
+    let inline = inline.into_iter().flatten().filter_map(Value::as_str);
+    let inline: Vec<_> = inline.map(str::to_owned).collect();
+    let file = settings
+        .attributes
+        .get("recipients_file")
+        .and_then(Value::as_str);
+    let file = (file.filter(|path| !path.is_empty())).map(|path| settings.path(path));
+    Key::of_block(&inline, file.as_deref()).map_err(|error| {
+        refused(format!(
+            "cannot make the recipients of {address} members\n  {error}\nhelp: replace or remove that key"
+        ))
+    })
+}
+
+/// Refuses a key provider block that may select a different key for each deployment
+/// environment, through a variable or the workspace. With a single team key file, the
+/// readers of one environment could read the states of the others.
+fn refuse_varying(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+    let descriptor = providers.blocks.descriptor(address)?;
+    let is_secret = |name: &str| {
+        let mut attributes = descriptor.attributes.iter();
+        attributes.any(|it| it.name == name && it.kind.is_hidden())
+    };
+    let mut varying = providers.config.varying_attributes(address).into_iter();
+    match varying.find(|name| !is_secret(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
+        None => Ok(()),
+        Some(name) => Err(refused(format!(
+            "{name} of {address} depends on a variable or the workspace, so it may stand for several keys\n\
+             help: add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
+        ))),
+    }
+}
+
+fn unused_method_name(providers: &KeyProviders<'_>, old: Option<&NamedMethod>) -> String {
+    let mut name = old.map_or("main", |_| "team").to_owned();
+    let is_used = |name: &str| {
+        let mut methods = providers.config.methods();
+        methods.any(|address| address.rsplit('.').next() == Some(name))
+    };
+    while is_used(&name) {
+        name += "_key";
+    }
+    name
+}

@@ -1,0 +1,86 @@
+//! Checks that a key file is authentic, and a valid successor of an earlier version.
+
+use std::collections::BTreeSet;
+
+use super::{TeamKey, changes};
+use crate::error::Result;
+use crate::keys::key_provider::team::contents::{Contents, Holder};
+use crate::keys::key_provider::team::error::refused;
+use crate::keys::key_provider::team::file::KeyFile;
+
+/// The maximum number of violations that an error lists.
+const MAXIMUM_CAUSES: usize = 10;
+
+impl TeamKey<'_> {
+    /// Unlocks and authenticates the file. If `base` gives the contents and name of a trusted
+    /// earlier version, also checks the changes since that version, and describes them.
+    ///
+    /// # Errors
+    /// If the file is not authentic, or is not a valid successor of the base.
+    pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
+        let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
+        let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
+        // Unlocking also proves that the file has the secret of each generation that it lists.
+        self.draft(&file)?;
+        let Some(base) = base else {
+            return Ok(Vec::new());
+        };
+        let mut causes = violations(&base.contents, &file.contents);
+        if causes.is_empty() {
+            return Ok(changes::describe(&base.contents, &file.contents));
+        }
+        causes.truncate(MAXIMUM_CAUSES);
+        Err(refused(format!(
+            "{} is not a successor of {}\n  {}\nhelp: merge the base branch, and resolve a conflict with `keyhost team merge`",
+            file.name,
+            base.name,
+            causes.join("\n  ")
+        )))
+    }
+}
+
+fn violations(base: &Contents, file: &Contents) -> Vec<String> {
+    let mut causes = Vec::new();
+    for old in &base.generations {
+        let number = old.reference.number;
+        match file
+            .position(&old.reference)
+            .map(|it| &file.generations[it])
+        {
+            None => causes.push(format!("it lacks the secret of generation {number}")),
+            Some(new) if old.is_retired && !new.is_retired => {
+                causes.push(format!("it accepts the retired generation {number}"));
+            }
+            Some(new) if old.removed != new.removed => {
+                causes.push(format!("it changes the removals of generation {number}"));
+            }
+            Some(_) => {}
+        }
+    }
+    let newer = (file.generations.iter()).filter(|it| base.position(&it.reference).is_none());
+    let removals = newer.flat_map(|generation| &generation.removed);
+    let accounted: BTreeSet<_> = file.ids().chain(removals.map(|it| it.id.clone())).collect();
+    let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
+    let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
+    for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
+        causes.push(format!("it lacks {label}, whom no new generation removes"));
+    }
+    if base.position(&file.current().reference).is_some() {
+        for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
+            let (id, mut members) = (old.holder.id(), file.members.iter());
+            if members.any(|new| new.holder.id() == id && new.secret != old.secret) {
+                causes.push(format!(
+                    "it changes the key of {} without a new generation",
+                    old.holder
+                ));
+            }
+        }
+        let is_new = |id: String| base.recovery.iter().all(|key| key.id() != id);
+        for key in file.recovery.iter().filter(|key| is_new(key.id())) {
+            causes.push(format!(
+                "it adds the recovery key {key} without a new generation"
+            ));
+        }
+    }
+    causes
+}

@@ -1,0 +1,50 @@
+//! Runs OpenTofu with keys from an [agent](crate::agent).
+//!
+//! [`Encryption`] generates a `TF_ENCRYPTION` that makes `tofu` start your program for each key,
+//! and [`Callback`] responds to those calls:
+//!
+//! ```no_run
+#![doc = include_str!("../../examples/custom_provider.rs")]
+//! ```
+
+pub mod diagnosis;
+pub mod guard;
+
+pub(crate) mod dependency;
+pub(crate) mod local_copy;
+pub(crate) mod messages;
+pub(crate) mod observed;
+pub(crate) mod process;
+#[doc(hidden)]
+pub mod program;
+pub(crate) mod runner;
+pub(crate) mod terragrunt;
+
+mod blocks;
+mod callback;
+mod encryption;
+mod error;
+mod export;
+mod invocation;
+mod migration;
+mod module;
+mod plaintext;
+mod prefetch;
+mod relay;
+mod scratch;
+mod standalone;
+mod targets;
+mod writer;
+
+pub use callback::Callback;
+pub use encryption::{Encryption, is_unencrypted, refusal};
+pub use error::TofuError;
+pub use invocation::{Invocation, Mode};
+pub use migration::{Access, Migration, OtherMethod};
+pub use module::Module;
+pub use standalone::{Form, standalone};
+
+pub use crate::opentofu::compat::names;
+pub use crate::opentofu::rekey::{RekeyError, Rekeyed};
+pub use crate::opentofu::status::{Status, TeamStatus};
+pub use crate::opentofu::unit::discovery::{find_modules, find_root_modules};

@@ -1,0 +1,292 @@
+//! Explains why `tofu` cannot use a module's state. `keyhost exec` and `keyhost doctor` share it.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup;
+use keyhost_config::method::Method;
+use keyhost_config::outline::Outline;
+use keyhost_config::target::TargetName;
+use keyhost_secrets::{file, shown_text};
+
+use super::migration::{Migration, OtherMethod};
+use super::{guard, messages, plaintext};
+use crate::keys::envelope::Contents;
+use crate::keys::key_provider::cache::lock;
+use crate::opentofu::agent::sessions::Agent;
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::{UnitError, find_config, local_state};
+
+/// The first OpenTofu release with external key providers.
+pub const MINIMUM_VERSION: (u32, u32) = (1, 10);
+
+/// The total timeout for checking backends after a failed command.
+const BACKEND_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A problem with a module that the user should know about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Finding {
+    /// This local state is not encrypted, although the configuration says it should be.
+    UnencryptedState(PathBuf),
+    /// `tofu` failed in this directory, and a separate `tofu init` then reported that the state in
+    /// the backend is not encrypted.
+    PossiblyUnencryptedBackend(PathBuf),
+    /// This backup is not encrypted.
+    UnencryptedBackup(PathBuf),
+    /// A state or plan cannot be decrypted, for the given reason.
+    Unreadable(String),
+    /// `tofu` left an encrypted `errored.tfstate` in this directory.
+    ErroredState(PathBuf),
+    /// The module's own `encryption` block has this fallback, which applies under keyhost too.
+    ModuleFallback(String),
+    /// This [guard] file does not exist.
+    MissingGuard(PathBuf),
+    /// This [guard] file still exists after a migration away from keyhost.
+    LeftoverGuard(PathBuf),
+    /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
+    /// plaintext, even with encryption.
+    PlaintextBackend(String),
+}
+
+impl Finding {
+    /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
+    /// suggested keyhost commands, and `quote` turns a path into a shell word.
+    pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
+        let shown = shown_text::path;
+        let tofu = |directory: &Path| match directory.as_os_str().is_empty() {
+            true => "tofu".to_owned(),
+            false => format!("tofu -chdir={}", quote(directory)),
+        };
+        match self {
+            Self::UnencryptedState(path) => {
+                format!(
+                    "{} is not encrypted yet\nhelp: encrypt it with `{keyhost} rekey --migrate-from unencrypted`",
+                    shown(path)
+                )
+            }
+            Self::PossiblyUnencryptedBackend(directory) => format!(
+                "the state in the backend is not encrypted\nhelp: if it has never been encrypted, run `{keyhost} exec --migrate-from unencrypted -- {} init`, then the same with `apply`",
+                tofu(directory)
+            ),
+            Self::UnencryptedBackup(path) => format!(
+                "{} is still unencrypted\n\
+                 help: delete it, or run `{keyhost} state encrypt --in-place {}`",
+                shown(path),
+                quote(path)
+            ),
+            Self::Unreadable(reason) => reason.clone(),
+            Self::PlaintextBackend(kind) => {
+                UnitError::PlaintextBackend { kind: kind.clone() }.to_string()
+            }
+            Self::ErroredState(directory) => {
+                let (path, change) = (
+                    directory.join(ERRORED_STATE),
+                    format!("cd {} && ", quote(directory)),
+                );
+                // Suggest `cd` only if the configuration is found by lookup, because only then does
+                // it depend on the working directory.
+                let (change, file, tofu) = match keyhost == "keyhost"
+                    && !directory.as_os_str().is_empty()
+                    && matches!(find_config(directory), Ok(Some(_)))
+                {
+                    true => (change.as_str(), ERRORED_STATE.to_owned(), "tofu".to_owned()),
+                    false => ("", quote(&path), tofu(directory)),
+                };
+                format!(
+                    "{} is encrypted, and `tofu state push` accepts only unencrypted input\nhelp: once the backend works again, run `{change}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`",
+                    shown(&path)
+                )
+            }
+            Self::ModuleFallback(method) => format!(
+                "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`\nhelp: remove the fallback once every workspace is migrated"
+            ),
+            Self::MissingGuard(path) => format!(
+                "tofu writes an unencrypted state here if it runs without `keyhost exec`\nhelp: run `keyhost init --print guard > {}`",
+                quote(path)
+            ),
+            Self::LeftoverGuard(path) => format!(
+                "{} still stops tofu from running without keyhost\nhelp: delete it once every workspace is migrated",
+                shown(path)
+            ),
+        }
+    }
+}
+
+const ERRORED_STATE: &str = "errored.tfstate";
+
+/// Whether the first line of `tofu version` names a release before [`MINIMUM_VERSION`].
+pub fn is_too_old(line: &str) -> bool {
+    messages::version(line, "OpenTofu ").is_some_and(|version| version < MINIMUM_VERSION)
+}
+
+/// Reports the current workspace's local state if it is unencrypted and no method accepts that.
+/// Uses no key.
+pub fn before_command(agent: &Agent, directory: &Path) -> Option<Finding> {
+    let finding = unencrypted_state(agent, directory, &agent.environment().workspace(directory))?;
+    (!reads_unencrypted(agent, directory)).then_some(finding)
+}
+
+/// Checks every module in which `tofu` used the agent. If `tofu` failed before it read the state
+/// from a remote backend, this runs `tofu` again, without write access, to see whether that state
+/// is encrypted.
+pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> Vec<Finding> {
+    let activity = lock(&agent.activity).clone();
+    let mut findings = Vec::new();
+    let mut directories = BTreeSet::new();
+    let deadline = Instant::now() + BACKEND_TIMEOUT;
+    for ((directory, workspace), activity) in activity {
+        let directory = lookup::relative(&directory);
+        directories.insert(directory.clone());
+        let saw_state = activity
+            .stored
+            .iter()
+            .any(|(target, _)| *target == TargetName::State);
+        if let Some(reason) = activity.failure {
+            findings.push(Finding::Unreadable(reason));
+        } else if succeeded || activity.was_refused {
+            continue;
+        } else if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
+            findings.push(Finding::ErroredState(directory));
+        } else if !saw_state
+            && migration.method() != Some(&OtherMethod::Unencrypted)
+            && !reads_unencrypted(agent, &directory)
+        {
+            findings.extend(unencrypted_state(agent, &directory, &workspace));
+            if plaintext::is_in_backend(agent, &directory, &workspace, deadline) {
+                findings.push(Finding::PossiblyUnencryptedBackend(directory));
+            }
+        }
+    }
+    if succeeded && matches!(migration, Migration::From(_)) {
+        let backups = directories
+            .iter()
+            .flat_map(|directory| backend(agent, directory).unencrypted_backups(directory));
+        findings.extend(backups.map(Finding::UnencryptedBackup));
+    }
+    if succeeded && matches!(migration, Migration::To(_)) {
+        let guards = directories
+            .iter()
+            .map(|directory| directory.join(guard::FILE_NAME));
+        findings.extend(
+            guards
+                .filter(|path| path.exists())
+                .map(Finding::LeftoverGuard),
+        );
+    }
+    findings
+}
+
+/// Checks a module's files, and decrypts the local states of its workspaces.
+pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
+    let methods = state_methods(agent, directory);
+    if !matches!(methods.first(), Some(Method::AesGcm { .. })) {
+        return Vec::new();
+    }
+    let backend = backend(agent, directory);
+    let workspaces = backend.local_workspaces();
+    let mut findings: Vec<_> = workspaces
+        .iter()
+        .filter_map(|workspace| examine_state(agent, directory, workspace))
+        .collect();
+    findings.extend(
+        backend
+            .unencrypted_backups(directory)
+            .into_iter()
+            .map(Finding::UnencryptedBackup),
+    );
+    if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {
+        findings.push(Finding::ErroredState(directory.to_owned()));
+    }
+    if let Ok(Some(block)) = BackendBlock::read(&directory.join("."))
+        && Backend::new(block.kind(), Default::default(), directory).receives_plaintext()
+    {
+        findings.push(Finding::PlaintextBackend(block.kind().to_owned()));
+    }
+    let module = Outline::read(directory, &Inputs::default());
+    if methods.len() == 1 {
+        findings.extend(
+            module
+                .state
+                .iter()
+                .skip(1)
+                .cloned()
+                .map(Finding::ModuleFallback),
+        );
+    }
+    let path = directory.join(guard::FILE_NAME);
+    if module.is_module && guard::own_method(&module).is_none() && !path.exists() {
+        findings.push(Finding::MissingGuard(path));
+    }
+    findings
+}
+
+fn examine_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = state_path(agent, directory, workspace)?;
+    // An empty file is not a problem: `tofu` leaves one when it moves a state to a backend.
+    let size = usize::try_from(path.metadata().ok()?.len()).ok()?;
+    if !(1..=local_state::MAXIMUM_SIZE).contains(&size) {
+        return None;
+    }
+    let reason = match file::read(&path, local_state::MAXIMUM_SIZE).map(Contents::of) {
+        Ok(Ok(Contents::Plain(..))) => return Some(Finding::UnencryptedState(path)),
+        Ok(Ok(Contents::Encrypted(mut envelope))) => agent
+            .decrypt_local(directory, workspace, &mut envelope.encrypted_data)
+            .err()?
+            .to_string(),
+        Ok(Err(error)) => error.to_string(),
+        Err(error) => error.to_string(),
+    };
+    Some(Finding::Unreadable(format!(
+        "{}: {reason}",
+        shown_text::path(&path)
+    )))
+}
+
+fn backend(agent: &Agent, directory: &Path) -> Backend {
+    Backend::current(agent.environment(), directory)
+}
+
+fn state_path(agent: &Agent, directory: &Path, workspace: &str) -> Option<PathBuf> {
+    Some(lookup::relative(
+        &backend(agent, directory).state_path(workspace)?,
+    ))
+}
+
+fn unencrypted_state(agent: &Agent, directory: &Path, workspace: &str) -> Option<Finding> {
+    let path = state_path(agent, directory, workspace)?;
+    (!local_state::is_file_encrypted(&path)?).then_some(Finding::UnencryptedState(path))
+}
+
+fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
+    let target = agent
+        .module(directory)
+        .ok()
+        .and_then(|session| session.config().target(&TargetName::State).ok());
+    target
+        .into_iter()
+        .flat_map(|target| target.methods)
+        .map(|named| named.method)
+        .collect()
+}
+
+fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
+    match &state_methods(agent, directory)[..] {
+        [] | [Method::Unencrypted] => true,
+        // If keyhost's configuration has no fallback, `tofu` keeps those of the module's own
+        // `encryption` block.
+        [_] => {
+            let methods = Outline::read(directory, &Inputs::default()).state;
+            methods
+                .iter()
+                .skip(1)
+                .any(|method| method.starts_with("method.unencrypted."))
+        }
+        methods => methods
+            .iter()
+            .any(|method| matches!(method, Method::Unencrypted)),
+    }
+}

@@ -1,0 +1,332 @@
+//! Generates the `TF_ENCRYPTION` that connects `tofu` to an agent.
+
+use std::collections::BTreeSet;
+use std::env;
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::Command;
+
+use hcl::{Block, Body};
+use keyhost_config::Config;
+use keyhost_config::inputs::TF_ENCRYPTION;
+use keyhost_config::method::Method;
+use keyhost_config::target::TargetName;
+use zeroize::Zeroizing;
+
+use super::blocks::{self, Blocks};
+use super::callback::Callback;
+use super::invocation::{Invocation, Mode};
+use super::migration::{Access, Migration, OtherMethod};
+use super::targets::{Target, targets};
+use super::writer::{Writer, probe};
+use crate::error::{Result, failure};
+use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::opentofu::agent::protocol::{Keys, NewPlans, Plaintext, RemoteDefault};
+use crate::opentofu::agent::server::Server;
+use crate::opentofu::agent::sessions::Agent;
+use crate::opentofu::unit::caller::{canonical, directory_of};
+use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::survey::Survey;
+use crate::opentofu::unit::tree::Tree;
+
+/// Options for the generated `TF_ENCRYPTION`.
+#[derive(Clone, Debug)]
+pub struct Encryption {
+    program: Vec<String>,
+    migration: Migration,
+    access: Access,
+    pub(crate) is_drill: bool,
+    pub(super) scope: Scope,
+}
+
+/// The targets that the commands need keys for. Other targets are left out, because `tofu` starts a
+/// process for every key provider that it is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    Everything,
+    /// Commands in a [scratch module](super::scratch), which has no plans or remote states.
+    State,
+    /// Commands that only configure the backend or list its workspaces. They can neither read nor
+    /// write a state.
+    Backend,
+}
+
+impl Encryption {
+    /// Makes `tofu` call `program`, a command line that receives the arguments of a
+    /// [`Callback`](super::Callback).
+    pub fn new(program: Vec<String>) -> Self {
+        Self {
+            program,
+            migration: Migration::None,
+            access: Access::ReadWrite,
+            is_drill: false,
+            scope: Scope::Everything,
+        }
+    }
+
+    /// Makes `tofu` call the running executable.
+    ///
+    /// # Errors
+    /// If its path is unknown or not UTF-8.
+    pub fn with_current_exe() -> Result<Self> {
+        let path = env::current_exe()
+            .ok()
+            .and_then(|path| path.into_os_string().into_string().ok());
+        Ok(Self::new(vec![path.ok_or_else(|| {
+            failure("failed to find the current executable")
+        })?]))
+    }
+
+    /// Moves states from or to another method.
+    #[must_use]
+    pub fn migration(mut self, migration: Migration) -> Self {
+        self.migration = migration;
+        self
+    }
+
+    /// Sets what `tofu` can do with the state.
+    #[must_use]
+    pub fn access(mut self, access: Access) -> Self {
+        self.access = access;
+        self
+    }
+
+    /// With [`Access::ReadOnly`], lets only the [recovery
+    /// identity](crate::KeyProviders::with_recovery_identity) decrypt, so that a wrong identity
+    /// causes a failure.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn recovery_drill(mut self, enabled: bool) -> Self {
+        self.is_drill = enabled;
+        self
+    }
+
+    pub(super) fn callback_command(&self, callback: &Callback) -> Result<Vec<String>> {
+        Ok([&self.program[..], &callback.to_arguments()?].concat())
+    }
+
+    /// Prepares `tofu` with `arguments`, and unlocks the keys that it will need.
+    ///
+    /// # Errors
+    /// As for [`Encryption::render`] and [`Agent::unlock`].
+    pub fn command(
+        &self,
+        server: &Server,
+        arguments: impl IntoIterator<Item = impl Into<OsString>>,
+    ) -> Result<Command> {
+        let mut words = vec![OsString::from("tofu")];
+        words.extend(arguments.into_iter().map(Into::into));
+        let invocation = Invocation::new(&words);
+        let mut command = Command::new(&words[0]);
+        command
+            .args(&words[1..])
+            .env(TF_ENCRYPTION, &*self.render(server.agent(), &invocation)?);
+        server.configure(&mut command);
+        if invocation.is_tofu()
+            && self.access != Access::ReadOnly
+            && !matches!(self.migration, Migration::To(_))
+        {
+            invocation.unlock(server.agent())?;
+        }
+        Ok(command)
+    }
+
+    /// The value of `TF_ENCRYPTION` for a command. Only [`OtherMethod::OpenTofu`] adds secrets.
+    ///
+    /// # Errors
+    /// If the configuration has no target, or a method that `tofu` cannot be given, or if the
+    /// migration would leave an enforced target unencrypted.
+    pub fn render(&self, agent: &Agent, invocation: &Invocation) -> Result<Zeroizing<String>> {
+        let unit = invocation.unit(agent)?;
+        let mut survey = Survey::of_module(&invocation.directory, agent.environment());
+        if invocation.mode == Mode::Wrapper {
+            survey.is_incomplete = true;
+            // Load all configurations now, to capture their contents before the command can change
+            // them, and to learn which variables are secret.
+            agent.resolver.all();
+            let (lookup, top) = (&agent.resolver.lookup, directory_of(&unit.loaded.path));
+            match lookup.is_enabled {
+                true => (lookup.tree().listings.iter())
+                    .filter(|listing| listing.path.starts_with(&top))
+                    .for_each(|listing| survey.add(listing)),
+                false => (Tree::read(&canonical(&invocation.directory))
+                    .listings
+                    .iter())
+                .for_each(|listing| survey.add(listing)),
+            }
+        }
+        self.write(agent, &unit, invocation, &survey)
+    }
+
+    /// A `TF_ENCRYPTION` for a command that may start `tofu`, such as a script, when the command's
+    /// own configuration encrypts nothing. Returns `None` if it is certain that no configuration in
+    /// the repository encrypts. The value changes nothing for `tofu`, except that the agent can
+    /// refuse modules whose configurations do encrypt.
+    ///
+    /// # Errors
+    /// If the HCL cannot be formatted.
+    #[doc(hidden)]
+    pub fn probe(&self, agent: &Agent) -> Result<Option<Zeroizing<String>>> {
+        let (resolver, lookup) = (&agent.resolver, &agent.resolver.lookup);
+        let is_needed = resolver.all().iter().any(|loaded| loaded.has_targets())
+            || lookup.is_enabled && !lookup.tree().is_complete;
+        if !is_needed {
+            return Ok(None);
+        }
+        let mut blocks = Blocks::default();
+        probe(self, agent, &mut blocks)?;
+        blocks::format(blocks.into_body()).map(|text| Some(Zeroizing::new(text)))
+    }
+
+    /// Like [`Encryption::render`], for `tofu state` in `module`, which may be a scratch module for
+    /// the unit.
+    pub(super) fn render_state_command(
+        &self,
+        agent: &Agent,
+        unit: &Unit,
+        module: &Path,
+    ) -> Result<Zeroizing<String>> {
+        let mut survey = Survey::of_module(&unit.site.working, agent.environment());
+        if module != unit.site.working {
+            survey = Survey {
+                own_keys: survey.own_keys,
+                ..Survey::default()
+            };
+        }
+        let invocation = Invocation::new(&["tofu", "state", "rm"].map(OsString::from));
+        self.write(agent, unit, &invocation, &survey)
+    }
+
+    fn write(
+        &self,
+        agent: &Agent,
+        unit: &Unit,
+        invocation: &Invocation,
+        survey: &Survey,
+    ) -> Result<Zeroizing<String>> {
+        if self.migration == Migration::To(OtherMethod::Parent) {
+            return Err(failure(
+                "states can be migrated only from a parent's key, not to it",
+            ));
+        }
+        let session = agent.session(&unit.loaded);
+        let targets = targets(session.providers(), survey)?;
+        let find = |name: &TargetName| targets.iter().find(|target| target.name == *name);
+        let allows_plaintext = |name: TargetName| {
+            self.removes_encryption(&name)
+                || find(&name).is_none_or(|target| target.methods.contains(&None))
+        };
+        let plaintext = Plaintext {
+            states: allows_plaintext(TargetName::State),
+            plans: allows_plaintext(TargetName::Plan),
+            remote_states: match find(&TargetName::Remote(String::new())) {
+                Some(default) if default.methods.contains(&None) => RemoteDefault::Unencrypted,
+                None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
+                _ => RemoteDefault::Encrypted,
+            },
+            is_migration: self.migration.adds_method(),
+            writes_states: self.access != Access::ReadOnly
+                && find(&TargetName::State).is_none_or(|target| target.methods[0].is_none()),
+            new_plans: match find(&TargetName::Plan) {
+                _ if self.removes_encryption(&TargetName::Plan) => NewPlans::AsRequested,
+                Some(target) if target.methods[0].is_some() => NewPlans::AsRequested,
+                Some(_) => NewPlans::Unencrypted,
+                None => NewPlans::Absent,
+            },
+        };
+        let mut writer = Writer {
+            encryption: self,
+            access: self.access,
+            invocation,
+            agent,
+            loaded: &unit.loaded,
+            known_keys: known_keys(agent, unit),
+            own_keys: &survey.own_keys,
+            plaintext,
+            keys: match self.migration.method() {
+                _ if self.is_drill => Keys::Recovery,
+                Some(OtherMethod::Parent) => Keys::WithParents,
+                _ => Keys::Usual,
+            },
+            blocks: Blocks::default(),
+        };
+        if self.scope == Scope::Backend {
+            writer.inaccessible_state()?;
+            return blocks::format(writer.blocks.into_body()).map(Zeroizing::new);
+        }
+        // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
+        // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
+        // that must be encrypted.
+        let is_unencrypted = is_unencrypted(&unit.loaded.config, &TargetName::State);
+        if invocation.mode == Mode::Wrapper && plaintext.writes_states && is_unencrypted {
+            probe(self, agent, &mut writer.blocks)?;
+        }
+        for target in targets {
+            self.check_enforced(&target)?;
+            match (&target.name, &self.migration) {
+                (name, _) if self.scope == Scope::State && *name != TargetName::State => {}
+                (TargetName::Plan, Migration::To(_)) => {}
+                (TargetName::Plan, _) => {
+                    writer.target(&target, &Migration::None, survey.has_plan_fallback)?
+                }
+                (TargetName::State, migration) => {
+                    writer.target(&target, migration, survey.has_state_fallback)?
+                }
+                (_, migration) => writer.target(&target, migration, false)?,
+            }
+        }
+        blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
+    }
+
+    fn removes_encryption(&self, name: &TargetName) -> bool {
+        match name {
+            TargetName::State => self.migration.method() == Some(&OtherMethod::Unencrypted),
+            _ => matches!(self.migration, Migration::To(_)),
+        }
+    }
+
+    fn check_enforced(&self, Target { name, enforced, .. }: &Target) -> Result<()> {
+        match *enforced && self.removes_encryption(name) {
+            true => Err(failure(format!(
+                "the {name} target is enforced, so it cannot be unencrypted\n\
+                 help: remove `enforced` first"
+            ))),
+            false => Ok(()),
+        }
+    }
+}
+
+/// The metadata keys under which keyhost may have written this module's data.
+fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
+    // `main` is always included, because `keyhost init` gives its method that name.
+    let mut keys = BTreeSet::from([COMMON_KEY.to_owned(), names::metadata_key("main")]);
+    let others = agent.resolver.predecessors(&agent.resolver.lookup, unit);
+    for loaded in others.iter().chain([&unit.loaded]) {
+        keys.extend(loaded.config.methods().map(names::metadata_key));
+    }
+    keys
+}
+
+/// A `TF_ENCRYPTION` that `tofu` rejects. Use it when [`Encryption::render`] fails but the command
+/// should still run, because without the variable `tofu` would write unencrypted states.
+///
+/// # Errors
+/// If the HCL cannot be formatted.
+pub fn refusal(reason: &str) -> Result<String> {
+    blocks::format(Body::from([Block::builder("keyhost_error")
+        .add_label(keyhost_secrets::message::one_line(reason))
+        .build()]))
+}
+
+/// Whether the configuration has a `state` or `plan` target, but leaves the target `name`
+/// unencrypted.
+pub fn is_unencrypted(config: &Config, name: &TargetName) -> bool {
+    match config.has_target(name) {
+        true => config
+            .target(name)
+            .is_ok_and(|target| matches!(target.methods[0].method, Method::Unencrypted)),
+        false => config
+            .targets()
+            .any(|other| matches!(other, TargetName::State | TargetName::Plan)),
+    }
+}

@@ -1,0 +1,344 @@
+//! Accesses the states in one backend location through `tofu`, which supports every backend.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
+use keyhost_config::workspace;
+use memchr::memmem;
+
+use super::encryption::{Encryption, Scope};
+use super::error::TofuError;
+use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
+use super::migration::{Access, Migration, OtherMethod};
+use super::process;
+use super::runner::{Launch, Runner};
+use super::scratch::{Scratch, make_absolute};
+use crate::error::Result;
+use crate::keys::key_provider::cache::lock;
+use crate::opentofu::agent::sessions::BackendType;
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::error::module_name;
+use crate::opentofu::unit::location::Location;
+use crate::opentofu::unit::resolver::Unit;
+
+/// The states of a root module or Terragrunt unit in one backend location.
+///
+/// It consumes the [events](crate::agent::Agent::take_events) of the `tofu` commands that it runs.
+/// Threads can work on different modules and workspaces at once, unless a migration uses a `method`
+/// block that the module itself declares.
+pub struct Module<'a> {
+    pub(crate) runner: Runner<'a>,
+    pub(crate) location: Location,
+    pub(super) launch: Launch,
+    pub(crate) lock_timeout: Duration,
+    /// `None` if `tofu` runs in the module itself.
+    scratch: Option<Scratch>,
+}
+
+impl<'a> Module<'a> {
+    pub(crate) fn at(runner: Runner<'a>, location: Location, launch: Launch) -> Result<Self> {
+        let site = &location.site;
+        if site.backend.receives_plaintext() {
+            let kind = site.backend.kind.clone();
+            return Err(UnitError::PlaintextBackend { kind }.into());
+        }
+        // A scratch module cannot be used with a method that the module declares, because only the
+        // module has the variables and files that the method refers to.
+        let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
+            if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
+        let scratch = (!needs_module).then(|| Scratch::new(site)).transpose();
+        let module = Self {
+            scratch: scratch.map_err(TofuError::temporary)?,
+            lock_timeout: Duration::from_secs(60),
+            runner,
+            location,
+            launch,
+        };
+        module.register();
+        if module.location.may_be_stale {
+            module.confirm_saved_backend()?;
+        }
+        module.initialize()?;
+        Ok(module)
+    }
+
+    /// A module with the same keys and methods, and an empty local backend in a temporary
+    /// directory.
+    pub(super) fn with_temporary_backend(&self) -> Result<Self> {
+        let mut site = self.location.site.clone();
+        let scratch = match self.runs_in_place() {
+            true => Scratch::mirror(&site),
+            false => Scratch::without_backend(&site),
+        };
+        let scratch = scratch.map_err(TofuError::temporary)?;
+        site.backend = Backend::implicit(&scratch.module());
+        let module = Self {
+            runner: self.runner.clone(),
+            location: Location::new(site),
+            launch: self.launch.clone(),
+            lock_timeout: self.lock_timeout,
+            scratch: Some(scratch),
+        };
+        module.register();
+        if let Some(mirror) = module.scratch.as_ref().filter(|it| it.is_mirror) {
+            module.initialize()?;
+            let site = &module.location.site;
+            if !(mirror.saved_backend()).is_some_and(|saved| saved.covers(&site.backend)) {
+                let cause = "an override file of the module replaces the temporary backend";
+                return Err(TofuError::temporary(cause).into());
+            }
+            let data_directory = self.launch.environment.data_directory(&site.working);
+            (mirror.link_child_modules(&data_directory)).map_err(TofuError::temporary)?;
+        }
+        Ok(module)
+    }
+
+    /// Tells the agent which location a `tofu` in this module's directory works on.
+    fn register(&self) {
+        let sites = &self.runner.agent().resolver.scratch;
+        lock(sites).insert(self.directory(), self.location.site.clone());
+    }
+
+    /// Whether `tofu` runs in the real module.
+    pub(super) fn runs_in_place(&self) -> bool {
+        self.scratch.is_none()
+    }
+
+    /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
+    /// reading. The default is one minute.
+    #[must_use]
+    pub fn lock_timeout(mut self, timeout: Duration) -> Self {
+        self.lock_timeout = timeout;
+        self
+    }
+
+    /// Fails if the `backend` block has changed since `tofu init`. Only `tofu` can detect that, so
+    /// this runs `tofu workspace list` in the module.
+    fn confirm_saved_backend(&self) -> Result<()> {
+        let (site, workspace) = (&self.location.site, workspace::DEFAULT);
+        let mut command = self.command_in(None, workspace, &self.read_only())?;
+        let list = process::run(
+            command.args(["workspace", "list", "-no-color"]),
+            Stdio::null(),
+        )?;
+        let mut later_errors = NO_PROVIDERS.iter().chain([&NO_WORKSPACES]);
+        if list.failed_with(NOT_INITIALIZED) {
+            let location = site.backend.describe(workspace, &self.launch.environment);
+            return Err(UnitError::StaleBackend { location }.into());
+        }
+        match list.succeeded || later_errors.any(|phrase| list.failed_with(phrase)) {
+            true => Ok(()),
+            false => Err(list
+                .error("tofu failed to confirm the module's backend")
+                .into()),
+        }
+    }
+
+    fn initialize(&self) -> Result<()> {
+        let Some(scratch) = &self.scratch else {
+            return self.initialize_in_place();
+        };
+        let mut command = self.backend_command()?;
+        command.args(["init", "-no-color", "-get=false", "-plugin-dir"]);
+        // The exit status is ignored: `tofu init` configures the backend, and then fails to read
+        // the state if there is one.
+        let init = process::run(command.arg(scratch.empty_directory()), Stdio::null())?;
+        match scratch.saved_backend().is_some() {
+            true => Ok(()),
+            false => Err(init.error("tofu failed to configure the backend").into()),
+        }
+    }
+
+    fn initialize_in_place(&self) -> Result<()> {
+        let site = &self.location.site;
+        if site
+            .backend
+            .covers(&Backend::current(&self.launch.environment, &site.working))
+        {
+            return Ok(());
+        }
+        let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
+        let mut command = self.command(workspace::DEFAULT, &self.read_only())?;
+        let init = process::run(command.args(arguments.arguments()), Stdio::null())?;
+        match init.succeeded {
+            true => Ok(()),
+            false => Err(init.error("tofu failed to initialize the unit").into()),
+        }
+    }
+
+    /// The names of all workspaces: those that the backend lists, and those that the `states` block
+    /// declares.
+    ///
+    /// # Errors
+    /// If the backend cannot be reached.
+    pub fn workspaces(&self) -> Result<Vec<String>> {
+        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
+        if lock(known).contains(&backend_type) {
+            return Ok(vec![workspace::DEFAULT.to_owned()]);
+        }
+        let mut command = self.backend_command()?;
+        let log = self.scratch.as_ref().map(Scratch::log);
+        let log = log.filter(|_| self.location.site.backend.kind == "s3");
+        if let Some(path) = &log {
+            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
+        }
+        let list = process::run(
+            command.args(["workspace", "list", "-no-color"]),
+            Stdio::piped(),
+        )?;
+        if list.failed_with(NO_WORKSPACES) {
+            lock(known).insert(backend_type);
+            return Ok(vec![workspace::DEFAULT.to_owned()]);
+        }
+        let mut names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
+        if !list.succeeded || names.is_empty() {
+            return Err(list.error("tofu failed to list the workspaces").into());
+        }
+        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
+        if memmem::find(&log, LISTING_DENIED.as_bytes()).is_some()
+            && self.location.workspaces.is_empty()
+        {
+            self.runner.agent().warn_once(&format!(
+                "{} may have other workspaces; keyhost covers only the default and the selected one\n  the credentials may not list the bucket\nhelp: grant s3:ListBucket, or list them as `workspaces` in the `states` block",
+                module_name(self.location.site.source())
+            ));
+        }
+        for name in self.unlisted_workspaces() {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        Ok(names)
+    }
+
+    fn backend_type(&self) -> BackendType {
+        let backend = &self.location.site.backend;
+        BackendType {
+            program: self.launch.program.clone(),
+            kind: backend.kind.clone(),
+            settings: backend.settings.keys().cloned().collect(),
+        }
+    }
+
+    /// The workspaces that may have a state although the backend does not list them.
+    pub(crate) fn unlisted_workspaces(&self) -> Vec<String> {
+        let site = &self.location.site;
+        let selected = self.launch.environment.workspace(&site.working);
+        let selected =
+            Some(selected).filter(|name| site.backend.kind == "s3" && name != workspace::DEFAULT);
+        self.location
+            .workspaces
+            .iter()
+            .cloned()
+            .chain(selected)
+            .collect()
+    }
+
+    /// The backend's type and the location of a workspace's state in it, without credentials.
+    pub fn location(&self, workspace: &str) -> String {
+        let backend = &self.location.site.backend;
+        backend.describe(workspace, &self.launch.environment)
+    }
+
+    /// The setting that would turn on state locking, if locking is known to be off in this backend.
+    pub fn missing_lock_setting(&self) -> Option<&'static str> {
+        let backend = &self.location.site.backend;
+        backend.missing_lock_setting(&self.launch.environment)
+    }
+
+    /// The local backups that are not encrypted.
+    pub fn unencrypted_backups(&self) -> Vec<PathBuf> {
+        let site = &self.location.site;
+        site.backend.unencrypted_backups(&site.working)
+    }
+
+    pub(crate) fn unit(&self, workspace: &str) -> Result<Unit> {
+        let resolver = &self.runner.agent().resolver;
+        resolver.resolve_site(&resolver.lookup, self.location.site.clone(), workspace)
+    }
+
+    /// The settings for reading only: `tofu` decrypts with the configured methods and those of the
+    /// runner's migration, and every write fails.
+    pub(crate) fn read_only(&self) -> Encryption {
+        self.encryption(Access::ReadOnly, self.runner.migration.clone())
+    }
+
+    pub(crate) fn encryption(&self, access: Access, migration: Migration) -> Encryption {
+        let encryption = self.runner.encryption.clone();
+        encryption.access(access).migration(migration)
+    }
+
+    /// The directory in which `tofu` runs.
+    pub(super) fn directory(&self) -> PathBuf {
+        let scratch = self.scratch.as_ref().map(Scratch::module);
+        scratch.unwrap_or_else(|| self.location.site.working.clone())
+    }
+
+    /// A command that needs no state.
+    fn backend_command(&self) -> Result<Command> {
+        self.scoped_command(workspace::DEFAULT, self.read_only(), Scope::Backend)
+    }
+
+    pub(super) fn command(&self, workspace: &str, encryption: &Encryption) -> Result<Command> {
+        self.scoped_command(workspace, encryption.clone(), Scope::State)
+    }
+
+    /// Prepares a `tofu` command for a workspace. `scope` does not apply if `tofu` reads the real
+    /// module's files, because they can refer to any target.
+    fn scoped_command(
+        &self,
+        workspace: &str,
+        mut encryption: Encryption,
+        scope: Scope,
+    ) -> Result<Command> {
+        if self.scratch.as_ref().is_some_and(|it| !it.is_mirror) {
+            encryption.scope = scope;
+        }
+        self.command_in(self.scratch.as_ref(), workspace, &encryption)
+    }
+
+    fn command_in(
+        &self,
+        scratch: Option<&Scratch>,
+        workspace: &str,
+        encryption: &Encryption,
+    ) -> Result<Command> {
+        let unit = self.unit(workspace)?;
+        let working: &Path = &unit.site.working;
+        let directory = (scratch.filter(|it| !it.is_mirror))
+            .map_or_else(|| working.to_owned(), Scratch::module);
+        // The `TF_CLI_ARGS` variables are removed, because their arguments could turn off locking,
+        // or make the `state rm` of a rekey remove a real resource.
+        let environment = (self.launch.environment.iter())
+            .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
+            .map(|(name, value)| (name, make_absolute(value, working)));
+        let program = &self.launch.program;
+        let mut command =
+            self.runner
+                .command(program, environment, encryption, &unit, &directory)?;
+        // With `-chdir`, the process still starts in the real module, where a version manager looks
+        // for its settings.
+        if let Some(scratch) = scratch {
+            command
+                .arg(scratch.chdir_option())
+                .env_remove("TF_DATA_DIR");
+        }
+        command.env("TF_WORKSPACE", workspace);
+        Ok(command)
+    }
+}
+
+impl Drop for Module<'_> {
+    fn drop(&mut self) {
+        let (agent, directory) = (self.runner.agent(), self.directory());
+        lock(&agent.resolver.scratch).remove(&directory);
+        if self.scratch.is_some() {
+            agent.forget(&directory);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Checks whether a remote backend holds an unencrypted state.
+//!
+//! `tofu` rejects such a state without calling the agent, and its diagnostics go straight to the
+//! user. To the agent, that looks like any other failure before the state is read.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use keyhost_config::inputs::TF_ENCRYPTION;
+
+use super::messages::UNENCRYPTED;
+use super::process::{self, Finished};
+use super::program;
+use super::scratch::{Scratch, make_absolute};
+use crate::opentofu::agent::Agent;
+use crate::opentofu::unit::backend::Backend;
+
+/// A `TF_ENCRYPTION` whose only method always fails. It needs no key, and it prevents writes, which
+/// matters because some backends try to create a missing state when they open it.
+const FAILING_METHOD: &str = r#"
+method "external" "none" {
+  encrypt_command = ["false"]
+  decrypt_command = ["false"]
+}
+state { method = method.external.none }
+"#;
+
+/// Whether `tofu` reports, before `deadline`, an unencrypted state in the backend that `tofu init`
+/// saved in `directory`.
+pub(super) fn is_in_backend(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    deadline: Instant,
+) -> bool {
+    run_init(agent, directory, workspace, deadline)
+        .is_some_and(|init| init.failed_with(UNENCRYPTED))
+}
+
+fn run_init(
+    agent: &Agent,
+    directory: &Path,
+    workspace: &str,
+    deadline: Instant,
+) -> Option<Finished> {
+    let backend = Backend::current(agent.environment(), directory);
+    if backend.is_local() || backend.receives_plaintext() || Instant::now() >= deadline {
+        return None;
+    }
+    let caller = agent.caller(directory).in_workspace(workspace);
+    let mut site = agent.resolve(&caller).ok()?.site;
+    site.backend = backend;
+    let scratch = Scratch::new(&site).ok()?;
+    let environment = (agent.environment().iter())
+        .filter(|(name, _)| {
+            let name = name.as_encoded_bytes();
+            !name.starts_with(b"TF_CLI_ARGS") && !name.starts_with(b"TF_LOG")
+        })
+        .map(|(name, value)| (name, make_absolute(value, &site.working)));
+    let mut command = Command::new(program::chosen(None, agent.environment()));
+    command.env_clear().envs(environment);
+    agent.remove_secrets(&mut command);
+    command
+        // Start in the real module, where a version manager looks for its settings.
+        .current_dir(&site.working)
+        .env_remove("TF_DATA_DIR")
+        .env(TF_ENCRYPTION, FAILING_METHOD)
+        .env("TF_WORKSPACE", workspace)
+        .arg(scratch.chdir_option())
+        .args([
+            "init",
+            "-input=false",
+            "-no-color",
+            "-get=false",
+            "-plugin-dir",
+        ])
+        .arg(scratch.empty_directory());
+    process::start(&mut command, Stdio::null())
+        .ok()?
+        .finish_by(deadline)
+}

@@ -1,0 +1,259 @@
+//! Turns one target into key providers and methods that call the agent.
+
+use std::collections::BTreeSet;
+
+use hcl::Expression;
+use keyhost_config::target::TargetName;
+use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+
+use super::blocks::{self, Blocks, first_of};
+use super::callback::Callback;
+use super::encryption::Encryption;
+use super::export::BUILT_IN;
+use super::invocation::Invocation;
+use super::migration::{Access, Migration, OtherMethod};
+use super::targets::{AesGcm, Target};
+use crate::error::{Result, failure};
+use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::opentofu::agent::protocol::{
+    Call, Decryption, Keys, NewPlans, Plaintext, RemoteDefault, Role,
+};
+use crate::opentofu::agent::sessions::Agent;
+use crate::opentofu::unit::loader::Loaded;
+
+pub(super) struct Writer<'a> {
+    pub(super) encryption: &'a Encryption,
+    pub(super) access: Access,
+    pub(super) invocation: &'a Invocation,
+    pub(super) agent: &'a Agent,
+    pub(super) loaded: &'a Loaded,
+    pub(super) known_keys: BTreeSet<String>,
+    /// The metadata keys that the modules' own `encryption` blocks use.
+    pub(super) own_keys: &'a BTreeSet<String>,
+    pub(super) plaintext: Plaintext,
+    pub(super) keys: Keys,
+    pub(super) blocks: Blocks,
+}
+
+impl Writer<'_> {
+    pub(super) fn target(
+        &mut self,
+        target: &Target,
+        migration: &Migration,
+        module_has_fallback: bool,
+    ) -> Result<()> {
+        let (name, is_read_only) = (&target.name, self.access == Access::ReadOnly);
+        let is_migrating_away = matches!(migration, Migration::To(_));
+        let writes = !(is_read_only || is_migrating_away || matches!(name, TargetName::Remote(_)));
+        // A generated fallback would replace the module's own, so none is added in normal operation
+        // if the module has one and the configuration does not.
+        let has_fallback = !(module_has_fallback
+            && self.access == Access::ReadWrite
+            && target.methods.len() == 1
+            && *migration == Migration::None);
+        // `tofu` accepts each metadata key only once per target. A method or fallback that the
+        // module declares may need `COMMON_KEY`, so if one is in use, the generated providers must
+        // not use that metadata key.
+        let mut free_keys = self.known_keys.clone();
+        if migration.uses_module_method() || !has_fallback {
+            free_keys.remove(COMMON_KEY);
+        }
+        // Copies of the metadata are stored under these keys, so that the state stays readable
+        // after a method is renamed, and for the module's own `encryption` block.
+        let mut copies = BTreeSet::from([COMMON_KEY.to_owned()]);
+        if *name == TargetName::State && !migration.uses_module_method() {
+            free_keys.extend(self.own_keys.iter().cloned());
+            copies.extend(self.own_keys.iter().cloned());
+        }
+        // Each copy of the metadata makes `tofu` start a process, even during a read-only command,
+        // so copies are configured only for commands that might write.
+        let may_write = writes && self.invocation.may_write(name);
+        copies.retain(|key| may_write && free_keys.contains(key));
+        let decryption = match (self.access, has_fallback) {
+            (Access::Rewrite, _) => Decryption::Never,
+            (_, true) => Decryption::Optional,
+            (_, false) => Decryption::Required,
+        };
+        let mut methods = Vec::new();
+        for method in &target.methods {
+            match method {
+                None => methods.push(self.blocks.unencrypted()?),
+                Some(_)
+                    if is_read_only || self.access == Access::Rewrite && !methods.is_empty() => {}
+                Some(method) => {
+                    let key = names::metadata_key(&method.address);
+                    free_keys.remove(&key);
+                    copies.remove(&key);
+                    let is_checked =
+                        may_write && *name == TargetName::State && migration.keeps_own_block();
+                    let role = match writes && methods.is_empty() {
+                        true => Role::Write {
+                            aad: method.aad.clone(),
+                            decryption,
+                            written_keys: ([key].into_iter().chain(copies.iter().cloned()))
+                                .filter(|_| is_checked)
+                                .collect(),
+                        },
+                        false => Role::Read {
+                            config: self.loaded.variant.identity.clone(),
+                            provider: method.provider.to_string(),
+                        },
+                    };
+                    let copies = match role {
+                        Role::Write { .. } => std::mem::take(&mut copies),
+                        _ => BTreeSet::new(),
+                    };
+                    free_keys.retain(|key| !copies.contains(key));
+                    methods.push(self.aes_gcm(name, method, role, &copies)?);
+                }
+            }
+        }
+        let position = if is_migrating_away { 0 } else { methods.len() };
+        methods.splice(position..position, self.other_methods(target, migration)?);
+        if is_read_only {
+            methods.insert(0, self.agent_method(name, free_keys)?);
+        } else if has_fallback {
+            methods.push(self.agent_method(name, free_keys)?);
+        }
+        self.blocks
+            .target(name, target.enforced && !migration.adds_method(), methods);
+        Ok(())
+    }
+
+    /// Adds a `state` target whose only method fails both to encrypt and to decrypt.
+    pub(super) fn inaccessible_state(&mut self) -> Result<()> {
+        let refuse = self.command(&TargetName::State, Role::Encrypt)?;
+        let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, refuse.clone()));
+        let name = self.blocks.unique_name();
+        let method = (self.blocks).declare(["method", "external", &name], commands.into())?;
+        self.blocks.target(&TargetName::State, false, vec![method]);
+        Ok(())
+    }
+
+    fn aes_gcm(
+        &mut self,
+        target: &TargetName,
+        method: &AesGcm,
+        role: Role,
+        copies: &BTreeSet<String>,
+    ) -> Result<Expression> {
+        let writes = matches!(role, Role::Write { .. });
+        let key = names::metadata_key(&method.address);
+        let mut providers = vec![self.provider(target, role, &key)?];
+        for key in copies {
+            providers.push(self.provider(target, Role::Copy, key)?);
+        }
+        let keys = match copies.is_empty() {
+            true => providers.remove(0),
+            false => first_of(providers),
+        };
+        // The method that encrypts the state gets a predictable name, so that a module can refer to
+        // it. All other methods get generated names, so that a module never refers to a method that
+        // cannot encrypt.
+        let name = match writes && *target == TargetName::State {
+            true => names::provider_name(&method.address),
+            false => self.blocks.unique_name(),
+        };
+        self.blocks.aes_gcm(&name, keys, &method.aad)
+    }
+
+    /// Declares the external method through which the agent decrypts. Its key providers only pass
+    /// the stored metadata to the agent.
+    fn agent_method(&mut self, target: &TargetName, keys: BTreeSet<String>) -> Result<Expression> {
+        let mut attributes = vec![
+            ("encrypt_command", self.command(target, Role::Encrypt)?),
+            ("decrypt_command", self.command(target, Role::Decrypt)?),
+        ];
+        if !keys.is_empty() {
+            let providers = keys
+                .iter()
+                .map(|key| self.provider(target, Role::Record, key));
+            attributes.push(("keys", first_of(providers.collect::<Result<_>>()?)));
+        }
+        let name = self.blocks.unique_name();
+        self.blocks
+            .declare(["method", "external", &name], attributes)
+    }
+
+    fn other_methods(&mut self, target: &Target, migration: &Migration) -> Result<Vec<Expression>> {
+        match migration.method() {
+            None | Some(OtherMethod::Parent) => Ok(Vec::new()),
+            Some(OtherMethod::Unencrypted) => Ok(vec![self.blocks.unencrypted()?]),
+            Some(OtherMethod::Module(address)) => Ok(vec![blocks::reference(address)?]),
+            Some(OtherMethod::OpenTofu) => {
+                // Skip methods whose key provider OpenTofu lacks, such as `age`. A fallback may
+                // still use a provider that OpenTofu has.
+                let methods = target.methods.iter().flatten();
+                let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
+                let mut copies = Vec::new();
+                for method in methods {
+                    let keys = self.blocks.export(&self.loaded.config, &method.provider)?;
+                    let name = self.blocks.unique_name();
+                    copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
+                }
+                if copies.is_empty() && target.name == TargetName::State {
+                    return Err(failure(format!(
+                        "the state uses none of OpenTofu's key providers: {}",
+                        BUILT_IN.join(", ")
+                    )));
+                }
+                Ok(copies)
+            }
+        }
+    }
+
+    fn provider(&mut self, target: &TargetName, role: Role, key: &str) -> Result<Expression> {
+        let attributes = vec![
+            (METADATA_ALIAS_ATTRIBUTE, key.into()),
+            ("command", self.command(target, role)?),
+        ];
+        let name = self.blocks.unique_name();
+        self.blocks
+            .declare(["key_provider", "external", &name], attributes)
+    }
+
+    fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
+        let call = Call {
+            lookup: self.agent.options.lookup,
+            target: target.clone(),
+            plaintext: self.plaintext,
+            keys: self.keys,
+            is_rekey: self.access == Access::Rewrite,
+            role,
+        };
+        command(self.encryption, self.agent, call)
+    }
+}
+
+fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Expression> {
+    let config = agent.root().identity().to_owned();
+    Ok(encryption
+        .callback_command(&Callback { config, call })?
+        .into())
+}
+
+/// Adds a target for a remote state data source that no module has. `tofu` requests its key at
+/// startup anyway, which gives the agent a chance to refuse the module.
+pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks) -> Result<()> {
+    let name = "keyhost_probe";
+    let call = Call {
+        lookup: agent.options.lookup,
+        target: TargetName::Remote(name.to_owned()),
+        role: Role::Probe,
+        plaintext: Plaintext {
+            states: true,
+            plans: true,
+            remote_states: RemoteDefault::Absent,
+            is_migration: false,
+            writes_states: true,
+            new_plans: NewPlans::Absent,
+        },
+        keys: Keys::Usual,
+        is_rekey: false,
+    };
+    let attributes = vec![("command", command(encryption, agent, call.clone())?)];
+    let keys = blocks.declare(["key_provider", "external", name], attributes)?;
+    let method = blocks.aes_gcm(name, keys, &[])?;
+    blocks.target(&call.target, false, vec![method]);
+    Ok(())
+}

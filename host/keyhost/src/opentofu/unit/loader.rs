@@ -1,0 +1,210 @@
+//! Loads a command's configurations with its inputs, and caches each by workspace and variables.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::source::ConfigError;
+use keyhost_config::target::TargetName;
+use keyhost_config::{Config, Context};
+use keyhost_secrets::shown_text;
+
+use super::caller::identity;
+use super::enclosing::Enclosing;
+use super::lookup::Lookup;
+use super::site::StateVariables;
+use crate::error::Result;
+use crate::keys::key_provider::cache::lock;
+
+/// A configuration, evaluated with one set of variables.
+pub(crate) struct Loaded {
+    pub(crate) path: PathBuf,
+    pub(crate) variant: Variant,
+    pub(crate) config: Config,
+}
+
+/// Identifies a [`Loaded`].
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Variant {
+    pub(crate) identity: PathBuf,
+    /// `None` if the configuration does not depend on the workspace, or uses the workspace of its
+    /// own directory.
+    pub(crate) workspace: Option<String>,
+    pub(crate) variables: StateVariables,
+}
+
+impl Loaded {
+    pub(crate) fn has_targets(&self) -> bool {
+        let names = [TargetName::State, TargetName::Plan];
+        names.iter().any(|name| self.config.has_target(name))
+    }
+}
+
+/// The configurations of one command.
+pub(crate) struct Loader {
+    pub(crate) inputs: Inputs,
+    pub(crate) enclosing: Option<Enclosing>,
+    /// The configuration that the command started with.
+    pub(crate) root: Arc<Loaded>,
+    cutoff: Mutex<Option<SystemTime>>,
+    /// The configuration files, keyed by their [`identity`].
+    files: Mutex<BTreeMap<PathBuf, File>>,
+}
+
+struct File {
+    path: PathBuf,
+    context: Context,
+    variants: BTreeMap<Variant, Arc<Loaded>>,
+}
+
+impl Loader {
+    /// Loads the starting configuration, at `path`.
+    pub(crate) fn new(
+        lookup: &Lookup,
+        path: &Path,
+        inputs: Inputs,
+        context: Context,
+    ) -> Result<Self> {
+        let enclosing = Enclosing::of(&lookup.environment);
+        let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
+        let variant = Variant {
+            identity: identity(path),
+            workspace: None,
+            variables: StateVariables::default(),
+        };
+        let root = Arc::new(Loaded {
+            path: path.to_owned(),
+            variant: variant.clone(),
+            config: Config::load_in(&context, path, &inputs)?,
+        });
+        let file = File {
+            path: path.to_owned(),
+            context,
+            variants: [(variant.clone(), Arc::clone(&root))].into(),
+        };
+        Ok(Self {
+            inputs,
+            enclosing,
+            root,
+            cutoff: Mutex::default(),
+            files: Mutex::new([(variant.identity, file)].into()),
+        })
+    }
+
+    /// Refuses configuration files that are written from now on, so that they get none of the
+    /// inputs. A client of the agent could otherwise write a configuration that reveals the inputs.
+    pub(crate) fn refuse_later_files(&self) {
+        *lock(&self.cutoff) = Some(SystemTime::now());
+    }
+
+    /// The file that makes [`Loader::load`] refuse the configuration at `path`, if any. It either
+    /// changed after loading or was written after [`Loader::refuse_later_files`].
+    pub(crate) fn changed_file(&self, path: &Path) -> Option<PathBuf> {
+        let is_late = || {
+            let metadata = fs::metadata(path).ok()?;
+            let changed = Duration::new(
+                metadata.ctime().try_into().ok()?,
+                metadata.ctime_nsec().try_into().ok()?,
+            );
+            Some(SystemTime::UNIX_EPOCH.checked_add(changed)? > (*lock(&self.cutoff))?)
+        };
+        let files = lock(&self.files);
+        let file = files.get(&identity(path))?;
+        let late = || (file.variants.is_empty() && is_late()?).then(|| path.to_owned());
+        file.context.changed_file().or_else(late)
+    }
+
+    /// Every configuration that has been loaded so far. One that was evaluated for several
+    /// workspaces or sets of variables appears only once.
+    pub(crate) fn loaded(&self) -> Vec<Arc<Loaded>> {
+        let files = lock(&self.files);
+        let first = |file: &File| file.variants.values().next().cloned();
+        files.values().filter_map(first).collect()
+    }
+
+    /// Loads a configuration, or returns the cached one for this workspace and these variables
+    /// unless it is stale.
+    pub(crate) fn load(
+        &self,
+        path: &Path,
+        workspace: &str,
+        variables: &StateVariables,
+    ) -> Result<Arc<Loaded>> {
+        let (mut files, identity) = (lock(&self.files), identity(path));
+        let file = files.entry(identity.clone()).or_insert_with(|| File {
+            path: path.to_owned(),
+            context: prepare(
+                self.root.config.context().fork(),
+                path,
+                true,
+                self.enclosing.as_ref(),
+            ),
+            variants: BTreeMap::new(),
+        });
+        if file.context.has_changed() {
+            let message = format!("{} changed after it was loaded", shown_text::path(path));
+            return Err(ConfigError::new(message).into());
+        }
+        let first = file.variants.values().next();
+        let is_shared = first.is_some_and(|first| !first.config.depends_on_workspace());
+        let mut variant = Variant {
+            identity,
+            workspace: (!is_shared).then(|| workspace.to_owned()),
+            variables: variables.clone(),
+        };
+        if let Some(current) = file
+            .variants
+            .get(&variant)
+            .filter(|it| !it.config.is_stale())
+        {
+            return Ok(Arc::clone(current));
+        }
+        let mut context = variables.add_to(file.context.clone().workspace(workspace));
+        if let Some(time) = *lock(&self.cutoff) {
+            context = context.written_before(time);
+        }
+        let mut inputs = self.inputs.clone();
+        if variant.identity != self.root.variant.identity {
+            // The inputs are meant for the configuration that the command started with. Other
+            // configurations get the `--var` values as if from the environment, so they need not
+            // declare those variables. If `TF_ENCRYPTION` overrides the starting configuration, the
+            // others ignore it and keep their own keys.
+            inputs.environment.append(&mut inputs.values);
+            if self.root.config.is_overridden() {
+                inputs.encryption = None;
+            }
+        }
+        let config = Config::load_in(&context, &file.path, &inputs)?;
+        variant.workspace = variant.workspace.filter(|_| config.depends_on_workspace());
+        let loaded = Arc::new(Loaded {
+            path: file.path.clone(),
+            variant: variant.clone(),
+            config,
+        });
+        file.variants.insert(variant, Arc::clone(&loaded));
+        Ok(loaded)
+    }
+}
+
+/// Prepares the context for loading `path`. If keyhost found the file by searching (`is_found`),
+/// the loaded configuration must not depend on the directory in which the search started.
+pub(super) fn prepare(
+    context: Context,
+    path: &Path,
+    is_found: bool,
+    enclosing: Option<&Enclosing>,
+) -> Context {
+    let context = if is_found {
+        context.beside(path)
+    } else {
+        context
+    };
+    match enclosing {
+        Some(enclosing) => enclosing.withhold(context),
+        None => context,
+    }
+}

@@ -1,0 +1,175 @@
+//! Maps a working directory to its source directory, and finds the configurations above that.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use keyhost_config::lookup::{self, FILE_NAME};
+use keyhost_config::states::{Declaration, States};
+
+use super::caller::{Caller, canonical, directory_of, identity};
+use super::download::{Download, is_unnamed_dependency};
+use super::environment::Environment;
+use super::error::{UnitError, shown};
+use super::tree::{STACK_DIRECTORY, Tree, repository};
+use crate::error::Result;
+use crate::keys::key_provider::cache::lock;
+
+/// The source of a working directory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// This module or Terragrunt unit, or a copy of it.
+    Source(PathBuf),
+    /// A copy that Terragrunt made of a unit, if keyhost cannot find the original.
+    UnknownUnit,
+    /// A temporary directory in which Terragrunt reads a dependency's outputs. Its path does not
+    /// identify the unit.
+    Dependency,
+}
+
+/// The rules for finding configurations during one command.
+#[derive(Clone)]
+pub(crate) struct Lookup {
+    pub(crate) environment: Environment,
+    /// The configuration that the command started with.
+    start: Option<PathBuf>,
+    /// If this is false, `start` applies everywhere.
+    pub(crate) is_enabled: bool,
+    tree: Arc<Mutex<Option<Arc<Tree>>>>,
+}
+
+impl Lookup {
+    pub(crate) fn new(environment: Environment, start: Option<&Path>, is_enabled: bool) -> Self {
+        Self {
+            environment,
+            start: start.map(Path::to_owned),
+            is_enabled,
+            tree: Arc::default(),
+        }
+    }
+
+    /// A copy that shares the cached repository tree, for a nested command that started with
+    /// another configuration.
+    pub(crate) fn starting_with(&self, start: &Path, is_enabled: bool) -> Self {
+        Self {
+            start: Some(start.to_owned()),
+            is_enabled,
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn start(&self) -> Option<&Path> {
+        self.start.as_deref()
+    }
+
+    /// The root of the repository that contains the `start` configuration. If there is no
+    /// `start` or lookup is disabled, the root of the repository that contains `PWD`.
+    /// Outside a repository, returns the configuration's directory or `PWD` itself.
+    pub(crate) fn top(&self) -> PathBuf {
+        // Use `PWD` instead of the working directory, because `PWD` still names the directory in
+        // which the user started Terragrunt.
+        let started_in = Path::new(self.environment.get("PWD").unwrap_or_default());
+        let directory = match self.start().filter(|_| self.is_enabled) {
+            Some(config) => directory_of(config),
+            None => canonical(started_in),
+        };
+        repository(&directory).unwrap_or(&directory).to_owned()
+    }
+
+    pub(crate) fn tree(&self) -> Arc<Tree> {
+        Arc::clone(lock(&self.tree).get_or_insert_with(|| Arc::new(Tree::read(&self.top()))))
+    }
+
+    pub(crate) fn origin(&self, caller: &Caller) -> Origin {
+        let (working, environment) = (caller.directory(), &self.environment);
+        let Some(download) = Download::containing(working) else {
+            return match is_unnamed_dependency(caller, environment) {
+                true => Origin::Dependency,
+                false => Origin::Source(lookup::outside_caches(working)),
+            };
+        };
+        let in_tree = || {
+            let tree = self.tree();
+            let mut units = tree.units.iter();
+            units
+                .find(|unit| download.belongs_to(unit, environment))
+                .cloned()
+        };
+        // Terragrunt generates the units of a stack while it runs, so the cached tree may lack the
+        // unit and has to be read again.
+        let in_current_tree = || {
+            lock(&self.tree).take();
+            in_tree()
+        };
+        let unit = (download.adjacent_unit(environment).or_else(in_tree))
+            .or_else(in_current_tree)
+            .or_else(|| download.containing_unit());
+        unit.map_or(Origin::UnknownUnit, Origin::Source)
+    }
+
+    /// The configurations in and above a source directory, nearest first. An unusable configuration
+    /// appears as an error at its position in the list.
+    pub(crate) fn candidates(&self, source: &Path) -> Vec<Result<PathBuf>> {
+        if !self.is_enabled {
+            return Vec::from_iter(self.start.clone().map(Ok));
+        }
+        let boundary = self.start().map(directory_of);
+        let found = lookup::candidates(source, boundary.as_deref());
+        let mut found: Vec<_> = found.into_iter().map(|path| refuse_copy(path?)).collect();
+        let nearest = source.ancestors();
+        let nearest =
+            nearest.take_while(|parent| parent.join(FILE_NAME).symlink_metadata().is_err());
+        let json = nearest.map(|parent| parent.join(FILE_NAME).with_extension("json"));
+        if let Some(json) = json
+            .take_while(|_| !found.is_empty())
+            .find(|path| path.is_file())
+        {
+            found.insert(0, Err(UnitError::JsonConfiguration(shown(&json)).into()));
+        }
+        found
+    }
+
+    /// Whether the starting configuration is the only one that could apply to any directory.
+    pub(crate) fn has_one_config(&self) -> bool {
+        !self.is_enabled || {
+            let (tree, start) = (self.tree(), self.start().map(identity));
+            let is_start = |path: &PathBuf| Some(identity(path)) == start;
+            tree.is_complete && tree.configs.iter().all(is_start)
+        }
+    }
+
+    /// Collects the declarations for a source directory from the `states` blocks in and above it.
+    pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
+        let mut declared = Declared::default();
+        for config in self.candidates(source).into_iter().flatten() {
+            let Ok(path) = source.strip_prefix(directory_of(&config)) else {
+                continue;
+            };
+            let states = States::read(&config)?;
+            declared.is_excluded |= states.excludes(path);
+            let modules = states.modules.into_iter();
+            (declared.locations).extend(modules.filter(|module| module.directory == path));
+            declared.nearest.get_or_insert((config, path.to_owned()));
+        }
+        Ok(declared)
+    }
+}
+
+/// Refuses a configuration that a Terragrunt stack copied from a unit's source, which may be
+/// another party's repository. Ignoring the file instead could make a state readable by people whom
+/// the file does not list.
+pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
+    let absolute = identity(&config);
+    match absolute.iter().any(|part| part == STACK_DIRECTORY) {
+        true => Err(UnitError::CopiedConfiguration(absolute).into()),
+        false => Ok(config),
+    }
+}
+
+/// The result of [`Lookup::declared`].
+#[derive(Default)]
+pub(crate) struct Declared {
+    pub(crate) is_excluded: bool,
+    pub(crate) locations: Vec<Declaration>,
+    /// The nearest configuration, and the source directory relative to it.
+    pub(crate) nearest: Option<(PathBuf, PathBuf)>,
+}

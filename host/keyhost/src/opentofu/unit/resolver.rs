@@ -1,0 +1,188 @@
+//! Turns a working directory and a workspace into the configuration that protects its state.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use keyhost_config::lookup::relative;
+use keyhost_config::{Config, workspace};
+
+use super::caller::{Caller, identity};
+use super::error::UnitError;
+use super::loader::{Loaded, Loader};
+use super::lookup::{Lookup, Origin};
+use super::site::{Site, StateVariables};
+use crate::error::Result;
+use crate::keys::key_provider::cache::lock;
+
+/// A state: where it is, and which configuration encrypts it.
+pub(crate) struct Unit {
+    pub(crate) site: Site,
+    pub(crate) workspace: String,
+    pub(crate) loaded: Arc<Loaded>,
+}
+
+impl Unit {
+    /// Whether the caller applies a saved plan, and the configuration declares a variable that this
+    /// backend location's `var_files` set, so that the key may depend on the location. `tofu`
+    /// writes to the backend that a saved plan names, whichever backend the module is initialized
+    /// with.
+    pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
+        let (config, files) = (&self.loaded.config, self.site.variables.files.iter());
+        let mut names = files
+            .flat_map(|path| config.context().variables_in(path))
+            .flatten();
+        self.site.applies_saved_plan(caller) && names.any(|name| config.has_variable(&name))
+    }
+}
+
+/// Finds the location and the configuration of each state that one command uses.
+pub(crate) struct Resolver {
+    pub(crate) lookup: Lookup,
+    pub(crate) loader: Loader,
+    /// Maps each scratch directory to the module and backend location that it stands for.
+    pub(crate) scratch: Mutex<BTreeMap<PathBuf, Site>>,
+}
+
+impl Resolver {
+    pub(crate) fn new(lookup: Lookup, loader: Loader) -> Self {
+        Self {
+            lookup,
+            loader,
+            scratch: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn site(&self, lookup: &Lookup, caller: &Caller) -> Result<Site> {
+        let registered = lock(&self.scratch).get(caller.directory()).cloned();
+        registered.map_or_else(|| Site::of(lookup, caller), Ok)
+    }
+
+    /// Resolves the state that the caller works on. `lookup` differs from `self.lookup` for a
+    /// nested command that started with another configuration.
+    pub(crate) fn resolve(&self, lookup: &Lookup, caller: &Caller) -> Result<Unit> {
+        let site = self.site(lookup, caller)?;
+        let workspace = site.workspace(caller).to_owned();
+        let unit = self.resolve_site(lookup, site, &workspace)?;
+        check_migration(&unit.loaded.config, &unit.site, caller)?;
+        Ok(unit)
+    }
+
+    pub(crate) fn resolve_site(
+        &self,
+        lookup: &Lookup,
+        site: Site,
+        workspace: &str,
+    ) -> Result<Unit> {
+        let load = |path: &Path| self.loader.load(path, workspace, &site.variables);
+        let start = lookup.start().unwrap_or(&self.loader.root.path);
+        let mut nearest = None;
+        for path in self.candidates(lookup, &site) {
+            let loaded = load(&path?)?;
+            // Prefer the nearest configuration that encrypts states or plans. A nearer one may
+            // exist only for ephemeral resources or a credentials helper.
+            if loaded.has_targets() {
+                nearest = Some(loaded);
+                break;
+            }
+            if nearest.is_none() || loaded.variant.identity == identity(start) {
+                nearest = Some(loaded);
+            }
+        }
+        let loaded = match (nearest, &site.origin) {
+            (Some(loaded), _) => loaded,
+            // Terragrunt only reads a dependency's state, but `tofu` still demands an encryption
+            // key, so the starting configuration supplies one.
+            (None, Origin::Dependency) => load(start)?,
+            (None, _) if lookup.has_one_config() => load(start)?,
+            (None, Origin::UnknownUnit) => return Err(UnitError::UnknownUnit(site.working).into()),
+            (None, Origin::Source(source)) => {
+                return Err(UnitError::UnknownConfiguration(source.clone()).into());
+            }
+        };
+        Ok(Unit {
+            site,
+            workspace: workspace.to_owned(),
+            loaded,
+        })
+    }
+
+    /// The configurations that [`Resolver::resolve`] may load for a caller, nearest first.
+    pub(crate) fn configs_for(&self, lookup: &Lookup, caller: &Caller) -> Vec<PathBuf> {
+        let site = self.site(lookup, caller).into_iter();
+        let found = site
+            .flat_map(|site| self.candidates(lookup, &site))
+            .flatten();
+        found.chain(lookup.start().map(Path::to_owned)).collect()
+    }
+
+    fn candidates(&self, lookup: &Lookup, site: &Site) -> Vec<Result<PathBuf>> {
+        match site.origin {
+            // A `keyhost.hcl` in Terragrunt's copy of the unit is not trusted, because it may have
+            // come with the module's source.
+            Origin::UnknownUnit => Vec::new(),
+            _ => lookup.candidates(site.source()),
+        }
+    }
+
+    /// The other configurations that may have encrypted a unit's data: those of its parent
+    /// directories, and the one that the command started with, both in its current version and as
+    /// first loaded. For a Terragrunt dependency, they include all configurations in the repository
+    /// if lookup is enabled.
+    pub(crate) fn predecessors(&self, lookup: &Lookup, unit: &Unit) -> Vec<Arc<Loaded>> {
+        let mut paths = Vec::from_iter(self.candidates(lookup, &unit.site).into_iter().flatten());
+        paths.push(self.loader.root.path.clone());
+        if unit.site.origin == Origin::Dependency && lookup.is_enabled {
+            paths.extend(lookup.tree().configs.iter().map(|path| relative(path)));
+        }
+        let load = |path: &PathBuf| {
+            self.loader
+                .load(path, &unit.workspace, &unit.site.variables)
+                .ok()
+        };
+        let mut found: Vec<Arc<Loaded>> = Vec::new();
+        for loaded in paths
+            .iter()
+            .filter_map(load)
+            .chain([Arc::clone(&self.loader.root)])
+        {
+            let is_same = |other| Arc::ptr_eq(other, &loaded);
+            if !is_same(&unit.loaded) && !found.iter().any(is_same) {
+                found.push(loaded);
+            }
+        }
+        found
+    }
+
+    /// Every configuration of the repository that can be loaded. The one that the command
+    /// started with comes first.
+    pub(crate) fn all(&self) -> Vec<Arc<Loaded>> {
+        let mut all = vec![Arc::clone(&self.loader.root)];
+        if self.lookup.is_enabled {
+            for path in &self.lookup.tree().configs {
+                let directory = path.parent().unwrap_or(path);
+                // Go through the lookup, because it refuses a file that another user owns.
+                let path = self.lookup.candidates(directory).into_iter().next();
+                let load = |path: Result<PathBuf>| {
+                    self.loader
+                        .load(&path?, workspace::DEFAULT, &StateVariables::default())
+                };
+                let loaded = path.and_then(|path| load(path).ok());
+                all.extend(
+                    loaded.filter(|it| it.variant.identity != self.loader.root.variant.identity),
+                );
+            }
+        }
+        all
+    }
+}
+
+/// If the key depends on the workspace, refuses a `tofu init` that might copy the states of other
+/// workspaces. `tofu` requests one key per command, and does not say which workspace's state it
+/// encrypts with that key.
+pub(crate) fn check_migration(config: &Config, site: &Site, caller: &Caller) -> Result<()> {
+    match config.depends_on_workspace() && site.may_copy_other_workspaces(caller) {
+        true => Err(UnitError::WorkspaceMigration.into()),
+        false => Ok(()),
+    }
+}
