@@ -243,6 +243,11 @@ impl<'a> Evaluator<'a> {
         self.scope.symbols.varies(&value.expression)
     }
 
+    /// The variables that an expression refers to, unless it may depend on anything else.
+    pub(super) fn only_variables(self, value: &Expression) -> Option<BTreeSet<String>> {
+        self.scope.symbols.only_variables(&value.expression)
+    }
+
     /// The values of the variables that have a `command` or `file`. Includes only those whose
     /// source was already read or whose value an input overrode, and reads no source itself.
     pub(super) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {

@@ -59,6 +59,15 @@ impl Config {
         varying.map(|attribute| attribute.name.as_str()).collect()
     }
 
+    /// The variable that an attribute depends on, if it depends neither on a second one nor on the
+    /// workspace.
+    #[doc(hidden)]
+    pub fn sole_variable(&self, address: &Address, name: &str) -> Option<String> {
+        let attribute = self.attributes(address).find(|it| it.name == name)?;
+        let mut variables = self.evaluator().only_variables(&attribute.value)?;
+        variables.pop_first().filter(|_| variables.is_empty())
+    }
+
     /// Whether an attribute of a block refers to a variable.
     pub fn attribute_uses(&self, address: &Address, name: &str, variable: &str) -> bool {
         let mut attributes = self.attributes(address);

@@ -79,6 +79,17 @@ pub(super) static BACKEND_FILE: Layout = Layout {
     blocks: &[block("terraform", &[], false, &TERRAFORM_BACKEND)],
 };
 
+/// A module file, of which only `required_version` is read.
+pub(super) static REQUIREMENTS_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("terraform", &[], false, &TERRAFORM_REQUIREMENTS)],
+};
+
+static TERRAFORM_REQUIREMENTS: Layout = Layout {
+    attributes: Attributes::Only(&["required_version"]),
+    blocks: &[],
+};
+
 static TERRAFORM_BACKEND: Layout = Layout {
     attributes: Attributes::Only(&[]),
     blocks: &[

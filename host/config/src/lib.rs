@@ -16,6 +16,8 @@ pub mod pin;
 pub mod program;
 pub mod recovery;
 pub mod reference;
+#[doc(hidden)]
+pub mod requirements;
 pub mod source;
 #[doc(hidden)]
 pub mod states;

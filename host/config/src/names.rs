@@ -92,6 +92,20 @@ impl Symbols {
         uses.any(|uses| uses.any_variable || uses.workspace || !uses.variables.is_empty())
     }
 
+    /// The variables that an expression refers to, directly or through local values. `None` if it
+    /// may also depend on the workspace, or on a variable whose name is computed.
+    pub(super) fn only_variables(&self, expression: &Expression) -> Option<BTreeSet<String>> {
+        let mut variables = BTreeSet::new();
+        for uses in self.uses(expression, Uses::of) {
+            if uses.any_variable || uses.workspace {
+                return None;
+            }
+            variables.extend(uses.variables);
+        }
+        let mut declared = variables.iter().filter_map(|name| self.variables.get(name));
+        (!declared.any(|it| it.depends_on_workspace)).then_some(variables)
+    }
+
     /// The references of an expression and of each local value that it depends on.
     fn uses<'a>(
         &'a self,

@@ -15,6 +15,7 @@ use super::module::ModuleFiles;
 use super::read::read;
 use super::reference;
 use super::syntax::Syntax;
+use super::target::TargetName;
 
 /// The methods and targets that `tofu` finds in a module.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +39,24 @@ pub struct Outline {
     /// The key provider of the method that encrypts the state.
     #[doc(hidden)]
     pub state_provider: Option<OwnProvider>,
+    /// Every target, with its method and its fallbacks.
+    #[doc(hidden)]
+    pub targets: Vec<(TargetName, Vec<OwnMethod>)>,
+}
+
+/// Where a method of a module gets its keys.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OwnMethod {
+    /// It has none.
+    Unencrypted,
+    /// From `keyhost external` with this key provider address.
+    Keyhost(String),
+    /// From anywhere else.
+    Other,
+    /// The module does not declare the method, so `TF_ENCRYPTION` has to.
+    Undeclared,
 }
 
 /// A key provider that a module declares.
@@ -77,32 +96,48 @@ impl Outline {
             is_module: !files.primary.is_empty(),
             ..Self::default()
         };
-        let mut default = None;
-        for block in merged
-            .blocks("encryption")
-            .flat_map(|block| &block.body.blocks)
-        {
-            match block.name.as_str() {
-                "method" => {
-                    _ = outline
-                        .methods
-                        .insert(format!("method.{}", block.labels.join(".")))
-                }
-                "state" => outline.state = methods(block),
-                "plan" => outline.plan = methods(block),
-                _ => default = default.or(block.body.blocks("default").next().map(methods)),
-            }
-        }
-        let encryption = merged.blocks("encryption").next();
-        outline.state_provider = (encryption.zip(outline.state.first()))
-            .and_then(|(encryption, method)| provider(&encryption.body, method));
-        let providers = |methods: &[String]| -> Vec<_> {
-            let find = |method: &String| provider(&encryption?.body, method)?.keyhost_address;
-            methods.iter().map(find).collect()
+        let Some(encryption) = merged.blocks("encryption").next().map(|it| &it.body) else {
+            return outline;
         };
+        let declared = encryption.blocks("method");
+        outline.methods = (declared.map(|it| format!("method.{}", it.labels.join(".")))).collect();
+        let remote = encryption.blocks("remote_state_data_sources");
+        for block in encryption
+            .blocks
+            .iter()
+            .chain(remote.flat_map(|it| &it.body.blocks))
+        {
+            let (name, methods) = match (block.name.as_str(), methods(block)) {
+                ("state", methods) => {
+                    outline.state.clone_from(&methods);
+                    (TargetName::State, methods)
+                }
+                ("plan", methods) => {
+                    outline.plan.clone_from(&methods);
+                    (TargetName::Plan, methods)
+                }
+                ("default" | "remote_state_data_source", methods) => {
+                    (TargetName::Remote(block.labels.concat()), methods)
+                }
+                _ => continue,
+            };
+            let classify = |method: &String| match provider(encryption, method) {
+                _ if !outline.methods.contains(method) => OwnMethod::Undeclared,
+                _ if method.starts_with("method.unencrypted.") => OwnMethod::Unencrypted,
+                found => (found.and_then(|it| it.keyhost_address))
+                    .map_or(OwnMethod::Other, OwnMethod::Keyhost),
+            };
+            let methods = methods.iter().map(classify).collect();
+            outline.targets.push((name, methods));
+        }
+        outline.state_provider = (outline.state.first()).and_then(|it| provider(encryption, it));
+        let find = |name: TargetName| outline.targets.iter().find(|(other, _)| *other == name);
+        let default = find(TargetName::Remote(String::new())).map(|(_, methods)| methods);
+        let state = find(TargetName::State).map(|(_, methods)| methods);
         outline.has_remote_default = default.is_some();
-        outline.has_other_remote_default = (default.map(|methods| providers(&methods)))
-            .is_some_and(|found| found.contains(&None) || found != providers(&outline.state));
+        outline.has_other_remote_default = default.is_some_and(|methods| {
+            Some(methods) != state || !methods.iter().all(|it| matches!(it, OwnMethod::Keyhost(_)))
+        });
         outline
     }
 }

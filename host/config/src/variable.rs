@@ -16,6 +16,8 @@ pub(super) struct Variable {
     /// The source that is read on first reference, unless an input set the value. The span is for
     /// errors.
     pub(super) source: Option<(SecretSource, Span)>,
+    /// Whether the declaration refers to the workspace, for example in its `file`.
+    pub(super) depends_on_workspace: bool,
     pub(super) is_sensitive: bool,
     /// If the variable's default must not be used, the reason, followed by a `help:` line.
     pub(super) withheld: Option<String>,

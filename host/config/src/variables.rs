@@ -18,6 +18,7 @@ use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
 use super::sources::Sources;
 use super::syntax::Syntax;
+use super::uses::Uses;
 use super::variable::{Variable, coerce_to_type};
 use super::variable_type::Type;
 
@@ -149,6 +150,8 @@ fn decode_declaration(
         // With a `command` or `file`, the default can only be null, and is dropped.
         value: value.transpose()?.filter(|_| source.is_none()),
         is_sensitive: is_marked || source.is_some(),
+        depends_on_workspace: (block.body.attributes.iter())
+            .any(|it| Uses::of(&it.value.expression).workspace),
         source,
         withheld: None,
     })

@@ -17,7 +17,9 @@ pub mod storage;
 
 pub(crate) mod callbacks;
 pub(crate) mod configured;
+pub(crate) mod decision;
 pub(crate) mod key_provider;
 pub(crate) mod loaded;
 pub(crate) mod method;
+pub(crate) mod migration;
 pub(crate) mod services;

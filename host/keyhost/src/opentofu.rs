@@ -11,5 +11,6 @@ pub mod unit;
 
 pub(crate) mod compat;
 
+mod own_block;
 mod rekey;
 mod status;

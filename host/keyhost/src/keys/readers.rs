@@ -2,7 +2,11 @@
 //!
 //! Metadata is unauthenticated. Use this module for reports, never to choose recipients.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
+
 pub use keyhost_native::Recipient;
+use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
 use crate::keys::envelope::Envelope;
@@ -31,6 +35,13 @@ pub struct Readers {
     /// The generation of a team key. The team's key file determines who else can read the data.
     #[serde(skip)]
     pub(crate) generation: Option<GenerationRef>,
+    /// For each of `recipients`, the metadata key of its provider. A missing entry stands for a
+    /// member of a team key.
+    #[serde(skip)]
+    pub(crate) providers: Vec<String>,
+    /// Whether labels name each recipient's provider, because there are several.
+    #[serde(skip)]
+    pub(crate) names_providers: bool,
 }
 
 impl Readers {
@@ -47,7 +58,7 @@ impl Readers {
             if key == RECOVERY_KEY {
                 readers.recovery = found.split_off(members.min(found.len()));
             }
-            readers.recipients.extend(found);
+            readers.extend(key, found);
         }
         readers
     }
@@ -60,23 +71,75 @@ impl Readers {
         Self::of(&unwrap(envelope.metadata.clone()).0)
     }
 
-    /// The readers that are not known to be in `other`.
+    /// Adds the recipients of the provider whose metadata has the name `provider`.
+    fn extend(&mut self, provider: &str, recipients: impl IntoIterator<Item = Recipient>) {
+        (self.providers).resize(self.recipients.len(), RECOVERY_KEY.to_owned());
+        self.recipients.extend(recipients);
+        (self.providers).resize(self.recipients.len(), provider.to_owned());
+    }
+
+    /// Each recipient with the metadata key of its provider.
+    fn by_provider(&self) -> impl Iterator<Item = (&str, &Recipient)> {
+        let providers = self.providers.iter().map(String::as_str);
+        (providers.chain(iter::repeat(RECOVERY_KEY))).zip(&self.recipients)
+    }
+
+    /// Separates the readers that a team key file lists from the recipients of `age` providers.
+    pub(crate) fn split_team(&self) -> (Self, Self) {
+        let (mut team, mut others) = (Self::default(), Self::default());
+        team.recovery.clone_from(&self.recovery);
+        for (provider, recipient) in self.by_provider() {
+            let part = if provider == RECOVERY_KEY {
+                &mut team
+            } else {
+                &mut others
+            };
+            part.extend(provider, [recipient.clone()]);
+        }
+        (team, others)
+    }
+
+    /// Adds the recipients of the `age` providers in `other`.
+    pub(crate) fn with_providers_of(mut self, other: &Self) -> Self {
+        for (provider, recipient) in other.split_team().1.by_provider() {
+            self.extend(provider, [recipient.clone()]);
+        }
+        self
+    }
+
+    /// The readers that are not known to be in `other`. Each provider's recipients are compared
+    /// with those of the same provider, because a key may need several providers at once.
     #[must_use]
     pub fn without(&self, other: &Self) -> Self {
-        let subtract = |left: &[Recipient], right: &[Recipient]| {
-            let is_missing = |one: &&Recipient| !right.iter().any(|other| one.has_same_key(other));
-            left.iter().filter(is_missing).cloned().collect()
+        let [ours, theirs] =
+            [self, other].map(|it| BTreeSet::from_iter(it.by_provider().map(|it| it.0)));
+        // Providers that only one side has are paired, so that a new name alone changes nothing.
+        let renamed = BTreeMap::from_iter(ours.difference(&theirs).zip(theirs.difference(&ours)));
+        let is_recovery = |one: &&Recipient| other.recovery.iter().any(|it| one.has_same_key(it));
+        let recovery = self.recovery.iter().filter(|one| !is_recovery(one));
+        let mut missing = Self {
+            recovery: recovery.cloned().collect(),
+            names_providers: ours.len().max(theirs.len()) > 1,
+            ..Self::default()
         };
-        Self {
-            recipients: subtract(&self.recipients, &other.recipients),
-            recovery: subtract(&self.recovery, &other.recovery),
-            generation: None,
+        for (provider, one) in self.by_provider() {
+            let counterpart = renamed.get(&provider).map_or(provider, |it| it);
+            if !(other.by_provider()).any(|(name, it)| name == counterpart && one.has_same_key(it))
+            {
+                missing.extend(provider, [one.clone()]);
+            }
         }
+        missing
     }
 
     /// Describes each reader, such as `recipient bob (ssh-ed25519 SHA256:…)`.
     pub fn labels(&self) -> Vec<String> {
-        let recipients = self.recipients.iter().map(|one| format!("recipient {one}"));
+        let recipients = self.by_provider().map(|(provider, one)| {
+            match self.names_providers && provider != RECOVERY_KEY {
+                true => format!("recipient {one} of {}", sanitize(provider)),
+                false => format!("recipient {one}"),
+            }
+        });
         let recovery = self
             .recovery
             .iter()
@@ -85,11 +148,11 @@ impl Readers {
     }
 
     /// Whether `new` is known to have different readers. Older metadata records only how many age
-    /// keys it has, so those are compared by count. If both sides have a team key, the readers
-    /// differ only if the generations do.
+    /// keys it has, so those are compared by count. If both sides have a team key, its
+    /// members differ only if the generations do.
     pub fn differs_from(&self, new: &Self) -> bool {
-        if let (Some(old), Some(new)) = (self.generation, new.generation) {
-            return old != new;
+        if let (Some(old), Some(current)) = (self.generation, new.generation) {
+            return old != current || self.split_team().1.differs_from(&new.split_team().1);
         }
         let (removed, added) = (self.without(new), new.without(self));
         let may_be_same = removed.recipients.len() == added.recipients.len()

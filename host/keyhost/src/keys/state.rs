@@ -3,6 +3,7 @@
 
 pub(crate) mod drift;
 pub(crate) mod fallbacks;
+pub(crate) mod fields;
 pub mod indent;
 pub mod inspection;
 
@@ -19,6 +20,7 @@ use crate::keys::envelope::{Contents, Envelope, EnvelopeError, Identity, Kind, i
 use crate::keys::external_key_provider::metadata::{Wrapping, unwrap};
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::output::Output;
 use crate::keys::method::{self, NewKey};
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 
@@ -124,6 +126,11 @@ impl<'a> StateEncryption<'a> {
             ..Source::default()
         };
         self.seal_with_key(plaintext, kind, self.new_key()?, source)
+    }
+
+    /// Encrypts a state with a key that the primary method's provider has already returned.
+    pub(crate) fn seal_state_with(&self, plaintext: Secret, key: &Output) -> Result<Sealed> {
+        self.seal_with_key(plaintext, Kind::State, key.into(), Source::default())
     }
 
     /// Decrypts a state or plan and re-encrypts it with a new key.

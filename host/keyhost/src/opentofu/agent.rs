@@ -13,11 +13,13 @@ pub(crate) mod readers;
 pub(crate) mod server;
 pub(crate) mod session;
 pub(crate) mod sessions;
+pub(crate) mod watch;
 
 mod decrypt;
 mod event;
 mod options;
 mod provide;
+mod relatives;
 mod scope;
 mod secrets;
 mod terminal;

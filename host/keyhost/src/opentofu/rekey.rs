@@ -2,28 +2,42 @@
 //!
 //! `tofu state rm` with an address that matches nothing locks the state, reads it and saves it,
 //! all in one process and without starting a provider. It writes an unchanged state if a fallback
-//! decrypted it, which [`Access::Rewrite`] ensures. For a local state, it works on a
-//! [`LocalCopy`].
+//! decrypted it, which [`Access::Rewrite`] ensures.
+//!
+//! A rewrite changes only the key, and can be undone. So it starts with a [`Snapshot`], which
+//! refuses the loss of a field, and a complete copy exists until the result has been read back: a
+//! [`LocalCopy`] that then replaces the file, or a [`SpareCopy`] of a remote state.
 //!
 //! `state pull` followed by `state push` is not safe. No lock is held in between, and `push` skips
 //! its serial check if the stored state is empty, so it would undo a concurrent `destroy`.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
-use keyhost_config::workspace;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::shown_text;
 
-use crate::error::{Result, failure};
-use crate::keys::key_provider::metadata::StoredMetadata;
+use super::agent::Session;
+use super::agent::checks::check_own_block;
+use super::agent::watch::{NEW_FIELDS, Watch};
+use super::tofu::local_copy::LocalCopy;
+use super::tofu::messages::NO_MATCH;
+use super::tofu::snapshot::Snapshot;
+use super::tofu::spare_copy::SpareCopy;
+use super::tofu::{Access, Encryption, Migration, Module, OtherMethod, TofuError};
+use crate::error::{Error, Result, failure};
+use crate::keys::decision::{Circumstances, Key, decide};
+use crate::keys::key_provider::output::Output;
 use crate::keys::key_provider::team::Team;
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
-use crate::opentofu::agent::checks::check_own_block;
-use crate::opentofu::tofu::local_copy::LocalCopy;
-use crate::opentofu::tofu::messages::NO_MATCH;
-use crate::opentofu::tofu::{Access, Encryption, Migration, Module, OtherMethod, is_unencrypted};
+
+mod error;
+
+pub use error::RekeyError;
 
 /// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
 /// can replace the state between the write and its verification.
@@ -48,30 +62,19 @@ pub struct Rekeyed {
     pub has_forgeable_fallback: bool,
 }
 
-/// A state cannot be re-encrypted safely.
-#[derive(Clone, Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum RekeyError {
-    /// The backend's locking is off. The string names the setting that turns it on.
-    #[error(
-        "the backend does not lock, so rekeying could overwrite a concurrent apply\nhelp: set `{0}` in the backend block, or stop all other runs and pass --allow-unlocked"
-    )]
-    NoLocking(&'static str),
-    /// The state's primary method has no key provider.
-    #[error("{0} has no key provider\nhelp: use an `aes_gcm` method with a key provider")]
-    NoKeyProvider(String),
-    /// The state that was read back is not the one that was written.
-    #[error(
-        "the backend did not return the state with its new key\nhelp: wait for other runs to finish, then try again"
-    )]
-    NotVerified,
-}
-
 /// The encryption that the rewritten state must have.
 enum Goal {
-    /// Encryption with the keyhost key that has this metadata.
-    Key(StoredMetadata),
+    /// Encryption with this key of keyhost.
+    Key(Output),
     Other(OtherMethod),
+}
+
+/// The result of a `tofu` command that rewrites a state.
+enum Write {
+    Done,
+    NoState,
+    /// The agent did not let `tofu` read the state, so nothing was written.
+    Withheld,
 }
 
 impl Module<'_> {
@@ -81,98 +84,149 @@ impl Module<'_> {
     /// A state that looks current is rewritten too, because its metadata is not authenticated.
     ///
     /// # Errors
-    /// If the state cannot be locked, decrypted or written, or this user could not decrypt the
-    /// result. A local state is then unchanged.
+    /// If the state cannot be locked, decrypted or written, `tofu` would drop one of its fields, or
+    /// this user could not decrypt the result. The state is then still readable, except after
+    /// [`RekeyError::Unconfirmed`].
     pub fn rekey(&self, workspace: &str, lock_timeout: Duration) -> Result<Option<Rekeyed>> {
+        // A missing state needs no key, so an error here counts only once a state is found.
         let goal = self.goal(workspace);
-        // Opening a missing state for writing can create it, so a state that may be missing is read
-        // first. A missing state needs no key, so an error in `goal` is returned only after that
-        // read.
-        let may_create = self
-            .unlisted_workspaces()
-            .iter()
-            .any(|name| name == workspace)
-            || workspace == workspace::DEFAULT
-                && self.location.site.backend.creates_default_state();
-        // Also read first when migrating to another method. The write may then request no key, so
-        // only this read shows that `tofu` calls the agent.
-        if (may_create || !matches!(goal, Ok(Goal::Key(_))))
-            && self
-                .observe(workspace, &self.read_only(), &LIST, lock_timeout)?
-                .has_no_state()
-        {
-            return Ok(None);
+        match self.location.site.backend.state_path(workspace) {
+            Some(state) => self.rekey_local(workspace, &state, goal, lock_timeout),
+            None => self.rekey_remote(workspace, goal, lock_timeout),
         }
-        let goal = goal?;
-        let before = match self.location.site.backend.state_path(workspace) {
-            Some(state) => self.rewrite_local(workspace, &state, &goal, lock_timeout)?,
-            None => self.rewrite(self, workspace, &goal, lock_timeout)?,
-        };
-        (before.map(|before| self.result(workspace, &goal, before))).transpose()
     }
 
-    /// Like [`Module::rewrite`], but leaves the file `state` untouched until a rewritten copy has
-    /// been read back.
-    fn rewrite_local(
+    /// Leaves the file `state` untouched until a rewritten copy has been read back.
+    fn rekey_local(
         &self,
         workspace: &str,
         state: &Path,
-        goal: &Goal,
+        goal: Result<Goal>,
         lock_timeout: Duration,
-    ) -> Result<Option<Readers>> {
+    ) -> Result<Option<Rekeyed>> {
         let Some(copy) = LocalCopy::new(self, workspace, state, lock_timeout)? else {
             return Ok(None);
         };
-        let before = self.rewrite(&copy.module, workspace, goal, lock_timeout)?;
-        // The copy had a state, so only a failed write can have left none.
-        let before = before.ok_or(RekeyError::NotVerified)?;
-        copy.check_in_source(&self.verifying(goal))?;
+        let (goal, module) = (goal?, &copy.module);
+        let Some(snapshot) = module.snapshot(workspace, lock_timeout)? else {
+            return Ok(None);
+        };
+        module.require_encryption(workspace, &goal)?;
+        module.write(workspace, &goal, &snapshot, lock_timeout)?;
+        (module.read_back(workspace, &goal, lock_timeout))
+            .map_err(|error| RekeyError::UnreadableCopy(error.to_string()))?;
+        copy.check_in_source(&self.verifying(&goal))?;
         copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
-        Ok(Some(before))
+        self.result(workspace, &goal, snapshot.readers).map(Some)
     }
 
-    /// Has `tofu` rewrite the state in `target`, which is this module or has a copy of its state,
-    /// and reads it back. Returns the previous readers, or `None` if there is no state.
-    fn rewrite(
+    fn rekey_remote(
         &self,
-        target: &Module<'_>,
+        workspace: &str,
+        goal: Result<Goal>,
+        lock_timeout: Duration,
+    ) -> Result<Option<Rekeyed>> {
+        let Some(mut snapshot) = self.snapshot(workspace, lock_timeout)? else {
+            return Ok(None);
+        };
+        let (goal, before) = (goal?, snapshot.readers.clone());
+        self.require_encryption(workspace, &goal)?;
+        let mut attempts = 1;
+        loop {
+            let spare = match &goal {
+                Goal::Key(key) => SpareCopy::with_key(&*self.session(workspace)?, &snapshot, key)?,
+                Goal::Other(_) => {
+                    SpareCopy::with_method(self, workspace, &snapshot, &self.verifying(&goal))?
+                }
+            };
+            let (error, may_retry) = match self.write(workspace, &goal, &snapshot, lock_timeout) {
+                Ok(Write::NoState) => return Ok(None),
+                Ok(Write::Done) => match self.read_back(workspace, &goal, lock_timeout) {
+                    Ok(()) => return self.result(workspace, &goal, before).map(Some),
+                    Err(error) => (error, true),
+                },
+                Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
+                Err(error @ Error::Tofu(TofuError::Locked { .. })) => return Err(error),
+                Err(error) => (error, false),
+            };
+            // The copy may go only if the backend has a readable state, old or new.
+            snapshot = match self.snapshot(workspace, lock_timeout) {
+                Ok(Some(current)) if may_retry && attempts < ATTEMPTS => current,
+                Ok(Some(_)) => return Err(error),
+                Err(error @ Error::Rekey(RekeyError::DropsFields(_))) => return Err(error),
+                Ok(None) | Err(_) => {
+                    return Err(RekeyError::Unconfirmed {
+                        cause: error.to_string(),
+                        copy: shown_text::path(&spare.keep()),
+                        location: self.location(workspace),
+                    }
+                    .into());
+                }
+            };
+            attempts += 1;
+        }
+    }
+
+    /// Fails if the program has read the state without calling the agent, as Terraform does. It
+    /// would write plaintext.
+    fn require_encryption(&self, workspace: &str, goal: &Goal) -> Result<()> {
+        match goal {
+            Goal::Other(OtherMethod::Unencrypted) => Ok(()),
+            _ => self.require_key_request(workspace),
+        }
+    }
+
+    /// Has `tofu` rewrite the state. `snapshot` was read without the lock, so the agent withholds a
+    /// state that has gained fields since.
+    fn write(
+        &self,
         workspace: &str,
         goal: &Goal,
+        snapshot: &Snapshot,
         lock_timeout: Duration,
-    ) -> Result<Option<Readers>> {
-        let verifying = self.verifying(goal);
-        let writing = match goal {
-            Goal::Key(_) => self.encryption(Access::Rewrite, self.runner.migration.clone()),
-            Goal::Other(_) => verifying.clone(),
+    ) -> Result<Write> {
+        let migration = match goal {
+            Goal::Key(_) => self.runner.migration.clone(),
+            Goal::Other(method) => Migration::To(method.clone()),
         };
+        let writing = self.encryption(Access::Rewrite, migration);
         let address = hex::encode(random::bytes(16).map_err(failure)?);
         let address = format!("keyhost_rekey.none_{address}");
         let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
         let arguments = ["state", "rm", "-no-color", &timeout, &address];
-        let mut before = None;
-        for _ in 0..ATTEMPTS {
-            let write = target.observe(workspace, &writing, &arguments, lock_timeout)?;
-            if write.has_no_state() {
-                return Ok(None);
+        let (agent, watch) = (self.runner.agent(), Watch::Allow(snapshot.fields.clone()));
+        let (write, _) = agent.watching(&self.directory(), workspace, watch, || {
+            self.observe(workspace, &writing, &arguments, lock_timeout)
+        });
+        match write? {
+            write if write.has_no_state() => Ok(Write::NoState),
+            write if write.process.failed_with(NEW_FIELDS) => Ok(Write::Withheld),
+            write if write.process.succeeded || write.process.failed_with(NO_MATCH) => {
+                Ok(Write::Done)
             }
-            if !write.process.succeeded && !write.process.failed_with(NO_MATCH) {
-                return Err(write.error("tofu failed to rewrite the state").into());
-            }
-            if !matches!(goal, Goal::Other(OtherMethod::Unencrypted)) {
-                (target.require_key_request(workspace))
-                    .or_else(|_| self.require_key_request(workspace))?;
-            }
-            before.get_or_insert_with(|| Readers::of(&write.stored));
-            let read = target.observe(workspace, &verifying, &LIST, lock_timeout)?;
-            let is_verified = match goal {
-                Goal::Key(new) => read.stored == *new && matches!(read.method, Some((_, true))),
-                Goal::Other(_) => read.process.succeeded && read.stored.is_empty(),
-            };
-            if is_verified {
-                return Ok(before);
-            }
+            write => Err(write.error("tofu failed to rewrite the state").into()),
         }
-        Err(RekeyError::NotVerified.into())
+    }
+
+    /// Fails unless the state can be read, and has the new encryption.
+    fn read_back(&self, workspace: &str, goal: &Goal, lock_timeout: Duration) -> Result<()> {
+        let read = self.observe(workspace, &self.verifying(goal), &LIST, lock_timeout)?;
+        if !read.process.succeeded {
+            // The agent's advice would be about keyhost's keys, which are not the ones at fault.
+            return Err(read
+                .process
+                .error("tofu failed to read the rewritten state")
+                .into());
+        }
+        let is_new = match goal {
+            Goal::Key(new) => read.stored == new.metadata && matches!(read.method, Some((_, true))),
+            Goal::Other(_) => read.stored.is_empty(),
+        };
+        Ok(is_new.then_some(()).ok_or(RekeyError::NotVerified)?)
+    }
+
+    fn session(&self, workspace: &str) -> Result<Arc<Session>> {
+        Ok(self.runner.agent().session(&self.unit(workspace)?.loaded))
     }
 
     /// The settings with which a rewritten state is read back.
@@ -189,17 +243,13 @@ impl Module<'_> {
     /// state and creates the new key.
     ///
     /// # Errors
-    /// If the state cannot be decrypted or the new key cannot be created.
+    /// If the state cannot be decrypted, `tofu` would drop one of its fields, or the new key cannot
+    /// be created.
     pub fn preview_rekey(&self, workspace: &str) -> Result<Option<Rekeyed>> {
-        let read = self.read(workspace, &self.read_only())?;
-        if read.has_no_state() {
+        let Some(snapshot) = self.snapshot(workspace, self.lock_timeout)? else {
             return Ok(None);
-        }
-        let goal = self.goal(workspace)?;
-        if !read.process.succeeded {
-            return Err(read.error("tofu failed to read the state").into());
-        }
-        (self.result(workspace, &goal, Readers::of(&read.stored))).map(Some)
+        };
+        (self.result(workspace, &self.goal(workspace)?, snapshot.readers)).map(Some)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
@@ -213,12 +263,12 @@ impl Module<'_> {
 
     fn result(&self, workspace: &str, goal: &Goal, before: Readers) -> Result<Rekeyed> {
         let (after, migrated_to) = match goal {
-            Goal::Key(metadata) => (Readers::of(metadata), None),
+            Goal::Key(key) => (Readers::of(&key.metadata), None),
             Goal::Other(method) => (Readers::default(), Some(method.clone())),
         };
-        let session = self.runner.agent().session(&self.unit(workspace)?.loaded);
+        let session = self.session(workspace)?;
         let providers = session.providers();
-        let team = (providers.blocks.team_of(&TargetName::State)).filter(|_| migrated_to.is_none());
+        let team = (providers.decide(&TargetName::State)?.team).filter(|_| migrated_to.is_none());
         let team = team
             .map(|address| Team::load(providers, &address))
             .transpose()?;
@@ -241,22 +291,19 @@ impl Module<'_> {
             self.unit(workspace)?,
         );
         let session = agent.session(&unit.loaded);
-        if let Migration::To(method) = migration {
-            return Ok(Goal::Other(method.clone()));
-        }
-        if is_unencrypted(session.config(), &TargetName::State) {
-            return Ok(Goal::Other(OtherMethod::Unencrypted));
-        }
-        let primary = session
-            .config()
-            .target(&TargetName::State)?
-            .methods
-            .remove(0);
-        let address = primary.method.key_provider();
-        let address = address.ok_or_else(|| RekeyError::NoKeyProvider(primary.address.clone()))?;
+        let (providers, alone) = (session.providers(), Circumstances::default());
+        let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
+            Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
+            Key::Other(method) => return Ok(Goal::Other(method.clone())),
+            _ => return Ok(Goal::Other(OtherMethod::Unencrypted)),
+        };
+        let address = named.method.key_provider();
+        let address = address.ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
         if migration.keeps_own_block() {
             check_own_block(&unit, address, None)?;
         }
-        Ok(Goal::Key(agent.encryption_key(&session, address)?.metadata))
+        let key = agent.encryption_key(&session, address)?;
+        providers.require_own_access(address)?;
+        Ok(Goal::Key(key))
     }
 }

@@ -16,9 +16,10 @@ use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::Session;
+use crate::opentofu::own_block;
 use crate::opentofu::tofu::messages::UNENCRYPTED;
 use crate::opentofu::tofu::observed::Observed;
-use crate::opentofu::tofu::{Access, Migration, Module, is_unencrypted};
+use crate::opentofu::tofu::{Access, Migration, Module};
 
 /// The encryption of one state.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -88,7 +89,7 @@ impl Module<'_> {
             let providers = session.providers();
             let forgeable = fallbacks::forgeable(providers)?;
             let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
-            problems.extend(fallbacks::of_module(providers, &unit.site.working));
+            problems.extend(own_block::problem(self.runner.agent(), &unit));
             status.fallback_problems = problems.len();
             status.problems.extend(problems);
         }
@@ -106,7 +107,8 @@ impl Module<'_> {
             status.problems.extend(problem);
             return Ok(status);
         }
-        if status.encrypted == is_unencrypted(session.config(), &TargetName::State) {
+        let decision = session.providers().decide(&TargetName::State)?;
+        if status.encrypted == decision.writer().is_plaintext() {
             let problem = match status.encrypted {
                 true => "the configuration leaves states unencrypted",
                 false => "anyone with access to the backend can read it",
@@ -119,9 +121,7 @@ impl Module<'_> {
                 .push(format!("only the fallback {method} decrypts it"));
         }
         if (status.method.is_some() || !status.readers.recipients.is_empty())
-            && let Some(address) = session.config().target(&TargetName::State)?.methods[0]
-                .method
-                .key_provider()
+            && let Some(address) = decision.writer().own_provider()
         {
             let providers = session.providers();
             status

@@ -18,6 +18,8 @@ pub(crate) mod process;
 #[doc(hidden)]
 pub mod program;
 pub(crate) mod runner;
+pub(crate) mod snapshot;
+pub(crate) mod spare_copy;
 pub(crate) mod terragrunt;
 
 mod blocks;
@@ -26,7 +28,6 @@ mod encryption;
 mod error;
 mod export;
 mod invocation;
-mod migration;
 mod module;
 mod plaintext;
 mod prefetch;
@@ -37,13 +38,13 @@ mod targets;
 mod writer;
 
 pub use callback::Callback;
-pub use encryption::{Encryption, is_unencrypted, refusal};
+pub use encryption::{Access, Encryption, is_unencrypted, refusal};
 pub use error::TofuError;
 pub use invocation::{Invocation, Mode};
-pub use migration::{Access, Migration, OtherMethod};
 pub use module::Module;
 pub use standalone::{Form, standalone};
 
+pub use crate::keys::migration::{Migration, OtherMethod};
 pub use crate::opentofu::compat::names;
 pub use crate::opentofu::rekey::{RekeyError, Rekeyed};
 pub use crate::opentofu::status::{Status, TeamStatus};

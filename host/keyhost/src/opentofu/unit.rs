@@ -6,6 +6,7 @@
 pub(crate) mod backend;
 pub(crate) mod caller;
 pub(crate) mod command_line;
+pub(crate) mod data_sources;
 pub(crate) mod discovery;
 pub(crate) mod download;
 pub(crate) mod enclosing;

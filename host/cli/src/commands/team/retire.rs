@@ -49,15 +49,6 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
         let (cleanup, name) = (key.remove_fallbacks(&edited.text)?, files::shown(&config));
         edited.replace(&cleanup.text)?;
         files::print(describe(&cleanup, &name))?;
-        // A module's committed `encryption` block may still have a fallback. The user can
-        // regenerate that block only now that the configuration is edited, so warn instead of
-        // failing.
-        if let Some(fallbacks @ [_, ..]) = retirement.remaining_fallbacks() {
-            fallbacks.iter().for_each(|text| stderr::warning(text));
-            return files::print(format!(
-                "\n`status --check` fails until that is done too. Then commit it with {name}.\n"
-            ));
-        }
         changed.push(name);
     }
     let outcome = retirement.finish()?;

@@ -93,7 +93,7 @@ impl<'a> ProviderBlocks<'a> {
     /// Whether a block is a derivation component, whose secrets are inputs of its key. The secrets
     /// of other providers are credentials, which may differ each time they are read, so a second
     /// read cannot confirm them.
-    pub(super) fn derives_keys(&self, address: &Address) -> bool {
+    pub(crate) fn derives_keys(&self, address: &Address) -> bool {
         matches!(
             self.provider_type(address),
             Ok(Implementation::Component(_))

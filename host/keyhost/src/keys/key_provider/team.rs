@@ -17,6 +17,7 @@ mod provider;
 #[cfg(all(test, feature = "age"))]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
@@ -32,6 +33,7 @@ use super::registry::ProviderType;
 use super::resolve::ProviderBlocks;
 use crate::error::Result;
 use file::KeyFile;
+use metadata::Id;
 pub(super) use provider::TeamProvider;
 use secrets::Secrets;
 use unlock::{Effort, Unlocked};
@@ -70,6 +72,8 @@ pub(super) fn attributes() -> Vec<Attribute> {
 pub(crate) struct Teams {
     files: Cache<Address, Arc<Team>>,
     pub(crate) unlocked: Unlocked,
+    /// The generations that this configuration has unlocked with its own credentials.
+    self_unlocked: Mutex<BTreeSet<Id>>,
     pub(super) allows_retired: bool,
 }
 
@@ -138,5 +142,22 @@ impl Team {
         }
         let secrets = self.block.unlock(providers, &self.file, Effort::Any)?;
         Ok(Arc::clone(cached.insert(Arc::new(secrets))))
+    }
+}
+
+impl KeyProviders<'_> {
+    /// Fails unless this configuration could unlock the team key behind `address` in a command of
+    /// its own. Call it before a state may move to that key.
+    pub(crate) fn require_own_access(&self, address: &Address) -> Result<()> {
+        // An enclosing agent may hold variables that this process lacks.
+        let Some(team) = self
+            .blocks
+            .team_behind(address)
+            .filter(|_| !self.is_remote())
+        else {
+            return Ok(());
+        };
+        let team = Team::load(self, &team)?;
+        team.block.require_own_access(self, &team.file)
     }
 }

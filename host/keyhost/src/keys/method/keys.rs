@@ -7,7 +7,7 @@ use keyhost_secrets::secret::Secret;
 use crate::error::{Error, Result};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{StoredMetadata, listed};
-use crate::keys::key_provider::output::DecryptionKey;
+use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::keys::key_provider::round_trip::Recovery;
 
 /// A new key for encrypting a single file.
@@ -18,6 +18,18 @@ pub(crate) struct NewKey {
     /// The key that a reader of the file will get, if there is one.
     pub(super) decryption_key: Option<Secret>,
     pub(crate) metadata: StoredMetadata,
+}
+
+/// For a key that is known to be recoverable.
+impl From<&Output> for NewKey {
+    fn from(output: &Output) -> Self {
+        let key = Some(output.keys.encryption_key.clone());
+        Self {
+            decryption_key: key.clone(),
+            key,
+            metadata: output.metadata.clone(),
+        }
+    }
 }
 
 /// Obtains a new key, if the method takes one.

@@ -61,8 +61,10 @@ impl Drift {
         let team = providers.blocks.team_behind(address);
         // Create a new key only if the stored metadata has settings or recipients to compare with
         // the new key's. The metadata of a KMS key has neither, and this user might lack the
-        // permission to create such a key. A team's readers come from its key file instead.
-        let new = match (stored.recipients.is_empty() || team.is_some()) && old.is_empty() {
+        // permission to create such a key. A team's members come from its key file instead.
+        let is_team = team.as_ref() == Some(address);
+        let has_recipients = !is_team && !stored.split_team().1.recipients.is_empty();
+        let new = match !has_recipients && old.is_empty() {
             true => StoredMetadata::new(),
             false => providers.provide(address, &Purpose::Encrypt)?.metadata,
         };
@@ -70,7 +72,7 @@ impl Drift {
             Some(team) => {
                 let team = Team::load(providers, &team)?;
                 team::recovery::check_block(providers.config, &team)?;
-                team.file.contents.readers()
+                (team.file.contents.readers()).with_providers_of(&Readers::of(&new))
             }
             None => Readers {
                 recovery: recovery::recipients(providers.config)?,
@@ -95,40 +97,43 @@ impl Drift {
     /// Describes every difference.
     pub(crate) fn describe(&self) -> Vec<String> {
         let mut lines = self.parameters.clone();
-        let extra = self.stored.without(&self.configured).labels();
-        if let (Some(stored), Some(current)) = (self.stored.generation, self.configured.generation)
-        {
-            // A new member can decrypt the state through the key file without being in its
-            // metadata, so only readers that are no longer configured matter.
-            if stored == current {
-                let unlisted = extra.into_iter().map(TeamError::UnlistedReader);
-                lines.extend(unlisted.map(|error| error.to_string()));
-            } else if stored.number < current.number {
-                lines.push(format!(
-                    "it uses generation {}, but the current one is {}",
-                    stored.number, current.number
-                ));
-                lines.extend((extra.iter()).map(|it| format!("{it} was removed, but can read it")));
-            }
+        let (Some(stored), Some(current)) = (self.stored.generation, self.configured.generation)
+        else {
+            lines.extend(describe_recipients(&self.stored, &self.configured));
             return lines;
+        };
+        let [(members, others), (configured_members, configured_others)] =
+            [&self.stored, &self.configured].map(Readers::split_team);
+        // A new member can decrypt the state through the key file without being in its metadata, so
+        // only members that are no longer configured matter.
+        let extra = members.without(&configured_members).labels();
+        if stored == current {
+            let unlisted = extra.into_iter().map(TeamError::UnlistedReader);
+            lines.extend(unlisted.map(|error| error.to_string()));
+        } else if stored.number < current.number {
+            lines.push(format!(
+                "it uses generation {}, but the current one is {}",
+                stored.number, current.number
+            ));
+            lines.extend((extra.iter()).map(|it| format!("{it} was removed, but can read it")));
         }
-        if !extra.is_empty() && !self.stored.differs_from(&self.configured) {
-            lines.push("the metadata does not identify its age recipients".to_owned());
-            return lines;
-        }
-        let missing = self.configured.without(&self.stored).labels();
-        lines.extend(
-            extra
-                .iter()
-                .map(|reader| format!("{reader} can read it, but is not configured")),
-        );
-        lines.extend(
-            missing
-                .iter()
-                .map(|reader| format!("{reader} is configured, but cannot read it")),
-        );
+        lines.extend(describe_recipients(&others, &configured_others));
         lines
     }
+}
+
+fn describe_recipients(stored: &Readers, configured: &Readers) -> Vec<String> {
+    let (extra, missing) = (stored.without(configured), configured.without(stored));
+    let extra = extra.labels();
+    if !extra.is_empty() && !stored.differs_from(configured) {
+        return vec!["the metadata does not identify its age recipients".to_owned()];
+    }
+    let extra = extra
+        .iter()
+        .map(|it| format!("{it} can read it, but is not configured"));
+    let missing = missing.labels().into_iter();
+    let missing = missing.map(|it| format!("{it} is configured, but cannot read it"));
+    extra.chain(missing).collect()
 }
 
 fn parameters(metadata: &StoredMetadata) -> Vec<(String, Value)> {

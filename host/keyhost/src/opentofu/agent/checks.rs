@@ -3,12 +3,11 @@
 use std::sync::Arc;
 
 use keyhost_config::inputs::Inputs;
-use keyhost_config::method::Method;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use super::protocol::{NewPlans, Plaintext, RemoteDefault};
+use super::protocol::{Call, NewPlans, Plaintext, RemoteDefault};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
@@ -26,13 +25,8 @@ use crate::opentofu::unit::survey::Survey;
 impl Agent {
     /// Refuses a unit, or warns, if `TF_ENCRYPTION` allows unencrypted data that the unit's own
     /// configuration does not. The two can differ because all units share one `TF_ENCRYPTION`.
-    pub(super) fn check_plaintext(
-        &self,
-        unit: &Unit,
-        caller: &Caller,
-        allowed: Plaintext,
-    ) -> Result<()> {
-        let (config, has_team) = (&unit.loaded.config, self.session(&unit.loaded).has_team());
+    pub(super) fn check_plaintext(&self, unit: &Unit, caller: &Caller, call: &Call) -> Result<()> {
+        let (session, allowed) = (self.session(&unit.loaded), &call.plaintext);
         let error = |rule: String| UnitError::Unencrypted {
             config: unit.loaded.path.clone(),
             rule,
@@ -42,41 +36,65 @@ impl Agent {
             (TargetName::State, allowed.states),
             (TargetName::Plan, allowed.plans),
         ] {
-            if !is_allowed || !config.has_target(&name) {
+            if !is_allowed {
                 continue;
             }
-            let target = config.target(&name)?;
+            let decision = session.providers().decide(&name)?;
             let error = |verb: &str| error(format!("{verb} the {name}"));
-            if target.enforced {
+            if decision.enforced {
                 return Err(error("enforces encryption of").into());
             }
-            let mut methods = target.methods.iter();
-            match methods.position(|named| matches!(named.method, Method::Unencrypted)) {
-                Some(0) => {}
-                _ if allowed.writes_states && name == TargetName::State => {
-                    return Err(error("encrypts").into());
+            let is_written = || match name {
+                TargetName::State => allowed.writes_states,
+                _ => saves_unencrypted_plan(unit, caller, allowed),
+            };
+            if !decision.writer().is_plaintext() && is_written() {
+                return Err(error("encrypts").into());
+            }
+            if !decision.accepts_plaintext() && !allowed.is_migration {
+                if session.has_team() {
+                    return Err(error("has a team key for").into());
                 }
-                _ if name == TargetName::Plan && saves_unencrypted_plan(unit, caller, allowed) => {
-                    return Err(error("encrypts").into());
-                }
-                None if allowed.is_migration => {}
-                None if has_team => return Err(error("has a team key for").into()),
-                None => self.warn_once(&error("encrypts").to_string()),
-                _ => {}
+                self.warn_once(&error("encrypts").to_string());
             }
         }
-        if has_team && allowed.remote_states != RemoteDefault::Encrypted && !allowed.is_migration {
-            let default = config.target(&TargetName::Remote(String::new()));
-            let mut methods = default.iter().flat_map(|target| &target.methods);
-            let module = Survey::of_module(&unit.site.working, self.environment());
-            if module.reads_remote_state
-                && !(module.has_remote_default && allowed.remote_states == RemoteDefault::Absent)
-                && !methods.any(|named| matches!(named.method, Method::Unencrypted))
-            {
-                return Err(error("requires encrypted remote states".to_owned()).into());
+        if !allowed.is_migration {
+            for name in self.unencrypted_sources(unit, call) {
+                let decision = session.providers().decide(&TargetName::Remote(name))?;
+                if !decision.accepts_plaintext() && (session.has_team() || decision.team.is_some())
+                {
+                    return Err(error("requires encrypted remote states".to_owned()).into());
+                }
             }
         }
         Ok(())
+    }
+
+    /// The module's remote states that `TF_ENCRYPTION` would read unencrypted, by the names of
+    /// their targets.
+    fn unencrypted_sources(&self, unit: &Unit, call: &Call) -> Vec<String> {
+        let allowed = &call.plaintext;
+        let named = allowed.sources.iter().filter(|(_, accepts)| **accepts);
+        let mut names = Vec::from_iter(named.map(|(name, _)| name.clone()));
+        if names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted {
+            return names;
+        }
+        let module = Survey::of_module(&unit.site.working, self.environment());
+        let uses_default = match allowed.remote_states {
+            RemoteDefault::Encrypted => false,
+            RemoteDefault::Unencrypted => true,
+            RemoteDefault::Absent => !module.has_remote_default,
+        };
+        let has_all_sources = !matches!(call.target, TargetName::Remote(_));
+        if uses_default && has_all_sources {
+            names.extend(unit.loaded.config.targets().filter_map(|name| match name {
+                TargetName::Remote(name) if !allowed.sources.contains_key(&name) => Some(name),
+                _ => None,
+            }));
+        }
+        names.retain(|name| module.sources.contains(name));
+        names.extend((uses_default && module.reads_remote_state).then(String::new));
+        names
     }
 
     /// Refuses to read the state of an unidentified Terragrunt dependency if the configuration
@@ -155,7 +173,7 @@ impl Agent {
 
 /// Whether `tofu` would save a plan unencrypted. If the arguments of `tofu` are unknown, this
 /// assumes that it saves a plan.
-fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: Plaintext) -> bool {
+fn saves_unencrypted_plan(unit: &Unit, caller: &Caller, allowed: &Plaintext) -> bool {
     let is_encrypted_by_module = || {
         let methods = Outline::read(&unit.site.working, &Inputs::default()).plan;
         (methods.first()).is_some_and(|method| !method.starts_with("method.unencrypted."))

@@ -6,7 +6,6 @@
 //! state that was decrypted this way with the next apply.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
@@ -21,18 +20,13 @@ use super::provide::{local_metadata, module_suffix};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::{Error, Result, failure};
+use crate::keys::decision::Decision;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::key_provider::team::metadata::GenerationRef;
 use crate::keys::method;
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::resolver::Unit;
-
-struct Decrypted {
-    plaintext: Secret,
-    method: String,
-    is_primary: bool,
-}
 
 impl Agent {
     /// Decrypts the ciphertext of a module's local state, with the same keys that the agent would
@@ -50,6 +44,7 @@ impl Agent {
             plaintext: Plaintext::default(),
             keys: Keys::Usual,
             is_rekey: false,
+            needs_backup: false,
         };
         let caller = self.caller(directory).in_workspace(workspace);
         let resolved = Resolved {
@@ -71,65 +66,64 @@ impl Agent {
             // provider, so read that metadata from the local state file.
             self.record_metadata(caller, call, local_metadata(unit).as_ref());
         }
-        let candidates: Vec<_> = self.record(caller, |activity| {
-            let stored = activity
-                .stored
-                .iter()
-                .filter(|(target, _)| *target == call.target);
-            stored.map(|(_, metadata)| metadata.clone()).collect()
-        });
-        let report = |source: &Arc<Session>, found: Decrypted| {
-            let is_current = found.is_primary && Arc::ptr_eq(source, session);
-            let (method, config) = (found.method, source.path().to_owned());
-            self.emit(
-                caller,
-                &call.target,
-                EventKind::Decrypted {
-                    method,
-                    config,
-                    is_current,
-                },
-            );
-            found.plaintext
+        let candidates = self.record(caller, |activity| activity.candidates(&call.target));
+        let report = |source: &Session, named: &NamedMethod, is_current: bool| {
+            let event = EventKind::Decrypted {
+                method: named.address.clone(),
+                config: source.path().to_owned(),
+                is_current,
+            };
+            self.emit(caller, &call.target, event);
         };
-        let mut causes = match self.try_methods(session, call, &candidates, data) {
-            Ok(found) => return Ok(report(session, found)),
+        // The module's own keys come first, so that the other configurations are loaded only if
+        // those fail.
+        let own = session.keys_for(&call.target);
+        let methods = Vec::from_iter(own.iter().flat_map(Decision::own));
+        let mut causes = match self.try_methods(session, &methods, call, &candidates, data) {
+            Ok((position, plaintext)) => {
+                report(session, methods[position], position == 0);
+                return Ok(plaintext);
+            }
             Err(causes) => causes,
         };
+        causes.extend(own.as_ref().err().map(ToString::to_string));
         let (subject, config) = (
             subject(unit, &call.target),
             shown_text::path(session.path()),
         );
-        let is_dependency = unit.site.origin == Origin::Dependency;
-        let (others, has_skipped) = self.other_sessions(resolved);
-        for other in others {
-            let result = self.try_methods(&other, call, &candidates, data);
-            if let (Err(more), Keys::WithParents) = (&result, call.keys) {
-                let parent = shown_text::path(other.path());
-                causes.extend(more.iter().map(|cause| format!("{parent}: {cause}")));
+        let relatives = self.relatives(resolved);
+        for (other, methods) in &relatives.admitted {
+            let methods = Vec::from_iter(methods);
+            let (position, plaintext) =
+                match self.try_methods(other, &methods, call, &candidates, data) {
+                    Ok(found) => found,
+                    Err(more) => {
+                        let parent = shown_text::path(other.path());
+                        let more = more.iter().filter(|_| call.keys == Keys::WithParents);
+                        causes.extend(more.map(|cause| format!("{parent}: {cause}")));
+                        continue;
+                    }
+                };
+            if call.target == TargetName::State && unit.site.origin != Origin::Dependency {
+                let owner = match other.identity() == session.identity() {
+                    true if other.config().depends_on_workspace() => "another workspace".to_owned(),
+                    true => "an earlier secret".to_owned(),
+                    false => shown_text::path(other.path()),
+                };
+                self.warn_once(&format!(
+                    "{subject} was encrypted with the key of {owner}\nhelp: an apply re-encrypts it with its own key from {config}"
+                ));
             }
-            if let Ok(found) = result {
-                if call.target == TargetName::State && !is_dependency {
-                    let owner = match other.identity() == session.identity() {
-                        true if other.config().depends_on_workspace() => {
-                            "another workspace".to_owned()
-                        }
-                        true => "an earlier secret".to_owned(),
-                        false => shown_text::path(other.path()),
-                    };
-                    self.warn_once(&format!(
-                        "{subject} was encrypted with the key of {owner}\nhelp: an apply re-encrypts it with its own key from {config}"
-                    ));
-                }
-                return Ok(report(&other, found));
-            }
+            report(other, methods[position], false);
+            return Ok(plaintext);
         }
         let mut message = explain(&subject, &config, call, &causes);
         let has_team_key = candidates.iter().any(|it| GenerationRef::of(it).is_some());
         if matches!(call.target, TargetName::Remote(_)) && (has_team_key || session.has_team()) {
             message += "\nhelp: if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`";
         }
-        if has_skipped && call.target == TargetName::State && call.keys == Keys::Usual {
+        if relatives.excludes_parent && call.target == TargetName::State && call.keys == Keys::Usual
+        {
             let reason = if session.has_team() {
                 "has a team key"
             } else {
@@ -144,48 +138,6 @@ impl Agent {
         Err(failure(message))
     }
 
-    /// The other configurations whose keys may decrypt a unit's data, and whether a parent
-    /// configuration was excluded.
-    fn other_sessions(&self, resolved: &Resolved<'_>) -> (Vec<Arc<Session>>, bool) {
-        let Resolved {
-            call,
-            caller,
-            lookup,
-            unit,
-        } = resolved;
-        // `tofu` applies a saved plan to the backend that the plan names. Only decryption with this
-        // location's own key proves that the plan is for this location, so no other configuration
-        // is tried.
-        if unit.may_use_other_location(caller) {
-            return (Vec::new(), false);
-        }
-        let session = self.session(&unit.loaded);
-        let target = session
-            .config()
-            .target(&session.target_or_state(&call.target));
-        let is_enforced = target.is_ok_and(|target| target.enforced);
-        let (is_dependency, own) = (unit.site.origin == Origin::Dependency, &unit.loaded.variant);
-        let others = self.resolver.predecessors(lookup, unit);
-        let others = others.iter().map(|other| self.session(other));
-        // A state that is enforced or has a team key does not accept a parent configuration's key
-        // by default. Anyone who has that key, or only its public keys, could otherwise plant a
-        // state.
-        let (allowed, skipped): (Vec<_>, Vec<_>) = others.partition(|other| {
-            let variant = &other.loaded().variant;
-            let is_own = variant.identity == own.identity && variant.variables == own.variables;
-            match (call.keys, session.has_team()) {
-                (Keys::WithParents, _) => true,
-                // With a team key, even an earlier load of the unit's own configuration is
-                // excluded, because it may accept a retired generation.
-                (_, true) => is_dependency && !is_own && other.has_team(),
-                (_, false) => !is_enforced || is_dependency || is_own,
-            }
-        });
-        let is_parent = |other: &Arc<Session>| other.identity() != own.identity;
-        let has_skipped = skipped.iter().any(|it| it.has_targets() && is_parent(it));
-        (allowed, has_skipped)
-    }
-
     /// Returns the first key that another configuration recovers from the `stored` metadata.
     ///
     /// This is for an agent that does not serve a socket. The last fallback, an external method,
@@ -196,9 +148,8 @@ impl Agent {
         resolved: &Resolved<'_>,
         stored: &StoredMetadata,
     ) -> Option<DecryptionKey> {
-        let (others, _) = self.other_sessions(resolved);
-        others.iter().find_map(|other| {
-            let methods = methods(other, &resolved.call.target).ok()?;
+        let admitted = self.relatives(resolved).admitted;
+        admitted.iter().find_map(|(other, methods)| {
             let mut addresses = methods.iter().filter_map(|it| it.method.key_provider());
             addresses.find_map(|address| {
                 self.stored_key(other, &resolved.call.target, address, stored)
@@ -207,17 +158,17 @@ impl Agent {
         })
     }
 
-    /// Tries each AES-GCM method of the target with each candidate metadata. AES-GCM authenticates
-    /// the data, so trying a wrong key is harmless. The error lists why each method failed with the
-    /// newest metadata.
+    /// Tries each AES-GCM method with each candidate metadata, and returns the position of the one
+    /// that decrypts. AES-GCM authenticates the data, so trying a wrong key is harmless. The error
+    /// lists why each method failed with the newest metadata.
     fn try_methods(
         &self,
         session: &Session,
+        methods: &[&NamedMethod],
         call: &Call,
         candidates: &[StoredMetadata],
         data: &mut Vec<u8>,
-    ) -> std::result::Result<Decrypted, Vec<String>> {
-        let methods = methods(session, &call.target).map_err(|error| vec![error.to_string()])?;
+    ) -> std::result::Result<(usize, Secret), Vec<String>> {
         let ciphers = || {
             methods
                 .iter()
@@ -237,13 +188,7 @@ impl Agent {
             };
             for (position, named) in ciphers() {
                 match method::open(&named.method, data, &find) {
-                    Ok(plaintext) => {
-                        return Ok(Decrypted {
-                            plaintext,
-                            method: named.address.clone(),
-                            is_primary: position == 0,
-                        });
-                    }
+                    Ok(plaintext) => return Ok((position, plaintext)),
                     Err(error) => causes.push(format!("{}: {error}", named.address)),
                 }
             }
@@ -251,25 +196,6 @@ impl Agent {
         causes.truncate(ciphers().count());
         Err(causes)
     }
-}
-
-fn methods(session: &Session, target: &TargetName) -> Result<Vec<NamedMethod>> {
-    let config = session.config();
-    let mut names = vec![session.target_or_state(target)];
-    // `TF_ENCRYPTION` does not list a unit's named remote state data sources, so `tofu` uses the
-    // default remote target for them. Try their methods too.
-    if *target == TargetName::Remote(String::new()) {
-        names.extend(
-            config
-                .targets()
-                .filter(|name| matches!(name, TargetName::Remote(_)) && name != target),
-        );
-    }
-    let mut methods = Vec::new();
-    for name in names {
-        methods.extend(config.target(&name)?.methods);
-    }
-    Ok(methods)
 }
 
 fn subject(unit: &Unit, target: &TargetName) -> String {

@@ -174,13 +174,15 @@ impl Agent {
             outline.state_provider.is_some() && !self.root().config().has_target(&TargetName::State)
         };
         if !(matches!(call.role, Role::Probe) && has_own_block()) {
-            self.check_plaintext(unit, resolved.caller, call.plaintext)?;
+            self.check_plaintext(unit, resolved.caller, call)?;
         }
         self.check_dependency(unit)?;
         match call.role {
             Role::Encrypt => Err(failure(READ_ONLY)),
             Role::Decrypt => {
-                *payload = self.decrypt(resolved, payload)?.into_bytes();
+                let plaintext = self.decrypt(resolved, payload)?;
+                self.apply_watch(resolved.caller, &plaintext)?;
+                *payload = plaintext.into_bytes();
                 Ok(Response::Plaintext)
             }
             _ => self.provide(resolved, stored),

@@ -1,6 +1,7 @@
 //! The agent's wire format. A connection carries one request and one response. Each is a line of
 //! JSON, optionally followed by a binary payload.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
@@ -81,29 +82,34 @@ pub(crate) struct Call {
     /// change its readers to the configured ones.
     #[serde(default)]
     pub(crate) is_rekey: bool,
+    /// Whether `tofu` may overwrite the state itself with a method that keyhost has not tried.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) needs_backup: bool,
 }
 
 /// The keys that [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {
-    /// The keys of the state's own configuration. The keys of parent configurations are
-    /// tried too, unless the target is `enforced` or the state has a team key.
+    /// The readers that [`decide`](crate::keys::decision::decide) returns without a migration.
     #[default]
     Usual,
-    /// The keys of the unit's configuration and of parent configurations, even if the unit's target
-    /// is enforced or its state has a team key.
+    /// The readers that it returns for `--migrate-from parent`.
     WithParents,
     /// Only the recovery identity.
     Recovery,
 }
 
 /// The unencrypted data that `TF_ENCRYPTION` allows. A unit's own configuration may be stricter.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Plaintext {
     pub(crate) states: bool,
     pub(crate) plans: bool,
     #[serde(default)]
     pub(crate) remote_states: RemoteDefault,
+    /// The data sources that have a target of their own, and whether it accepts unencrypted states.
+    /// Empty in the calls for remote states.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) sources: BTreeMap<String, bool>,
     /// Whether the user requested a migration that adds a method to a target in
     /// `TF_ENCRYPTION`.
     pub(crate) is_migration: bool,

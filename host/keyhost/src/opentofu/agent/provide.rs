@@ -11,10 +11,11 @@ use keyhost_secrets::threads::side_by_side;
 use super::checks::{check_own_block, check_saved_plan};
 use super::dispatch::Resolved;
 use super::event::EventKind;
-use super::protocol::{Call, Decryption, HexKey, Response, Role};
+use super::protocol::{Call, Decryption, HexKey, Keys, Response, Role};
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::{Error, Result, failure};
+use crate::keys::decision::Key;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -63,6 +64,9 @@ impl Agent {
         self.record_metadata(caller, call, stored.as_ref());
         if let Some(stored) = &stored {
             self.check_readers(resolved, stored)?;
+            if call.needs_backup && !stored.is_empty() {
+                unit.site.backend.back_up_local_state(&unit.workspace)?;
+            }
         }
         let target = &call.target;
         let decryption_key = |address: &Address, decryption| match (&stored, decryption) {
@@ -102,6 +106,12 @@ impl Agent {
                     || decryption_key(&address, *decryption),
                 );
                 let (old, new) = (old?, new?);
+                let has_other_readers = session.keys_for(target)?.readers.len() > 1
+                    || call.plaintext.is_migration
+                    || call.keys == Keys::WithParents;
+                if *target == TargetName::State && has_other_readers {
+                    session.providers().require_own_access(&address)?;
+                }
                 if unit.may_use_other_location(caller) {
                     check_saved_plan(unit, stored.as_ref(), &new.metadata)?;
                 }
@@ -133,9 +143,19 @@ impl Agent {
                 if session.providers().is_only_member(&address) {
                     return Ok(Response::Declined);
                 }
+                // The configuration may have lost this fallback since `TF_ENCRYPTION` was generated.
+                let is_reader = session
+                    .keys_for(target)?
+                    .own_providers()
+                    .any(|it| *it == address);
+                let decryption = if is_reader {
+                    Decryption::Optional
+                } else {
+                    Decryption::Never
+                };
                 (
                     unused,
-                    decryption_key(&address, Decryption::Optional)?,
+                    decryption_key(&address, decryption)?,
                     StoredMetadata::new(),
                 )
             }
@@ -241,8 +261,10 @@ fn encrypting_provider(
     target: &TargetName,
     expected_aad: Option<&Vec<u8>>,
 ) -> Result<Address> {
-    let target = session.config().target(&session.target_or_state(target))?;
-    let named = &target.methods[0];
+    let decision = session.keys_for(target)?;
+    let Key::Own(named) = decision.writer() else {
+        return Err(failure(format!("the {target} has no method")));
+    };
     match (&named.method, named.method.key_provider()) {
         (Method::AesGcm { aad, .. }, Some(address))
             if expected_aad.is_none_or(|expected| expected == aad) =>

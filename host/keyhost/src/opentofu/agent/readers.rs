@@ -27,11 +27,14 @@ impl Agent {
         stored: &StoredMetadata,
         new: &StoredMetadata,
     ) {
-        let (stored, new) = (Readers::of(stored), Readers::of(new));
-        let changes = stored.changes(&new);
+        let (mut stored, mut new) = (Readers::of(stored), Readers::of(new));
         // A team key needs no warning, because it already refuses a state that is newer than the
         // checkout's key file.
-        if changes.is_empty() || stored.generation.and(new.generation).is_some() {
+        if stored.generation.and(new.generation).is_some() {
+            (stored, new) = (stored.split_team().1, new.split_team().1);
+        }
+        let changes = stored.changes(&new);
+        if changes.is_empty() {
             return;
         }
         let suffix = module_suffix(unit);
@@ -49,10 +52,8 @@ impl Agent {
         stored: &StoredMetadata,
     ) -> Result<()> {
         let (call, session) = (resolved.call, self.session(&resolved.unit.loaded));
-        let target = session.config().target(&TargetName::State);
-        let address = target
-            .ok()
-            .and_then(|it| it.methods[0].method.key_provider().cloned());
+        let decision = session.providers().decide(&TargetName::State).ok();
+        let address = decision.and_then(|it| it.writer().own_provider().cloned());
         let Some(address) = address.filter(|_| call.target == TargetName::State) else {
             return Ok(());
         };
@@ -72,7 +73,8 @@ impl Agent {
 /// access.
 fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
     let (stored, new) = (Readers::of(stored), Readers::of(new));
-    match stored.without(&new).labels().first() {
+    let dropped = stored.split_team().0.without(&new.split_team().0);
+    match dropped.labels().first() {
         Some(reader) if stored.generation == new.generation => {
             Err(TeamError::UnlistedReader(reader.clone()).into())
         }

@@ -8,9 +8,11 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
-use crate::error::Error;
+use crate::error::{Error, Result};
+use crate::keys::decision::{Circumstances, Decision, decide};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::migration::Migration;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::loader::Loaded;
 
@@ -81,12 +83,12 @@ impl Session {
             .is_some()
     }
 
-    /// The target to use when `tofu` asks for `name`. If the configuration has no such target, this
-    /// is `state`.
-    pub(crate) fn target_or_state(&self, name: &TargetName) -> TargetName {
-        match self.config().has_target(name) {
-            true => name.clone(),
-            false => TargetName::State,
-        }
+    /// This configuration's own keys for a target that `tofu` requests a key for.
+    pub(super) fn keys_for(&self, name: &TargetName) -> Result<Decision> {
+        let unit = Circumstances {
+            needs_key: true,
+            ..Circumstances::default()
+        };
+        Ok(decide(self.providers(), name, &unit, &Migration::None)?)
     }
 }

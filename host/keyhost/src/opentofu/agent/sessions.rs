@@ -12,6 +12,7 @@ use super::client::Client;
 use super::event::{Event, EventKind};
 use super::options::Options;
 use super::session::Session;
+use super::watch::Watch;
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -38,6 +39,7 @@ pub struct Agent {
     pub(crate) named: Mutex<Option<PathBuf>>,
     /// The record of `tofu`'s requests, by directory and workspace.
     pub(crate) activity: Mutex<BTreeMap<(PathBuf, String), Activity>>,
+    pub(super) watches: Mutex<BTreeMap<(PathBuf, String), Watch>>,
     pub(super) was_used: AtomicBool,
     /// The configurations for which the agent has already warned that a file has changed.
     pub(super) outdated: Mutex<BTreeSet<PathBuf>>,
@@ -67,6 +69,24 @@ pub(crate) struct Activity {
     pub(crate) was_refused: bool,
 }
 
+impl Activity {
+    /// The metadata that may belong to the data of a target, most likely first.
+    pub(super) fn candidates(&self, target: &TargetName) -> Vec<StoredMetadata> {
+        // A data source that only another configuration names sends its metadata through the key
+        // providers of the default.
+        let default = TargetName::Remote(String::new());
+        let is_named = matches!(target, TargetName::Remote(_)) && *target != default;
+        let of = |name: &TargetName| {
+            let entries = self.stored.iter().filter(|(other, _)| other == name);
+            Vec::from_iter(entries.map(|(_, metadata)| metadata.clone()))
+        };
+        match of(target) {
+            own if own.is_empty() && is_named => of(&default),
+            own => own,
+        }
+    }
+}
+
 impl Agent {
     /// Loads the configuration. Secrets are read only when a key is needed.
     ///
@@ -93,6 +113,7 @@ impl Agent {
             socket: OnceLock::new(),
             named: Mutex::default(),
             activity: Mutex::default(),
+            watches: Mutex::default(),
             was_used: AtomicBool::new(false),
             outdated: Mutex::default(),
             without_workspaces: Mutex::default(),

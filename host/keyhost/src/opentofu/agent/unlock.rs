@@ -25,12 +25,10 @@ impl Agent {
     pub(crate) fn unlock_unit(&self, unit: &Unit) -> Result<()> {
         let session = self.session(&unit.loaded);
         *lock(&self.named) = Some(session.identity().to_owned());
-        let config = session.config();
+        let providers = session.providers();
         let new_keys = || {
             for name in [TargetName::State, TargetName::Plan] {
-                if config.has_target(&name)
-                    && let Some(address) = config.target(&name)?.methods[0].method.key_provider()
-                {
+                if let Some(address) = providers.decide(&name)?.writer().own_provider() {
                     self.encryption_key(&session, address)?;
                 }
             }
@@ -40,10 +38,8 @@ impl Agent {
         // state.
         let stored_key = || {
             let stored = local_metadata(unit)?;
-            let methods = config.target(&TargetName::State).ok()?.methods;
-            let mut addresses = methods
-                .iter()
-                .filter_map(|named| named.method.key_provider());
+            let decision = providers.decide(&TargetName::State).ok()?;
+            let mut addresses = decision.own_providers();
             addresses.find_map(|address| {
                 self.stored_key_or_defer(&session, &TargetName::State, address, &stored)
             })
@@ -65,11 +61,8 @@ fn unlock_identities(session: &Session, has_state_key: bool) {
         TargetName::State => !has_state_key,
         other => matches!(other, TargetName::Remote(_)),
     });
-    for named in names
-        .filter_map(|name| config.target(&name).ok())
-        .flat_map(|target| target.methods)
-    {
-        if let Some(address) = named.method.key_provider().filter(|address| {
+    for decision in names.filter_map(|name| session.providers().decide(&name).ok()) {
+        for address in decision.own_providers().filter(|address| {
             address.kind() == "age" || session.providers().blocks.is_team(address)
         }) {
             // Ignore a failure, because the method may never be needed. If it is needed, `tofu`

@@ -18,6 +18,7 @@ use crate::keys::key_provider::team::error::refused;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::{Entry, Inventory, Location, Verdict};
+use crate::opentofu::own_block;
 use crate::opentofu::tofu::{Module, Status};
 use crate::opentofu::unit::caller::{canonical, identity};
 use crate::opentofu::unit::environment::Environment;
@@ -143,6 +144,7 @@ impl Retirement<'_> {
     /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
     /// earlier generation is not retired yet, in which case [`Retirement::finish`] reports the
     /// fallbacks as an error.
+    #[deprecated(note = "`finish` reports these fallbacks")]
     pub fn remaining_fallbacks(&self) -> Option<&[String]> {
         (self.draft.contents.accepted().next().is_none()).then_some(&self.fallbacks)
     }
@@ -197,7 +199,7 @@ impl Retirement<'_> {
         }
         let session = agent.session(&unit.loaded);
         let (status, providers) = (module.compare(workspace, &session)?, session.providers());
-        let team = providers.blocks.team_of(&TargetName::State);
+        let team = providers.decide(&TargetName::State)?.team;
         let team = team
             .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
             .transpose()?;
@@ -217,7 +219,7 @@ impl Retirement<'_> {
                 self.add_fallback(format!("{config}: {}", fallbacks::describe(&fallback)));
             }
         }
-        if let Some(problem) = fallbacks::of_module(providers, &unit.site.working) {
+        if let Some(problem) = own_block::problem(agent, &unit) {
             self.add_fallback(format!("{}: {problem}", module_name(unit.site.source())));
         }
         Ok(())
@@ -234,8 +236,8 @@ impl Retirement<'_> {
         if !is_edited || status.providers.is_empty() || status.readers.generation.is_some() {
             return Ok(false);
         }
-        let own = config.target(&TargetName::State)?.methods.remove(0).method;
-        let own = own.key_provider().map(|it| config.metadata_key(it));
+        let decision = session.providers().decide(&TargetName::State)?;
+        let own = (decision.writer().own_provider()).map(|it| config.metadata_key(it));
         let has_own_metadata = |key: &str| status.providers.iter().any(|it| it == key);
         Ok(status.has_other_key
             || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))

@@ -4,6 +4,9 @@ use std::path::Path;
 
 use keyhost_config::encryption_editor::EncryptionEditor;
 use keyhost_config::reference::Address;
+use keyhost_config::source::Source;
+use keyhost_config::states::States;
+use keyhost_config::syntax::Syntax;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_native::Settings;
 use serde_json::Value;
@@ -13,6 +16,7 @@ use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::team::error::refused;
 use crate::keys::key_provider::team::keys::Key;
+use crate::opentofu::defaults::CONFIG;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::survey::Survey;
@@ -47,7 +51,7 @@ impl Setup {
             .transpose()?;
         let old = state.as_ref().map(|target| &target.methods[0]);
         let provider = old.and_then(|named| named.method.key_provider());
-        let members = provider.map(|address| members(providers, address));
+        let members = provider.map(|address| members(providers, address, text));
         let copy = |address: Option<String>, names: &[&str]| -> String {
             let lines = names.iter();
             let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
@@ -117,9 +121,10 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
 }
 
 /// The members that replace a provider: the recipients of an `age` block, or else the provider.
-fn members(providers: &KeyProviders<'_>, address: &Address) -> Result<Vec<NewMember>> {
+fn members(providers: &KeyProviders<'_>, address: &Address, text: &str) -> Result<Vec<NewMember>> {
+    let per_state = per_state_variables(providers, text)?;
     for block in providers.config.providers_behind(address) {
-        refuse_varying(providers, &block)?;
+        refuse_varying(providers, &block, &per_state)?;
     }
     if !providers.blocks.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
@@ -153,17 +158,44 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
     })
 }
 
+/// The variables that the `states` block in `text` sets for particular backend locations.
+fn per_state_variables(providers: &KeyProviders<'_>, text: &str) -> Result<Vec<String>> {
+    let (config, directory) = (providers.config, providers.config.directory());
+    let source = Source::new(
+        CONFIG.to_owned(),
+        text.trim_start_matches('\u{feff}').to_owned(),
+    );
+    let mut names = Vec::new();
+    for module in States::parse(source, Syntax::Hcl, directory)?.modules {
+        for file in &module.var_files {
+            // A file that this checkout lacks cannot give its states another key either.
+            let path = directory.join(&module.directory).join(file);
+            names.extend(config.context().variables_in(&path).unwrap_or_default());
+        }
+    }
+    Ok(names)
+}
+
 /// Refuses a key provider block that may select a different key for each deployment
 /// environment, through a variable or the workspace. With a single team key file, the
 /// readers of one environment could read the states of the others.
-fn refuse_varying(providers: &KeyProviders<'_>, address: &Address) -> Result<()> {
+fn refuse_varying(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    per_state: &[String],
+) -> Result<()> {
     let descriptor = providers.blocks.descriptor(address)?;
-    let is_secret = |name: &str| {
+    // A secret has to come from a variable. That is one key as long as nothing chooses between
+    // values. Credentials may differ, because they are not part of the key.
+    let is_one_key = |name: &str| {
         let mut attributes = descriptor.attributes.iter();
+        let variable = providers.config.sole_variable(address, name);
         attributes.any(|it| it.name == name && it.kind.is_hidden())
+            && (!providers.blocks.derives_keys(address)
+                || variable.is_some_and(|it| !per_state.contains(&it)))
     };
     let mut varying = providers.config.varying_attributes(address).into_iter();
-    match varying.find(|name| !is_secret(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
+    match varying.find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
         None => Ok(()),
         Some(name) => Err(refused(format!(
             "{name} of {address} depends on a variable or the workspace, so it may stand for several keys\n\

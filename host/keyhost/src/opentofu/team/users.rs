@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use keyhost_config::target::TargetName;
+use keyhost_config::target::{NamedMethod, TargetName};
 
 use super::TeamKey;
 use crate::keys::key_provider::team::TeamBlock;
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::unit::caller::{canonical, directory_of};
 use crate::opentofu::unit::resolver::Unit;
@@ -27,21 +28,33 @@ impl TeamKey<'_> {
     /// workspace or a variable counts as a use, because another value could select this file.
     pub(super) fn use_by(&self, agent: &Agent, unit: &Unit, in_any_variant: bool) -> Use {
         let own = agent.session(&unit.loaded);
-        if self.is_used_by(&own, in_any_variant) {
+        let is_used = |session: &Session, methods: &[NamedMethod]| {
+            methods
+                .iter()
+                .any(|named| self.is_used_by(session, named, in_any_variant))
+        };
+        // An invalid configuration might use the file.
+        let decision = own.providers().decide(&TargetName::State);
+        if decision.map_or(true, |it| is_used(&own, &Vec::from_iter(it.own().cloned()))) {
             return Use::Direct;
         }
         let (resolver, source) = (&agent.resolver, canonical(unit.site.source()));
-        let mut others = resolver.predecessors(&resolver.lookup, unit).into_iter();
-        let is_in_parent = others.any(|other| {
-            other.variant.identity != own.identity()
-                && source.starts_with(directory_of(&other.variant.identity))
-                && self.is_used_by(&agent.session(&other), in_any_variant)
+        let mut parents = resolver.predecessors(&resolver.lookup, unit);
+        parents.retain(|other| {
+            let identity = &other.variant.identity;
+            identity != own.identity() && source.starts_with(directory_of(identity))
         });
-        let is_enforced = (own.config().target(&TargetName::State)).is_ok_and(|it| it.enforced);
-        match (is_in_parent, is_enforced || own.has_team()) {
-            (false, _) => Use::None,
-            (true, true) => Use::OnRequest,
-            (true, false) => Use::Direct,
+        let is_used_with = |migration: Migration| {
+            let found =
+                agent.relatives_among(&parents, unit, &TargetName::State, &migration, false);
+            (found.admitted.iter()).any(|(session, methods)| is_used(session, methods))
+        };
+        if is_used_with(Migration::None) {
+            Use::Direct
+        } else if is_used_with(Migration::From(OtherMethod::Parent)) {
+            Use::OnRequest
+        } else {
+            Use::None
         }
     }
 
@@ -49,19 +62,12 @@ impl TeamKey<'_> {
         path.canonicalize().ok() == self.path().canonicalize().ok()
     }
 
-    /// Whether a configuration decrypts states with this key file. Returns `true` if that is
-    /// unknown.
-    fn is_used_by(&self, session: &Session, in_any_variant: bool) -> bool {
-        let (providers, config) = (session.providers(), session.config());
-        let Ok(target) = config.target(&TargetName::State) else {
-            return config.has_target(&TargetName::State);
-        };
-        let mut teams =
-            (target.methods.iter()).filter_map(|named| providers.blocks.team_of_method(named));
-        teams.any(|team| {
+    /// Whether a method takes its keys from this key file. Returns `true` if that is unknown.
+    fn is_used_by(&self, session: &Session, named: &NamedMethod, in_any_variant: bool) -> bool {
+        let (blocks, config) = (&session.providers().blocks, session.config());
+        blocks.team_of_method(named).is_some_and(|team| {
             in_any_variant && config.varying_attributes(&team).contains(&"file")
-                || TeamBlock::evaluate(&providers.blocks, &team)
-                    .map_or(true, |it| self.has_path(&it.path))
+                || TeamBlock::evaluate(blocks, &team).map_or(true, |it| self.has_path(&it.path))
         })
     }
 }

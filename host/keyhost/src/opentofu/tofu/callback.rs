@@ -79,6 +79,7 @@ impl Callback {
             plaintext: protocol::Plaintext::default(),
             keys: protocol::Keys::default(),
             is_rekey: false,
+            needs_backup: false,
         };
         Self {
             config: PathBuf::new(),

@@ -12,10 +12,10 @@ use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::{file, shown_text};
 
-use super::migration::{Migration, OtherMethod};
 use super::{guard, messages, plaintext};
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::cache::lock;
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::sessions::Agent;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::{UnitError, find_config, local_state};
@@ -262,15 +262,10 @@ fn unencrypted_state(agent: &Agent, directory: &Path, workspace: &str) -> Option
 }
 
 fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
-    let target = agent
-        .module(directory)
-        .ok()
-        .and_then(|session| session.config().target(&TargetName::State).ok());
-    target
-        .into_iter()
-        .flat_map(|target| target.methods)
-        .map(|named| named.method)
-        .collect()
+    let session = agent.module(directory).ok();
+    let decision = session.and_then(|it| it.providers().decide(&TargetName::State).ok());
+    let methods = decision.iter().flat_map(|it| it.own());
+    methods.map(|named| named.method.clone()).collect()
 }
 
 fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {

@@ -5,22 +5,25 @@ use std::env;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
 use hcl::{Block, Body};
 use keyhost_config::Config;
 use keyhost_config::inputs::TF_ENCRYPTION;
-use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
+use keyhost_policy::log::NoLog;
+use keyhost_sandbox::component::cache::Cache;
 use zeroize::Zeroizing;
 
 use super::blocks::{self, Blocks};
 use super::callback::Callback;
 use super::invocation::{Invocation, Mode};
-use super::migration::{Access, Migration, OtherMethod};
 use super::targets::{Target, targets};
 use super::writer::{Writer, probe};
 use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::protocol::{Keys, NewPlans, Plaintext, RemoteDefault};
 use crate::opentofu::agent::server::Server;
 use crate::opentofu::agent::sessions::Agent;
@@ -33,10 +36,24 @@ use crate::opentofu::unit::tree::Tree;
 #[derive(Clone, Debug)]
 pub struct Encryption {
     program: Vec<String>,
-    migration: Migration,
+    pub(super) migration: Migration,
     access: Access,
     pub(crate) is_drill: bool,
     pub(super) scope: Scope,
+}
+
+/// What `tofu` can do with the state.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Access {
+    /// Normal operation.
+    #[default]
+    ReadWrite,
+    /// No key for new data is created, and every write fails.
+    ReadOnly,
+    /// Forces a fallback to decrypt the state, so that `tofu` re-encrypts it even if it is
+    /// unchanged.
+    Rewrite,
 }
 
 /// The targets that the commands need keys for. Other targets are left out, because `tofu` starts a
@@ -210,30 +227,14 @@ impl Encryption {
             ));
         }
         let session = agent.session(&unit.loaded);
-        let targets = targets(session.providers(), survey)?;
-        let find = |name: &TargetName| targets.iter().find(|target| target.name == *name);
-        let allows_plaintext = |name: TargetName| {
-            self.removes_encryption(&name)
-                || find(&name).is_none_or(|target| target.methods.contains(&None))
-        };
+        let targets = targets(session.providers(), survey, &self.migration)?;
+        let other_sources = other_sources(agent, invocation, survey, &targets);
+        let state = session.providers().decide(&TargetName::State)?;
         let plaintext = Plaintext {
-            states: allows_plaintext(TargetName::State),
-            plans: allows_plaintext(TargetName::Plan),
-            remote_states: match find(&TargetName::Remote(String::new())) {
-                Some(default) if default.methods.contains(&None) => RemoteDefault::Unencrypted,
-                None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
-                _ => RemoteDefault::Encrypted,
-            },
-            is_migration: self.migration.adds_method(),
-            writes_states: self.access != Access::ReadOnly
-                && find(&TargetName::State).is_none_or(|target| target.methods[0].is_none()),
-            new_plans: match find(&TargetName::Plan) {
-                _ if self.removes_encryption(&TargetName::Plan) => NewPlans::AsRequested,
-                Some(target) if target.methods[0].is_some() => NewPlans::AsRequested,
-                Some(_) => NewPlans::Unencrypted,
-                None => NewPlans::Absent,
-            },
+            writes_states: self.access != Access::ReadOnly && state.writer().is_plaintext(),
+            ..self.plaintext(invocation, &targets, &other_sources)
         };
+        let needs_probe = invocation.mode == Mode::Wrapper && plaintext.writes_states;
         let mut writer = Writer {
             encryption: self,
             access: self.access,
@@ -242,6 +243,7 @@ impl Encryption {
             loaded: &unit.loaded,
             known_keys: known_keys(agent, unit),
             own_keys: &survey.own_keys,
+            other_sources: &other_sources,
             plaintext,
             keys: match self.migration.method() {
                 _ if self.is_drill => Keys::Recovery,
@@ -257,12 +259,11 @@ impl Encryption {
         // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
         // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
         // that must be encrypted.
-        let is_unencrypted = is_unencrypted(&unit.loaded.config, &TargetName::State);
-        if invocation.mode == Mode::Wrapper && plaintext.writes_states && is_unencrypted {
+        if needs_probe {
             probe(self, agent, &mut writer.blocks)?;
         }
         for target in targets {
-            self.check_enforced(&target)?;
+            check_enforced(&target)?;
             match (&target.name, &self.migration) {
                 (name, _) if self.scope == Scope::State && *name != TargetName::State => {}
                 (TargetName::Plan, Migration::To(_)) => {}
@@ -278,22 +279,78 @@ impl Encryption {
         blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
     }
 
-    fn removes_encryption(&self, name: &TargetName) -> bool {
-        match name {
-            TargetName::State => self.migration.method() == Some(&OtherMethod::Unencrypted),
-            _ => matches!(self.migration, Migration::To(_)),
+    /// Describes the unencrypted data that `tofu` accepts with these targets.
+    fn plaintext(
+        &self,
+        invocation: &Invocation,
+        targets: &[Target],
+        other_sources: &BTreeSet<String>,
+    ) -> Plaintext {
+        let find = |name: TargetName| targets.iter().find(|target| target.name == name);
+        let (state, plan) = (find(TargetName::State), find(TargetName::Plan));
+        let default = find(TargetName::Remote(String::new()));
+        let is_leaving = matches!(self.migration, Migration::To(_));
+        let own_sources = targets.iter().filter_map(|target| match &target.name {
+            TargetName::Remote(name) if !name.is_empty() => Some((name, Some(target))),
+            _ => None,
+        });
+        let sources = own_sources.chain(other_sources.iter().map(|name| (name, default)));
+        Plaintext {
+            states: state.is_none_or(Target::accepts_plaintext),
+            plans: plan.is_none_or(Target::accepts_plaintext),
+            remote_states: match default {
+                Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
+                None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
+                _ => RemoteDefault::Encrypted,
+            },
+            sources: sources
+                .map(|(name, target)| (name.clone(), target.is_some_and(Target::accepts_plaintext)))
+                .collect(),
+            is_migration: self.migration.adds_method(),
+            writes_states: false,
+            new_plans: match plan {
+                _ if is_leaving => NewPlans::AsRequested,
+                Some(target) if target.writes_plaintext() => NewPlans::Unencrypted,
+                Some(_) => NewPlans::AsRequested,
+                None => NewPlans::Absent,
+            },
         }
     }
+}
 
-    fn check_enforced(&self, Target { name, enforced, .. }: &Target) -> Result<()> {
-        match *enforced && self.removes_encryption(name) {
-            true => Err(failure(format!(
-                "the {name} target is enforced, so it cannot be unencrypted\n\
-                 help: remove `enforced` first"
-            ))),
-            false => Ok(()),
-        }
+fn check_enforced(target: &Target) -> Result<()> {
+    match target.enforced && target.accepts_plaintext() {
+        true => Err(failure(format!(
+            "the {} target is enforced, so it cannot be unencrypted\n\
+             help: remove `enforced` first",
+            target.name
+        ))),
+        false => Ok(()),
     }
+}
+
+/// The data sources that only other configurations name. `tofu` tells the agent which data source
+/// it is reading only if that has a target of its own, so a wrapper needs one for each of them.
+fn other_sources(
+    agent: &Agent,
+    invocation: &Invocation,
+    survey: &Survey,
+    targets: &[Target],
+) -> BTreeSet<String> {
+    let has = |name: &TargetName| targets.iter().any(|target| target.name == *name);
+    if invocation.mode != Mode::Wrapper || !has(&TargetName::Remote(String::new())) {
+        return BTreeSet::new();
+    }
+    let all = agent.resolver.all();
+    let names = all.iter().flat_map(|loaded| loaded.config.targets());
+    names
+        .filter(|name| !has(name))
+        .filter_map(|name| match name {
+            // The new target would replace the one in a module's own `encryption` block.
+            TargetName::Remote(name) if !survey.foreign_sources.contains(&name) => Some(name),
+            _ => None,
+        })
+        .collect()
 }
 
 /// The metadata keys under which keyhost may have written this module's data.
@@ -321,12 +378,7 @@ pub fn refusal(reason: &str) -> Result<String> {
 /// Whether the configuration has a `state` or `plan` target, but leaves the target `name`
 /// unencrypted.
 pub fn is_unencrypted(config: &Config, name: &TargetName) -> bool {
-    match config.has_target(name) {
-        true => config
-            .target(name)
-            .is_ok_and(|target| matches!(target.methods[0].method, Method::Unencrypted)),
-        false => config
-            .targets()
-            .any(|other| matches!(other, TargetName::State | TargetName::Plan)),
-    }
+    let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
+    (config.has_target(&TargetName::State) || config.has_target(&TargetName::Plan))
+        && (providers.decide(name)).is_ok_and(|decision| decision.writer().is_plaintext())
 }

@@ -10,15 +10,15 @@ use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
 use memchr::memmem;
 
-use super::encryption::{Encryption, Scope};
+use super::encryption::{Access, Encryption, Scope};
 use super::error::TofuError;
 use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
-use super::migration::{Access, Migration, OtherMethod};
 use super::process;
 use super::runner::{Launch, Runner};
 use super::scratch::{Scratch, make_absolute};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::sessions::BackendType;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
@@ -107,6 +107,11 @@ impl<'a> Module<'a> {
     /// Whether `tofu` runs in the real module.
     pub(super) fn runs_in_place(&self) -> bool {
         self.scratch.is_none()
+    }
+
+    /// Whether `tofu` reads the real module's files, there or in a mirror.
+    pub(super) fn has_module_code(&self) -> bool {
+        self.scratch.as_ref().is_none_or(|it| it.is_mirror)
     }
 
     /// Sets how long [`Module::status`] waits for the lock in a backend that locks a state even for
@@ -274,7 +279,7 @@ impl<'a> Module<'a> {
     }
 
     /// The directory in which `tofu` runs.
-    pub(super) fn directory(&self) -> PathBuf {
+    pub(crate) fn directory(&self) -> PathBuf {
         let scratch = self.scratch.as_ref().map(Scratch::module);
         scratch.unwrap_or_else(|| self.location.site.working.clone())
     }
@@ -296,7 +301,7 @@ impl<'a> Module<'a> {
         mut encryption: Encryption,
         scope: Scope,
     ) -> Result<Command> {
-        if self.scratch.as_ref().is_some_and(|it| !it.is_mirror) {
+        if !self.has_module_code() {
             encryption.scope = scope;
         }
         self.command_in(self.scratch.as_ref(), workspace, &encryption)

@@ -85,12 +85,11 @@ impl Module<'_> {
         let mut is_repeated = false;
         let process = loop {
             take_events();
-            // Only `tofu output` gets a pipe. Other commands may write the state, and a broken pipe
-            // could kill them midway if this process died first.
-            let stdout = if arguments[0] == "output" {
-                Stdio::piped()
-            } else {
-                Stdio::null()
+            // Other commands may write the state, and a broken pipe could kill them midway if this
+            // process died first.
+            let stdout = match arguments {
+                ["output", ..] | ["state", "pull", ..] => Stdio::piped(),
+                _ => Stdio::null(),
             };
             let process = process::run(&mut command, stdout)?;
             // Ctrl-C reaches the whole process group, but work on a state that has already begun

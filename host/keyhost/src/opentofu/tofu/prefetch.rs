@@ -76,8 +76,8 @@ impl Agent {
             self.caller(&invocation.directory),
             self.session(&unit.loaded),
         );
-        let target = session.config().target(&TargetName::State).ok()?;
-        let provider = target.methods[0].method.key_provider()?.clone();
+        let decision = session.providers().decide(&TargetName::State).ok()?;
+        let provider = decision.writer().own_provider()?.clone();
         Some(RemoteState {
             caller,
             session,

@@ -1,7 +1,7 @@
 //! Runs `tofu` and Terragrunt without a terminal.
 
 use std::fs::File;
-use std::io::{self, Read, Seek};
+use std::io::{self, Read, Seek, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -42,15 +42,25 @@ pub(super) fn run(command: &mut Command, stdout: Stdio) -> Result<Finished, Tofu
     start(command, stdout)?.finish()
 }
 
+/// Like [`run`], for a program that reads all of `input` before it prints anything.
+pub(super) fn run_with_input(command: &mut Command, input: &[u8]) -> Result<Finished, TofuError> {
+    let mut running = spawn(command.stdin(Stdio::piped()), Stdio::null())?;
+    if let Some(mut stdin) = running.child.stdin.take() {
+        // An error means that the program has ended early, and its status says why.
+        let _ = stdin.write_all(input);
+    }
+    running.finish()
+}
+
 pub(super) fn start(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
+    spawn(command.stdin(Stdio::null()), stdout)
+}
+
+fn spawn(command: &mut Command, stdout: Stdio) -> Result<Running, TofuError> {
     let program = shown_text::path(command.get_program().as_ref());
     let stderr = tempfile::tempfile().map_err(TofuError::temporary)?;
     let copy = stderr.try_clone().map_err(TofuError::temporary)?;
-    let child = command
-        .stdin(Stdio::null())
-        .stdout(stdout)
-        .stderr(copy)
-        .spawn();
+    let child = command.stdout(stdout).stderr(copy).spawn();
     Ok(Running {
         child: child.map_err(|error| not_started(&program, &error))?,
         program,

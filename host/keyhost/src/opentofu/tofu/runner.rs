@@ -7,9 +7,9 @@ use std::process::Command;
 use keyhost_config::inputs::TF_ENCRYPTION;
 
 use super::encryption::Encryption;
-use super::migration::Migration;
 use super::program;
 use crate::error::Result;
+use crate::keys::migration::Migration;
 use crate::opentofu::agent::{Agent, Server};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;

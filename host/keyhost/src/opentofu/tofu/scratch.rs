@@ -74,10 +74,7 @@ impl Scratch {
     }
 
     fn create(module: &Path, is_mirror: bool) -> io::Result<Self> {
-        let directory = tempfile::Builder::new()
-            .prefix("keyhost-")
-            .permissions(fs::Permissions::from_mode(0o700))
-            .tempdir()?;
+        let directory = private_directory()?;
         let scratch = Self {
             module: canonical(directory.path()).join(module),
             directory,
@@ -121,6 +118,13 @@ impl Scratch {
     pub(super) fn saved_backend(&self) -> Option<Backend> {
         Backend::saved(&self.module, &self.module.join(".terraform"))
     }
+}
+
+pub(super) fn private_directory() -> io::Result<TempDir> {
+    tempfile::Builder::new()
+        .prefix("keyhost-")
+        .permissions(fs::Permissions::from_mode(0o700))
+        .tempdir()
 }
 
 fn is_written_by_tofu(name: &str) -> bool {

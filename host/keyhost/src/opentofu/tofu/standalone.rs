@@ -14,10 +14,11 @@ use keyhost_sandbox::component::cache::Cache;
 
 use super::blocks::{self, Blocks};
 use super::guard;
-use super::targets::{AesGcm, Target, targets};
+use super::targets::{AesGcm, Target, TofuMethod, targets};
 use crate::error::Result;
 use crate::keys::external_key_provider::names;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::migration::Migration;
 use crate::opentofu::agent::readers::may_refuse_reader_changes;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::survey::Survey;
@@ -53,10 +54,10 @@ pub fn standalone(
     survey.is_incomplete = true;
     let providers = KeyProviders::new(config, Cache::none(), Arc::new(NoLog));
     let mut blocks = Blocks::default();
-    for target in targets(&providers, &survey)? {
+    for target in targets(&providers, &survey, &Migration::None)? {
         let mut methods = Vec::new();
         for method in &target.methods {
-            let Some(method) = method else {
+            let TofuMethod::AesGcm(method) = method else {
                 methods.push(blocks.unencrypted()?);
                 continue;
             };

@@ -16,9 +16,9 @@ use memchr::memmem;
 use serde_json::Value;
 
 use super::dependency::Outputs;
+use super::encryption::Access;
 use super::error::TofuError;
 use super::messages::{self, NO_OUTPUTS, NO_VALUES, NOT_INITIALIZED};
-use super::migration::Access;
 use super::process::{self, Finished};
 use super::relay::{FINAL_CALL, PROGRAM, Relay};
 use super::runner::{Launch, Runner};

@@ -1,6 +1,7 @@
 //! Turns one target into key providers and methods that call the agent.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
 
 use hcl::Expression;
 use keyhost_config::target::TargetName;
@@ -8,13 +9,13 @@ use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
 use super::blocks::{self, Blocks, first_of};
 use super::callback::Callback;
-use super::encryption::Encryption;
+use super::encryption::{Access, Encryption};
 use super::export::BUILT_IN;
 use super::invocation::Invocation;
-use super::migration::{Access, Migration, OtherMethod};
-use super::targets::{AesGcm, Target};
+use super::targets::{AesGcm, Target, TofuMethod};
 use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
+use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::protocol::{
     Call, Decryption, Keys, NewPlans, Plaintext, RemoteDefault, Role,
 };
@@ -30,6 +31,8 @@ pub(super) struct Writer<'a> {
     pub(super) known_keys: BTreeSet<String>,
     /// The metadata keys that the modules' own `encryption` blocks use.
     pub(super) own_keys: &'a BTreeSet<String>,
+    /// The data sources that only other configurations name.
+    pub(super) other_sources: &'a BTreeSet<String>,
     pub(super) plaintext: Plaintext,
     pub(super) keys: Keys,
     pub(super) blocks: Blocks,
@@ -77,10 +80,10 @@ impl Writer<'_> {
         let mut methods = Vec::new();
         for method in &target.methods {
             match method {
-                None => methods.push(self.blocks.unencrypted()?),
-                Some(_)
+                TofuMethod::Other(other) => methods.extend(self.other_methods(target, other)?),
+                TofuMethod::AesGcm(_)
                     if is_read_only || self.access == Access::Rewrite && !methods.is_empty() => {}
-                Some(method) => {
+                TofuMethod::AesGcm(method) => {
                     let key = names::metadata_key(&method.address);
                     free_keys.remove(&key);
                     copies.remove(&key);
@@ -108,15 +111,21 @@ impl Writer<'_> {
                 }
             }
         }
-        let position = if is_migrating_away { 0 } else { methods.len() };
-        methods.splice(position..position, self.other_methods(target, migration)?);
-        if is_read_only {
-            methods.insert(0, self.agent_method(name, free_keys)?);
-        } else if has_fallback {
-            methods.push(self.agent_method(name, free_keys)?);
+        let enforced = target.enforced && !migration.adds_method();
+        if !has_fallback {
+            self.blocks.target(name, enforced, methods);
+            return Ok(());
         }
-        self.blocks
-            .target(name, target.enforced && !migration.adds_method(), methods);
+        // The other data sources share the default's methods, but each tells the agent its name.
+        let is_default = *name == TargetName::Remote(String::new());
+        let others = self.other_sources.iter().filter(|_| is_default);
+        let recorders = self.recorders(name, &free_keys)?;
+        for name in iter::once(name.clone()).chain(others.cloned().map(TargetName::Remote)) {
+            let mut methods = methods.clone();
+            let position = if is_read_only { 0 } else { methods.len() };
+            methods.insert(position, self.agent_method(&name, recorders.clone())?);
+            self.blocks.target(&name, enforced, methods);
+        }
         Ok(())
     }
 
@@ -157,33 +166,44 @@ impl Writer<'_> {
         self.blocks.aes_gcm(&name, keys, &method.aad)
     }
 
-    /// Declares the external method through which the agent decrypts. Its key providers only pass
-    /// the stored metadata to the agent.
-    fn agent_method(&mut self, target: &TargetName, keys: BTreeSet<String>) -> Result<Expression> {
+    /// Declares key providers that only pass the metadata under `keys` to the agent.
+    fn recorders(
+        &mut self,
+        target: &TargetName,
+        keys: &BTreeSet<String>,
+    ) -> Result<Option<Expression>> {
+        let providers = keys
+            .iter()
+            .map(|key| self.provider(target, Role::Record, key));
+        let providers = providers.collect::<Result<Vec<_>>>()?;
+        Ok((!providers.is_empty()).then(|| first_of(providers)))
+    }
+
+    /// Declares the external method through which the agent decrypts.
+    fn agent_method(
+        &mut self,
+        target: &TargetName,
+        recorders: Option<Expression>,
+    ) -> Result<Expression> {
         let mut attributes = vec![
             ("encrypt_command", self.command(target, Role::Encrypt)?),
             ("decrypt_command", self.command(target, Role::Decrypt)?),
         ];
-        if !keys.is_empty() {
-            let providers = keys
-                .iter()
-                .map(|key| self.provider(target, Role::Record, key));
-            attributes.push(("keys", first_of(providers.collect::<Result<_>>()?)));
-        }
+        attributes.extend(recorders.map(|keys| ("keys", keys)));
         let name = self.blocks.unique_name();
         self.blocks
             .declare(["method", "external", &name], attributes)
     }
 
-    fn other_methods(&mut self, target: &Target, migration: &Migration) -> Result<Vec<Expression>> {
-        match migration.method() {
-            None | Some(OtherMethod::Parent) => Ok(Vec::new()),
-            Some(OtherMethod::Unencrypted) => Ok(vec![self.blocks.unencrypted()?]),
-            Some(OtherMethod::Module(address)) => Ok(vec![blocks::reference(address)?]),
-            Some(OtherMethod::OpenTofu) => {
+    fn other_methods(&mut self, target: &Target, other: &OtherMethod) -> Result<Vec<Expression>> {
+        match other {
+            OtherMethod::Parent => Ok(Vec::new()),
+            OtherMethod::Unencrypted => Ok(vec![self.blocks.unencrypted()?]),
+            OtherMethod::Module(address) => Ok(vec![blocks::reference(address)?]),
+            OtherMethod::OpenTofu => {
                 // Skip methods whose key provider OpenTofu lacks, such as `age`. A fallback may
                 // still use a provider that OpenTofu has.
-                let methods = target.methods.iter().flatten();
+                let methods = target.ciphers();
                 let methods = methods.filter(|method| BUILT_IN.contains(&method.provider.kind()));
                 let mut copies = Vec::new();
                 for method in methods {
@@ -213,12 +233,21 @@ impl Writer<'_> {
     }
 
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
+        let (migration, mut plaintext) = (&self.encryption.migration, self.plaintext.clone());
+        if matches!(target, TargetName::Remote(_)) {
+            // `TF_ENCRYPTION` would otherwise grow with the square of the number of data sources.
+            plaintext.sources.clear();
+        }
         let call = Call {
             lookup: self.agent.options.lookup,
             target: target.clone(),
-            plaintext: self.plaintext,
+            plaintext,
             keys: self.keys,
-            is_rekey: self.access == Access::Rewrite,
+            is_rekey: self.access == Access::Rewrite && !matches!(migration, Migration::To(_)),
+            needs_backup: matches!(migration, Migration::To(OtherMethod::Module(_)))
+                && *target == TargetName::State
+                && self.access == Access::ReadWrite
+                && self.invocation.may_write(target),
             role,
         };
         command(self.encryption, self.agent, call)
@@ -244,12 +273,14 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
             states: true,
             plans: true,
             remote_states: RemoteDefault::Absent,
+            sources: BTreeMap::new(),
             is_migration: false,
             writes_states: true,
             new_plans: NewPlans::Absent,
         },
         keys: Keys::Usual,
         is_rekey: false,
+        needs_backup: false,
     };
     let attributes = vec![("command", command(encryption, agent, call.clone())?)];
     let keys = blocks.declare(["key_provider", "external", name], attributes)?;

@@ -165,12 +165,6 @@ impl Backend {
         matches!(self.kind.as_str(), "cloud" | "remote")
     }
 
-    /// Whether `tofu` lists the default workspace even without a state, and writes an empty state
-    /// when it opens that workspace.
-    pub(crate) fn creates_default_state(&self) -> bool {
-        matches!(self.kind.as_str(), "azurerm" | "gcs" | "kubernetes")
-    }
-
     /// The setting that would turn on state locking, if locking is known to be off in this backend.
     pub(crate) fn missing_lock_setting(&self, environment: &Environment) -> Option<&'static str> {
         // Strings are accepted too, because `-backend-config` passes Booleans as strings.

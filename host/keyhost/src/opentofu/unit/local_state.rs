@@ -1,14 +1,19 @@
 //! The files of the local backend.
 
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::iter;
 use std::path::{Path, PathBuf};
-use std::{fs, iter};
 
 use keyhost_config::{lookup, workspace};
 use keyhost_secrets::file;
 
 use super::backend::Backend;
 use super::caller::canonical;
+use super::error::shown;
+use crate::error::{Result, failure};
 use crate::keys::envelope::{Contents, is_encrypted};
+use crate::keys::file::{Access, replace};
 use crate::keys::key_provider::metadata::StoredMetadata;
 
 /// The maximum size of a local state that keyhost examines, in bytes.
@@ -21,6 +26,26 @@ impl Backend {
         match Contents::of(bytes).ok()? {
             Contents::Encrypted(envelope) => Some(envelope.metadata),
             Contents::Plain(..) => None,
+        }
+    }
+
+    /// Copies a workspace's local state to its backup file. `tofu` does that only if the contents
+    /// change, and truncates the state before it encrypts.
+    pub(crate) fn back_up_local_state(&self, workspace: &str) -> Result<()> {
+        let Some(state) = self
+            .state_path(workspace)
+            .filter(|_| self.has_local_state(workspace))
+        else {
+            return Ok(());
+        };
+        let backup = state.with_added_extension("backup");
+        let content = |writer: &mut dyn Write| io::copy(&mut File::open(&state)?, writer).map(drop);
+        match replace(&backup, &content, Access::OwnerOnly) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(failure(format!(
+                "failed to back up the state to {}\n  {error}",
+                shown(&backup)
+            ))),
         }
     }
 

@@ -5,11 +5,13 @@ use std::path::Path;
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::module::{GUARD_FILE, is_module_file};
-use keyhost_config::outline::Outline;
+use keyhost_config::outline::{Outline, OwnMethod};
+use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
 use memchr::memmem;
 use serde_json::Value;
 
+use super::data_sources::DataSources;
 use super::environment::Environment;
 use super::tree::Listing;
 
@@ -22,6 +24,10 @@ pub(crate) struct Survey {
     /// Whether a file mentions `terraform_remote_state`. Any mention counts, because it may be in a
     /// string from which Terragrunt generates a file.
     pub(crate) reads_remote_state: bool,
+    pub(crate) sources: DataSources,
+    /// The data sources for which a module's own `encryption` block has a method that does not come
+    /// from keyhost.
+    pub(crate) foreign_sources: BTreeSet<String>,
     /// Whether the command may install or generate modules that do not exist yet.
     pub(crate) is_incomplete: bool,
     pub(crate) has_remote_default: bool,
@@ -46,8 +52,9 @@ impl Survey {
         let manifest: Value = serde_json::from_slice(&manifest).unwrap_or_default();
         let children = manifest["Modules"].as_array().into_iter().flatten();
         for child in children.filter_map(|module| module["Dir"].as_str()) {
-            survey.reads_remote_state |=
-                Self::of_directory(&directory.join(child)).reads_remote_state;
+            let child = Self::of_directory(&directory.join(child));
+            survey.reads_remote_state |= child.reads_remote_state;
+            survey.sources.extend(child.sources);
         }
         survey
     }
@@ -66,6 +73,7 @@ impl Survey {
                     file::read(&listing.path.join(name), MAXIMUM_FILE_SIZE).unwrap_or_default();
                 let mentions = |word: &str| memmem::find(&text, word.as_bytes()).is_some();
                 self.reads_remote_state |= mentions("terraform_remote_state");
+                self.sources.extend(DataSources::in_text(&text));
                 has_encryption |= is_module_file(name)
                     && ["key_provider", "fallback", "remote_state_data_sources"]
                         .into_iter()
@@ -78,6 +86,13 @@ impl Survey {
             self.has_other_remote_default |= outline.has_other_remote_default;
             self.has_state_fallback |= outline.state.len() > 1;
             self.has_plan_fallback |= outline.plan.len() > 1;
+            for (name, methods) in &outline.targets {
+                if let TargetName::Remote(name) = name
+                    && !matches!(methods.first(), Some(OwnMethod::Keyhost(_)))
+                {
+                    self.foreign_sources.insert(name.clone());
+                }
+            }
             let own = outline
                 .state_provider
                 .filter(|own| own.keyhost_address.is_some());

@@ -136,6 +136,7 @@ impl Contents {
             recipients: self.member_keys().map(describe).collect(),
             recovery: self.recovery.iter().map(describe).collect(),
             generation: Some(self.current().reference),
+            ..Readers::default()
         }
     }
 

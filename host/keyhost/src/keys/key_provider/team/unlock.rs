@@ -92,7 +92,30 @@ impl TeamBlock {
         })?;
         let secrets = file.open(&secret)?;
         attempts.secrets.insert(id, secret);
+        lock(&providers.teams.self_unlocked).insert(id);
         Ok(secrets)
+    }
+
+    /// Fails if this configuration declares a provider member, but can use the key file only
+    /// because another configuration has unlocked it. Its provider then has another key than the
+    /// member, so its own environment could not read what it writes.
+    pub(super) fn require_own_access(
+        &self,
+        providers: &KeyProviders<'_>,
+        file: &KeyFile,
+    ) -> Result<()> {
+        let is_declared = |key: &ProviderKey| {
+            (providers.config.addresses(key.address.plugin())).any(|it| *it == key.address)
+        };
+        let id = file.contents.current().reference.id;
+        let _one_prompt = lock(&providers.teams.unlocked.0);
+        let mut self_unlocked = lock(&providers.teams.self_unlocked);
+        if file.contents.providers().any(is_declared) && !self_unlocked.contains(&id) {
+            let members: Vec<_> = file.contents.members.iter().collect();
+            file.open(&self.try_members(providers, &file.name, &members, Effort::Any)?)?;
+            self_unlocked.insert(id);
+        }
+        Ok(())
     }
 
     /// Decrypts one member's copy of the current secret. The caller must still authenticate the

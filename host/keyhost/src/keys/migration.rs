@@ -1,18 +1,4 @@
-//! The methods with which `tofu` reads and writes states.
-
-/// What `tofu` can do with the state.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Access {
-    /// Normal operation.
-    #[default]
-    ReadWrite,
-    /// No key for new data is created, and every write fails.
-    ReadOnly,
-    /// Forces a fallback to decrypt the state, so that `tofu` re-encrypts it even if it is
-    /// unchanged.
-    Rewrite,
-}
+//! Moving states from or to a method that keyhost is not configured to use.
 
 /// A change of the method that encrypts states.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,7 +40,7 @@ impl Migration {
 
     /// Whether the migration adds a method to a target in `TF_ENCRYPTION`. That method can be
     /// `unencrypted`.
-    pub(super) fn adds_method(&self) -> bool {
+    pub(crate) fn adds_method(&self) -> bool {
         self.method()
             .is_some_and(|method| *method != OtherMethod::Parent)
     }

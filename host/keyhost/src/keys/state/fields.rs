@@ -1,0 +1,94 @@
+//! Counts the fields of a state, to tell whether a rewrite would drop one.
+//!
+//! `tofu` keeps only the fields that its version knows. The version in a state does not tell which
+//! those are, because Terraform writes one too.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+/// The fields that hold objects which `tofu` decodes. It copies or understands all deeper values.
+const CONTAINERS: [(&str, &str); 3] = [
+    ("", "outputs"),
+    ("", "resources"),
+    ("resources", "instances"),
+];
+
+/// Fields of Terraform 0.12 that no later version uses.
+const OBSOLETE: [(&str, &str); 2] = [("resources", "each"), ("instances", "depends_on")];
+
+/// The values that an omitted field stands for, besides empty lists and objects.
+const EMPTY: [&str; 4] = ["null", "false", "0", "\"\""];
+
+type Object<'a> = BTreeMap<String, &'a RawValue>;
+
+/// How often each field of a state has a value, by its container and its name.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Fields {
+    counts: BTreeMap<(&'static str, String), usize>,
+    version: u64,
+}
+
+impl Fields {
+    /// Returns `None` if the text is not a JSON object.
+    pub(crate) fn of(state: &[u8]) -> Option<Self> {
+        let root: Object<'_> = serde_json::from_slice(state).ok()?;
+        let mut fields = Self {
+            version: root.get("version").and_then(|it| parse(it)).unwrap_or(0),
+            ..Self::default()
+        };
+        fields.add("", root);
+        Some(fields)
+    }
+
+    fn add(&mut self, container: &'static str, object: Object<'_>) {
+        for (name, value) in object {
+            let place = (container, name.as_str());
+            if let Some((_, inner)) = CONTAINERS.into_iter().find(|it| *it == place) {
+                let by_name = || parse(value).map(BTreeMap::<String, _>::into_values);
+                let objects = parse::<Vec<_>>(value).or_else(|| Some(by_name()?.collect()));
+                objects
+                    .into_iter()
+                    .flatten()
+                    .for_each(|it| self.add(inner, it));
+            } else if !OBSOLETE.contains(&place) && !is_empty(value) {
+                *self.counts.entry((container, name)).or_default() += 1;
+            }
+        }
+    }
+
+    /// The names of the fields that `rewritten` has less often. The upgrade of an older format
+    /// replaces all fields, and drops none.
+    pub(crate) fn dropped_in(&self, rewritten: &Self) -> Vec<&str> {
+        let counts = self.counts.iter();
+        let is_upgrade = self.version < rewritten.version;
+        counts
+            .filter(|(key, count)| !is_upgrade && rewritten.counts.get(key).unwrap_or(&0) < count)
+            .map(|((_, name), _)| name.as_str())
+            .collect()
+    }
+
+    /// Whether a program that wrote `kept` keeps these fields too.
+    pub(crate) fn are_among(&self, kept: &Self) -> bool {
+        self.version < kept.version || self.counts.keys().all(|it| kept.counts.contains_key(it))
+    }
+
+    /// Whether the state has a lineage, as every stored state does.
+    pub(crate) fn has_lineage(&self) -> bool {
+        self.counts.contains_key(&("", "lineage".to_owned()))
+    }
+}
+
+fn parse<'a, T: Deserialize<'a>>(value: &'a RawValue) -> Option<T> {
+    serde_json::from_str(value.get()).ok()
+}
+
+fn is_empty(value: &RawValue) -> bool {
+    let text = value.get();
+    let inside = (text.strip_prefix(['[', '{'])).and_then(|it| it.strip_suffix([']', '}']));
+    EMPTY.contains(&text) || inside.is_some_and(|it| it.trim_start().is_empty())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,85 @@
+//! Finds the other configurations whose keys may read a module's data.
+
+use std::sync::Arc;
+
+use keyhost_config::target::{NamedMethod, TargetName};
+
+use super::dispatch::Resolved;
+use super::protocol::Keys;
+use super::session::Session;
+use super::sessions::Agent;
+use crate::keys::decision::{Circumstances, Key, Relative, decide};
+use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::unit::loader::Loaded;
+use crate::opentofu::unit::lookup::Origin;
+use crate::opentofu::unit::resolver::Unit;
+
+/// The part of a decision that concerns other configurations.
+#[derive(Default)]
+pub(crate) struct Relatives {
+    /// Each configuration with those of its methods that may read the data.
+    pub(crate) admitted: Vec<(Arc<Session>, Vec<NamedMethod>)>,
+    /// Whether `--migrate-from parent` would admit another file's keys.
+    pub(super) excludes_parent: bool,
+}
+
+impl Agent {
+    pub(super) fn relatives(&self, resolved: &Resolved<'_>) -> Relatives {
+        let Resolved {
+            call,
+            caller,
+            lookup,
+            unit,
+        } = resolved;
+        let migration = match call.keys {
+            Keys::WithParents => Migration::From(OtherMethod::Parent),
+            Keys::Usual | Keys::Recovery => Migration::None,
+        };
+        let others = self.resolver.predecessors(lookup, unit);
+        let may_be_elsewhere = unit.may_use_other_location(caller);
+        self.relatives_among(&others, unit, &call.target, &migration, may_be_elsewhere)
+    }
+
+    /// Decides which of the configurations `others` may read a target of `unit`. None may if the
+    /// unit's own target is invalid.
+    pub(crate) fn relatives_among(
+        &self,
+        others: &[Arc<Loaded>],
+        unit: &Unit,
+        target: &TargetName,
+        migration: &Migration,
+        may_be_elsewhere: bool,
+    ) -> Relatives {
+        let (session, own) = (self.session(&unit.loaded), &unit.loaded.variant);
+        let others = Vec::from_iter(others.iter().map(|other| self.session(other)));
+        let relatives = Vec::from_iter(others.iter().map(|other| Relative {
+            providers: other.providers(),
+            is_own: other.identity() == own.identity
+                && other.loaded().variant.variables == own.variables,
+        }));
+        let circumstances = Circumstances {
+            relatives: &relatives,
+            is_dependency: unit.site.origin == Origin::Dependency,
+            may_be_elsewhere,
+            needs_key: session.config().has_target(&TargetName::State),
+        };
+        let Ok(decision) = decide(session.providers(), target, &circumstances, migration) else {
+            return Relatives::default();
+        };
+        let methods_of = |position: usize| {
+            Vec::from_iter(decision.readers.iter().filter_map(|key| match key {
+                Key::Relative(other, named) if *other == position => Some(named.clone()),
+                _ => None,
+            }))
+        };
+        let all = others.iter().enumerate();
+        let admitted = all.map(|(position, other)| (Arc::clone(other), methods_of(position)));
+        let mut excluded = decision.excluded.iter().map(|position| &others[*position]);
+        Relatives {
+            admitted: admitted
+                .filter(|(_, methods)| !methods.is_empty())
+                .collect(),
+            excludes_parent: excluded.any(|it| it.has_targets() && it.identity() != own.identity),
+        }
+    }
+}

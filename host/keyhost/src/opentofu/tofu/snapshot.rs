@@ -1,0 +1,156 @@
+//! Reads a state as `tofu` would rewrite it, and refuses if that loses anything.
+
+use std::fs;
+use std::ops::Range;
+use std::time::Duration;
+
+use keyhost_config::requirements::required_versions;
+use keyhost_secrets::secret::Secret;
+use keyhost_secrets::{file, shown_text};
+use serde::de::IgnoredAny;
+use serde_json::{Deserializer, json};
+
+use super::encryption::Encryption;
+use super::error::TofuError;
+use super::module::Module;
+use super::observed::Observed;
+use crate::error::Result;
+use crate::keys::envelope::Contents;
+use crate::keys::readers::Readers;
+use crate::keys::state::fields::Fields;
+use crate::opentofu::agent::watch::Watch;
+use crate::opentofu::rekey::RekeyError;
+use crate::opentofu::unit::local_state::MAXIMUM_SIZE;
+
+const READ_FAILED: &str = "tofu failed to read the state";
+
+/// The maximum number of fields that an error names.
+const MAXIMUM_NAMES: usize = 8;
+
+/// A state as `tofu` writes it.
+pub(crate) struct Snapshot {
+    pub(crate) plaintext: Secret,
+    pub(crate) fields: Fields,
+    pub(crate) readers: Readers,
+}
+
+impl Module<'_> {
+    /// Reads a state that is about to be rewritten. Returns `None` if there is none.
+    ///
+    /// # Errors
+    /// If the state cannot be read, or this `tofu` would drop one of its fields.
+    pub(crate) fn snapshot(&self, workspace: &str, timeout: Duration) -> Result<Option<Snapshot>> {
+        let (agent, reading) = (self.runner.agent(), self.read_only());
+        let (snapshot, decrypted) =
+            agent.watching(&self.directory(), workspace, Watch::Record(None), || {
+                self.pull(workspace, &reading, timeout)
+            });
+        let Some(snapshot) = snapshot? else {
+            return Ok(None);
+        };
+        match decrypted.or_else(|| self.unencrypted_fields(workspace)) {
+            Some(stored) => refuse_loss(&stored, &snapshot.fields)?,
+            None => self.check_required_version(workspace)?,
+        }
+        Ok(Some(snapshot))
+    }
+
+    pub(super) fn pull(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        timeout: Duration,
+    ) -> Result<Option<Snapshot>> {
+        let pull = self.observe(
+            workspace,
+            encryption,
+            &["state", "pull", "-no-color"],
+            timeout,
+        )?;
+        if pull.has_no_state() {
+            return Ok(None);
+        }
+        if !pull.process.succeeded {
+            return Err(pull.error(READ_FAILED).into());
+        }
+        // For a missing state, `state pull` prints either nothing or an empty state.
+        let snapshot = parse(&pull);
+        if !snapshot.as_ref().is_some_and(|it| it.fields.has_lineage()) {
+            let list = ["state", "list", "-no-color"];
+            let list = self.observe(workspace, encryption, &list, timeout)?;
+            if list.has_no_state() {
+                return Ok(None);
+            }
+            if !list.process.succeeded {
+                return Err(list.error(READ_FAILED).into());
+            }
+        }
+        let missing = || TofuError::Failed {
+            summary: READ_FAILED,
+            diagnostic: "`tofu state pull` printed no state".to_owned(),
+        };
+        Ok(Some(snapshot.ok_or_else(missing)?))
+    }
+
+    /// The fields of a local state that is not encrypted, and so never reaches the agent.
+    fn unencrypted_fields(&self, workspace: &str) -> Option<Fields> {
+        let path = self.location.site.backend.state_path(workspace)?;
+        match Contents::of(file::read(&path, MAXIMUM_SIZE).ok()?).ok()? {
+            Contents::Plain(_, plaintext) => Fields::of(plaintext.expose()),
+            Contents::Encrypted(_) => None,
+        }
+    }
+
+    /// Has `tofu` check the module's `required_version`. That is the only evidence left if `tofu`
+    /// decodes a state without keyhost seeing it first.
+    fn check_required_version(&self, workspace: &str) -> Result<()> {
+        let required = required_versions(&self.location.site.working);
+        // `tofu` has checked them already if it ran with the module's files.
+        if required.is_empty() || self.has_module_code() {
+            return Ok(());
+        }
+        let module = self.with_temporary_backend()?;
+        for (number, (extension, constraint)) in required.into_iter().enumerate() {
+            // The extension is kept, because later versions ignore the setting in `.tf` files.
+            let path =
+                (module.directory()).join(format!("required_version_{number}.{extension}.json"));
+            let code = json!({ "terraform": { "required_version": constraint } });
+            fs::write(path, code.to_string()).map_err(TofuError::temporary)?;
+        }
+        let pull = ["state", "pull", "-no-color"];
+        let check = module.observe(workspace, &module.read_only(), &pull, Duration::ZERO)?;
+        match check.process.succeeded {
+            true => Ok(()),
+            false => Err(check.error("tofu failed to check the module's required_version, so it might drop fields of the state").into()),
+        }
+    }
+}
+
+pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields) -> Result<()> {
+    let dropped = stored.dropped_in(rewritten).into_iter().take(MAXIMUM_NAMES);
+    match Vec::from_iter(dropped.map(shown_text::sanitize)) {
+        names if names.is_empty() => Ok(()),
+        names => Err(RekeyError::DropsFields(names.join(", ")).into()),
+    }
+}
+
+fn parse(pull: &Observed) -> Option<Snapshot> {
+    let output = &pull.process.stdout;
+    let state = &output[find_state(output)?];
+    Some(Snapshot {
+        fields: Fields::of(state)?,
+        plaintext: state.into(),
+        readers: Readers::of(&pull.stored),
+    })
+}
+
+/// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
+fn find_state(output: &[u8]) -> Option<Range<usize>> {
+    let start = match output.starts_with(b"{") {
+        true => 0,
+        false => memchr::memmem::find(output, b"\n{")? + 1,
+    };
+    let mut values = Deserializer::from_slice(&output[start..]).into_iter::<IgnoredAny>();
+    values.next()?.ok()?;
+    Some(start..start + values.byte_offset())
+}

@@ -1,0 +1,87 @@
+//! A copy of a remote state under its new encryption. It exists from before `tofu` overwrites the
+//! state until the state has been read back.
+
+use std::fs::{self, File};
+use std::io::{BufWriter, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use keyhost_config::target::TargetName;
+use tempfile::TempDir;
+
+use super::encryption::Encryption;
+use super::error::TofuError;
+use super::module::Module;
+use super::process;
+use super::scratch::private_directory;
+use super::snapshot::{Snapshot, refuse_loss};
+use crate::error::Result;
+use crate::keys::key_provider::output::Output;
+use crate::keys::state::StateEncryption;
+use crate::opentofu::agent::Session;
+use crate::opentofu::rekey::RekeyError;
+use crate::opentofu::unit::backend::STATE_FILE;
+
+/// Dropping it deletes the copy.
+pub(crate) struct SpareCopy(TempDir);
+
+impl SpareCopy {
+    /// Encrypts the state with a key of keyhost.
+    pub(crate) fn with_key(session: &Session, snapshot: &Snapshot, key: &Output) -> Result<Self> {
+        let target = session.config().target(&TargetName::State)?;
+        let states = StateEncryption::new(target, session.providers());
+        let sealed = states.seal_state_with(snapshot.plaintext.clone(), key)?;
+        let copy = Self::empty()?;
+        let write = || {
+            let mut file = BufWriter::new(File::create_new(copy.path())?);
+            sealed.write(&mut file)?;
+            file.flush()
+        };
+        write().map_err(TofuError::temporary)?;
+        Ok(copy)
+    }
+
+    /// Has `tofu` write the state with another method and read it back. A method that cannot
+    /// decrypt its own output therefore fails before it reaches the backend.
+    pub(crate) fn with_method(
+        source: &Module<'_>,
+        workspace: &str,
+        snapshot: &Snapshot,
+        encryption: &Encryption,
+    ) -> Result<Self> {
+        let module = source.with_temporary_backend()?;
+        let mut command = module.command(workspace, encryption)?;
+        command.args(["state", "push", "-no-color", "-"]);
+        let push = process::run_with_input(&mut command, snapshot.plaintext.expose())?;
+        if !push.succeeded {
+            return Err(push
+                .error("tofu failed to write a copy of the state with the new method")
+                .into());
+        }
+        let read = module.pull(workspace, encryption, Duration::ZERO);
+        let read = read.map_err(|error| RekeyError::UnreadableCopy(error.to_string()))?;
+        refuse_loss(
+            &snapshot.fields,
+            &read.ok_or(RekeyError::NotVerified)?.fields,
+        )?;
+        let (copy, written) = (
+            Self::empty()?,
+            module.location.site.backend.state_path(workspace),
+        );
+        fs::rename(written.unwrap_or_default(), copy.path()).map_err(TofuError::temporary)?;
+        Ok(copy)
+    }
+
+    fn empty() -> Result<Self> {
+        Ok(Self(private_directory().map_err(TofuError::temporary)?))
+    }
+
+    fn path(&self) -> PathBuf {
+        self.0.path().join(STATE_FILE)
+    }
+
+    /// Leaves the copy on disk, and returns its path.
+    pub(crate) fn keep(self) -> PathBuf {
+        self.0.keep().join(STATE_FILE)
+    }
+}
