@@ -71,6 +71,8 @@ for vector in json.loads((vectors / "envelopes.json").read_text()):
 seed("configuration", 'states {\n  exclude = ["a/**", "[b-c]*"]\n  module "d" { workspaces = ["e"] }\n}\n')
 seed("backend", 'terraform {\n  backend "s3" {\n    key = "a${1}"\n    assume_role { b = 2 }\n  }\n}\n\0{a=["b"]}')
 seed("backend", '{"terraform": [{"backend": {"http": {"address": "a"}}}, {"cloud": {}}]}\0b')
+seed("backend", 'data "terraform_remote_state" "net" {}\n\0child[0].net["a"]')
+seed("envelope", '{"version":4,"outputs":{"a":{"value":1}},"resources":[{"instances":[{"b":[]}]}]}')
 seed("team_file", (root / "host/cli/tests/data/compat/team-key-v1/keyhost.team").read_bytes())
 seed("team_file", json.dumps({"generation": 1, "generation_id": "00" * 16, "salt": "AAAA", "mac": "AAAA"}))
 for component in (root / "host/components").glob("*.wasm"):

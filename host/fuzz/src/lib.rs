@@ -9,6 +9,7 @@ use keyhost::external_key_provider::read_request;
 use keyhost::key_provider::kms::fuzzing as kms;
 use keyhost::key_provider::metadata::check;
 use keyhost::state::inspection::Inspection;
+use keyhost::tofu::fuzzing as tofu;
 use keyhost::{
     Cache, Config, Inputs, KeyProviders, NoLog, Secret, StateEncryption, TargetName,
     read_external_answer,
@@ -206,6 +207,9 @@ pub fn backend(data: &[u8]) {
         true => Syntax::Json,
         false => Syntax::Hcl,
     };
+    if tofu::has_data_source(file.as_bytes(), value) {
+        assert!(file.contains("terraform_remote_state"));
+    }
     let source = Source::new("fuzz".to_owned(), file.to_owned());
     if let Ok(Some(block)) = BackendBlock::parse(source, syntax)
         && !may_be_unbounded(&text)
@@ -300,6 +304,7 @@ encryption {{
 /// Parses a state or plan, encrypted or not. Any plaintext that is recovered must round-trip.
 pub fn envelope(data: &[u8]) {
     indent(data);
+    assert!(!tofu::loses_own_fields(data));
     let Ok(contents) = Contents::of(data.to_vec().into()) else {
         return;
     };

@@ -25,7 +25,7 @@ const MAXIMUM_ENTRIES: usize = 16;
 const MAXIMUM_SIZE: usize = 4 << 20;
 
 /// The age recipients of one data key.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Readers {
     /// The recipients of `age` key providers, or the age and SSH members of a team key.
@@ -42,6 +42,14 @@ pub struct Readers {
     /// Whether labels name each recipient's provider, because there are several.
     #[serde(skip)]
     pub(crate) names_providers: bool,
+}
+
+/// The names of the providers do not count.
+impl PartialEq for Readers {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.recipients, &self.recovery, self.generation)
+            == (&other.recipients, &other.recovery, other.generation)
+    }
 }
 
 impl Readers {

@@ -18,6 +18,7 @@ pub(crate) mod watch;
 mod decrypt;
 mod event;
 mod options;
+mod plaintext;
 mod provide;
 mod relatives;
 mod scope;

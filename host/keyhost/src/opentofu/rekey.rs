@@ -2,9 +2,9 @@
 //!
 //! `tofu state rm` with an address that matches nothing locks the state, reads it and saves it,
 //! all in one process and without starting a provider. It writes an unchanged state if a fallback
-//! decrypted it, which [`Access::Rewrite`] ensures.
+//! decrypted it, which [`Access::Rewrite`](super::tofu::Access::Rewrite) ensures.
 //!
-//! A rewrite changes only the key, and can be undone. So it starts with a [`Snapshot`], which
+//! A rewrite changes only the key, and can be undone. So it starts with a [snapshot](super::tofu::snapshot), which
 //! refuses the loss of a field, and a complete copy exists until the result has been read back: a
 //! [`LocalCopy`] that then replaces the file, or a [`SpareCopy`] of a remote state.
 //!
@@ -15,35 +15,27 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use keyhost_config::method::Method;
 use keyhost_config::target::TargetName;
-use keyhost_secrets::crypto::random;
 use keyhost_secrets::shown_text;
 
 use super::agent::Session;
-use super::agent::checks::check_own_block;
-use super::agent::watch::{NEW_FIELDS, Watch};
 use super::tofu::local_copy::LocalCopy;
-use super::tofu::messages::NO_MATCH;
-use super::tofu::snapshot::Snapshot;
 use super::tofu::spare_copy::SpareCopy;
-use super::tofu::{Access, Encryption, Migration, Module, OtherMethod, TofuError};
-use crate::error::{Error, Result, failure};
-use crate::keys::decision::{Circumstances, Key, decide};
-use crate::keys::key_provider::output::Output;
+use super::tofu::{Module, OtherMethod, TofuError};
+use crate::error::{Error, Result};
 use crate::keys::key_provider::team::Team;
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
 
 mod error;
+mod steps;
 
 pub use error::RekeyError;
+use steps::{Goal, Write};
 
 /// The maximum number of attempts to rewrite a state. More than one may be needed, because an apply
 /// can replace the state between the write and its verification.
 const ATTEMPTS: usize = 3;
-
-const LIST: [&str; 3] = ["state", "list", "-no-color"];
 
 /// The result of re-encrypting a state.
 #[derive(Clone, Debug)]
@@ -62,24 +54,9 @@ pub struct Rekeyed {
     pub has_forgeable_fallback: bool,
 }
 
-/// The encryption that the rewritten state must have.
-enum Goal {
-    /// Encryption with this key of keyhost.
-    Key(Output),
-    Other(OtherMethod),
-}
-
-/// The result of a `tofu` command that rewrites a state.
-enum Write {
-    Done,
-    NoState,
-    /// The agent did not let `tofu` read the state, so nothing was written.
-    Withheld,
-}
-
 impl Module<'_> {
     /// Re-encrypts the state of a workspace under the current configuration, or with the method of
-    /// a [`Migration::To`]. Returns `None` if the workspace has no state.
+    /// a [`Migration::To`](super::tofu::Migration::To). Returns `None` if the workspace has no state.
     ///
     /// A state that looks current is rewritten too, because its metadata is not authenticated.
     ///
@@ -167,76 +144,8 @@ impl Module<'_> {
         }
     }
 
-    /// Fails if the program has read the state without calling the agent, as Terraform does. It
-    /// would write plaintext.
-    fn require_encryption(&self, workspace: &str, goal: &Goal) -> Result<()> {
-        match goal {
-            Goal::Other(OtherMethod::Unencrypted) => Ok(()),
-            _ => self.require_key_request(workspace),
-        }
-    }
-
-    /// Has `tofu` rewrite the state. `snapshot` was read without the lock, so the agent withholds a
-    /// state that has gained fields since.
-    fn write(
-        &self,
-        workspace: &str,
-        goal: &Goal,
-        snapshot: &Snapshot,
-        lock_timeout: Duration,
-    ) -> Result<Write> {
-        let migration = match goal {
-            Goal::Key(_) => self.runner.migration.clone(),
-            Goal::Other(method) => Migration::To(method.clone()),
-        };
-        let writing = self.encryption(Access::Rewrite, migration);
-        let address = hex::encode(random::bytes(16).map_err(failure)?);
-        let address = format!("keyhost_rekey.none_{address}");
-        let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
-        let arguments = ["state", "rm", "-no-color", &timeout, &address];
-        let (agent, watch) = (self.runner.agent(), Watch::Allow(snapshot.fields.clone()));
-        let (write, _) = agent.watching(&self.directory(), workspace, watch, || {
-            self.observe(workspace, &writing, &arguments, lock_timeout)
-        });
-        match write? {
-            write if write.has_no_state() => Ok(Write::NoState),
-            write if write.process.failed_with(NEW_FIELDS) => Ok(Write::Withheld),
-            write if write.process.succeeded || write.process.failed_with(NO_MATCH) => {
-                Ok(Write::Done)
-            }
-            write => Err(write.error("tofu failed to rewrite the state").into()),
-        }
-    }
-
-    /// Fails unless the state can be read, and has the new encryption.
-    fn read_back(&self, workspace: &str, goal: &Goal, lock_timeout: Duration) -> Result<()> {
-        let read = self.observe(workspace, &self.verifying(goal), &LIST, lock_timeout)?;
-        if !read.process.succeeded {
-            // The agent's advice would be about keyhost's keys, which are not the ones at fault.
-            return Err(read
-                .process
-                .error("tofu failed to read the rewritten state")
-                .into());
-        }
-        let is_new = match goal {
-            Goal::Key(new) => read.stored == new.metadata && matches!(read.method, Some((_, true))),
-            Goal::Other(_) => read.stored.is_empty(),
-        };
-        Ok(is_new.then_some(()).ok_or(RekeyError::NotVerified)?)
-    }
-
     fn session(&self, workspace: &str) -> Result<Arc<Session>> {
         Ok(self.runner.agent().session(&self.unit(workspace)?.loaded))
-    }
-
-    /// The settings with which a rewritten state is read back.
-    fn verifying(&self, goal: &Goal) -> Encryption {
-        match goal {
-            Goal::Key(_) => self.encryption(Access::ReadOnly, Migration::None),
-            Goal::Other(method) => {
-                self.encryption(Access::ReadWrite, Migration::To(method.clone()))
-            }
-        }
     }
 
     /// Returns the same result as [`Module::rekey`], without locking or writing. It decrypts the
@@ -280,30 +189,5 @@ impl Module<'_> {
             after,
             migrated_to,
         })
-    }
-
-    /// Determines the encryption that the state must get. A new key is created here, before `tofu`
-    /// takes the lock, because creating it may prompt the user.
-    fn goal(&self, workspace: &str) -> Result<Goal> {
-        let (agent, migration, unit) = (
-            self.runner.agent(),
-            &self.runner.migration,
-            self.unit(workspace)?,
-        );
-        let session = agent.session(&unit.loaded);
-        let (providers, alone) = (session.providers(), Circumstances::default());
-        let named = match decide(providers, &TargetName::State, &alone, migration)?.writer() {
-            Key::Own(named) if !matches!(named.method, Method::Unencrypted) => named.clone(),
-            Key::Other(method) => return Ok(Goal::Other(method.clone())),
-            _ => return Ok(Goal::Other(OtherMethod::Unencrypted)),
-        };
-        let address = named.method.key_provider();
-        let address = address.ok_or_else(|| RekeyError::NoKeyProvider(named.address.clone()))?;
-        if migration.keeps_own_block() {
-            check_own_block(&unit, address, None)?;
-        }
-        let key = agent.encryption_key(&session, address)?;
-        providers.require_own_access(address)?;
-        Ok(Goal::Key(key))
     }
 }

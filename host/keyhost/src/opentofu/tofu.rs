@@ -8,6 +8,8 @@
 //! ```
 
 pub mod diagnosis;
+#[doc(hidden)]
+pub mod fuzzing;
 pub mod guard;
 
 pub(crate) mod dependency;
@@ -33,6 +35,7 @@ mod plaintext;
 mod prefetch;
 mod relay;
 mod scratch;
+mod shared;
 mod standalone;
 mod targets;
 mod writer;

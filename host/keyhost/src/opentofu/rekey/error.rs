@@ -21,7 +21,7 @@ pub enum RekeyError {
     NotVerified,
     /// This `tofu` does not know all fields of the state. The string lists them.
     #[error(
-        "this tofu would drop fields of the state: {0}\nhelp: use the version that wrote the state, or a later one; if Terraform wrote it and you accept the loss, run `keyhost exec -- tofu apply` first"
+        "this tofu would drop fields of the state: {0}\nhelp: use a later tofu; to move a state from Terraform without those fields, run `keyhost exec --migrate-from unencrypted -- tofu apply`"
     )]
     DropsFields(String),
     /// A copy of the state cannot be read after it was rewritten. The string says why.

@@ -18,13 +18,14 @@ use zeroize::Zeroizing;
 use super::blocks::{self, Blocks};
 use super::callback::Callback;
 use super::invocation::{Invocation, Mode};
+use super::shared::{other_sources, plaintext};
 use super::targets::{Target, targets};
 use super::writer::{Writer, probe};
 use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
-use crate::opentofu::agent::protocol::{Keys, NewPlans, Plaintext, RemoteDefault};
+use crate::opentofu::agent::protocol::Keys;
 use crate::opentofu::agent::server::Server;
 use crate::opentofu::agent::sessions::Agent;
 use crate::opentofu::unit::caller::{canonical, directory_of};
@@ -230,11 +231,14 @@ impl Encryption {
         let targets = targets(session.providers(), survey, &self.migration)?;
         let other_sources = other_sources(agent, invocation, survey, &targets);
         let state = session.providers().decide(&TargetName::State)?;
-        let plaintext = Plaintext {
-            writes_states: self.access != Access::ReadOnly && state.writer().is_plaintext(),
-            ..self.plaintext(invocation, &targets, &other_sources)
-        };
-        let needs_probe = invocation.mode == Mode::Wrapper && plaintext.writes_states;
+        let writes_states = self.access != Access::ReadOnly && state.writer().is_plaintext();
+        let plaintext = plaintext(
+            &self.migration,
+            writes_states,
+            invocation,
+            &targets,
+            &other_sources,
+        );
         let mut writer = Writer {
             encryption: self,
             access: self.access,
@@ -259,7 +263,7 @@ impl Encryption {
         // `tofu` requests no key for a target whose first method is `unencrypted`. `probe` adds a
         // dummy target that makes it call the agent anyway, so that the agent can refuse a unit
         // that must be encrypted.
-        if needs_probe {
+        if invocation.mode == Mode::Wrapper && writes_states {
             probe(self, agent, &mut writer.blocks)?;
         }
         for target in targets {
@@ -278,44 +282,6 @@ impl Encryption {
         }
         blocks::format(writer.blocks.into_body()).map(Zeroizing::new)
     }
-
-    /// Describes the unencrypted data that `tofu` accepts with these targets.
-    fn plaintext(
-        &self,
-        invocation: &Invocation,
-        targets: &[Target],
-        other_sources: &BTreeSet<String>,
-    ) -> Plaintext {
-        let find = |name: TargetName| targets.iter().find(|target| target.name == name);
-        let (state, plan) = (find(TargetName::State), find(TargetName::Plan));
-        let default = find(TargetName::Remote(String::new()));
-        let is_leaving = matches!(self.migration, Migration::To(_));
-        let own_sources = targets.iter().filter_map(|target| match &target.name {
-            TargetName::Remote(name) if !name.is_empty() => Some((name, Some(target))),
-            _ => None,
-        });
-        let sources = own_sources.chain(other_sources.iter().map(|name| (name, default)));
-        Plaintext {
-            states: state.is_none_or(Target::accepts_plaintext),
-            plans: plan.is_none_or(Target::accepts_plaintext),
-            remote_states: match default {
-                Some(default) if default.accepts_plaintext() => RemoteDefault::Unencrypted,
-                None if invocation.mode == Mode::Wrapper => RemoteDefault::Absent,
-                _ => RemoteDefault::Encrypted,
-            },
-            sources: sources
-                .map(|(name, target)| (name.clone(), target.is_some_and(Target::accepts_plaintext)))
-                .collect(),
-            is_migration: self.migration.adds_method(),
-            writes_states: false,
-            new_plans: match plan {
-                _ if is_leaving => NewPlans::AsRequested,
-                Some(target) if target.writes_plaintext() => NewPlans::Unencrypted,
-                Some(_) => NewPlans::AsRequested,
-                None => NewPlans::Absent,
-            },
-        }
-    }
 }
 
 fn check_enforced(target: &Target) -> Result<()> {
@@ -327,30 +293,6 @@ fn check_enforced(target: &Target) -> Result<()> {
         ))),
         false => Ok(()),
     }
-}
-
-/// The data sources that only other configurations name. `tofu` tells the agent which data source
-/// it is reading only if that has a target of its own, so a wrapper needs one for each of them.
-fn other_sources(
-    agent: &Agent,
-    invocation: &Invocation,
-    survey: &Survey,
-    targets: &[Target],
-) -> BTreeSet<String> {
-    let has = |name: &TargetName| targets.iter().any(|target| target.name == *name);
-    if invocation.mode != Mode::Wrapper || !has(&TargetName::Remote(String::new())) {
-        return BTreeSet::new();
-    }
-    let all = agent.resolver.all();
-    let names = all.iter().flat_map(|loaded| loaded.config.targets());
-    names
-        .filter(|name| !has(name))
-        .filter_map(|name| match name {
-            // The new target would replace the one in a module's own `encryption` block.
-            TargetName::Remote(name) if !survey.foreign_sources.contains(&name) => Some(name),
-            _ => None,
-        })
-        .collect()
 }
 
 /// The metadata keys under which keyhost may have written this module's data.

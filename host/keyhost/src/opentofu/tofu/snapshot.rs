@@ -18,9 +18,9 @@ use crate::error::Result;
 use crate::keys::envelope::Contents;
 use crate::keys::readers::Readers;
 use crate::keys::state::fields::Fields;
+use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
 use crate::opentofu::agent::watch::Watch;
 use crate::opentofu::rekey::RekeyError;
-use crate::opentofu::unit::local_state::MAXIMUM_SIZE;
 
 const READ_FAILED: &str = "tofu failed to read the state";
 
@@ -145,7 +145,7 @@ fn parse(pull: &Observed) -> Option<Snapshot> {
 }
 
 /// The first JSON object that starts a line. A wrapper of `tofu` may print other lines around it.
-fn find_state(output: &[u8]) -> Option<Range<usize>> {
+pub(super) fn find_state(output: &[u8]) -> Option<Range<usize>> {
     let start = match output.starts_with(b"{") {
         true => 0,
         false => memchr::memmem::find(output, b"\n{")? + 1,

@@ -14,7 +14,7 @@ const TYPE: &str = "terraform_remote_state";
 pub(crate) struct DataSources(BTreeSet<String>);
 
 impl DataSources {
-    pub(super) fn in_text(text: &[u8]) -> Self {
+    pub(crate) fn in_text(text: &[u8]) -> Self {
         let is_name =
             |byte: &&u8| byte.is_ascii_alphanumeric() || b"_-".contains(byte) || **byte > 127;
         let is_punctuation = |byte: &&u8| byte.is_ascii_whitespace() || br#"."\:{["#.contains(byte);
