@@ -8,6 +8,7 @@ mod paths;
 mod process;
 mod server;
 mod skip;
+pub mod strace;
 
 pub use client::Client;
 pub use paths::{component, example, guest, repository, tool};

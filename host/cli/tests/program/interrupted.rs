@@ -9,29 +9,10 @@ mod team;
 use std::process::Command;
 use std::{fs, iter};
 
+use keyhost_test_support::strace::{self, CALLS};
 use tempfile::TempDir;
 
 use crate::support::{Run, component, guest, program, run, skipped};
-
-/// The system calls to interrupt, each with the error that a full or failing disk returns. If the
-/// error is `None`, the test only kills the process before that call.
-const CALLS: [(&str, Option<&str>); 15] = [
-    ("write", Some("ENOSPC")),
-    ("writev", Some("ENOSPC")),
-    ("pwrite64", Some("ENOSPC")),
-    ("copy_file_range", Some("ENOSPC")),
-    ("fallocate", Some("ENOSPC")),
-    ("ftruncate", Some("ENOSPC")),
-    ("mkdir", Some("ENOSPC")),
-    ("fsync", Some("EIO")),
-    ("fdatasync", Some("EIO")),
-    ("renameat", Some("ENOSPC")),
-    ("renameat2", Some("ENOSPC")),
-    ("linkat", Some("ENOSPC")),
-    ("fchmod", None),
-    ("unlink", None),
-    ("unlinkat", None),
-];
 
 const STATE: &str = r#"{"version":4,"serial":7,"lineage":"a","resources":[]}"#;
 const TOKEN: &str = "{\"token\":\"0123\"}";
@@ -131,8 +112,7 @@ fn interrupt(
                 let fixture = Fixture::new(&prepare);
                 let inject = format!("inject={call}:{fault}:when={number}");
                 let (run, log) = traced(&fixture, arguments, input, &[call, "-e", &inject]);
-                // strace logs the result of a killed call as `?`.
-                if !log.contains("(INJECTED)") && !log.contains("= ?") {
+                if !strace::has_injected(&log) {
                     assert_eq!(run.code, Some(0), "{arguments:?}: {}", run.stderr);
                     break;
                 }
@@ -164,10 +144,9 @@ fn traced(fixture: &Fixture, arguments: &[&str], input: &str, trace: &[&str]) ->
     let environment = program.get_envs();
     traced.envs(environment.filter_map(|(name, value)| Some((name, value?))));
     let traced = fixture.configure(&mut traced);
-    // strace occasionally starts a program before it is ready to trace it, so retry then.
     let run = loop {
         let run = run(traced, input.as_bytes());
-        if !run.stderr.starts_with("strace: exec: ") {
+        if !strace::needs_retry(&run.stderr) {
             break run;
         }
     };
