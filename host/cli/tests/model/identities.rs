@@ -27,6 +27,7 @@ pub(crate) struct Identities {
 pub(crate) struct Decrypted {
     pub(crate) readers: Readers,
     pub(crate) revision: Option<usize>,
+    pub(crate) state: Value,
 }
 
 impl Identities {
@@ -95,6 +96,7 @@ impl Decrypted {
         let revision = state["outputs"]["revision"]["value"].as_str();
         self.revision = revision.and_then(|number| number.parse().ok());
         self.readers.insert(name.to_owned());
+        self.state = state;
         true
     }
 }

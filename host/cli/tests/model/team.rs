@@ -14,12 +14,12 @@
 mod case;
 mod commands;
 pub(crate) mod coverage;
-mod envelope;
+pub(crate) mod envelope;
 mod files;
 mod generate;
 mod key_file;
 mod model;
-mod oracle;
+pub(crate) mod oracle;
 mod plan;
 mod world;
 
