@@ -11,6 +11,8 @@
 //! A command may fail only where the model expects a refusal. There are two suites: [`age`] varies
 //! the layout of the repository, and [`team`] adds checkouts, team keys and further invariants.
 //!
+//! [`rewrite`] has no seeds. It injects faults into `rekey` and into the conversion to a team key.
+//!
 //! | Variable | Effect |
 //! |---|---|
 //! | `KEYHOST_SEQUENCES` | Runs this many seeds per suite on all cores instead of the fixed ones |
@@ -29,6 +31,7 @@ mod generate;
 mod identities;
 mod model;
 mod plan;
+mod rewrite;
 mod runner;
 mod sandbox;
 mod team;
@@ -76,6 +79,16 @@ fn generated_age_sequences_satisfy_the_invariants() {
 #[test]
 fn generated_team_sequences_satisfy_the_invariants() {
     run_generated::<Team>();
+}
+
+#[test]
+fn a_fault_during_rekey_never_loses_a_state() {
+    rewrite::run(&rewrite::REKEYS);
+}
+
+#[test]
+fn a_conversion_can_be_completed_after_a_fault() {
+    rewrite::run(&rewrite::CONVERSION);
 }
 
 #[test]
