@@ -18,7 +18,7 @@
 //! |---|---|
 //! | `KEYHOST_SEQUENCES` | Runs all cases, on all cores |
 //! | `KEYHOST_FIRST_SEED` | Changes which signals are sent at the steps outside the write |
-//! | `KEYHOST_CASE` | Runs the cases whose name contains this text |
+//! | `KEYHOST_CASE` | Runs the cases whose name starts with this text |
 
 #![allow(clippy::print_stdout)]
 
@@ -67,6 +67,10 @@ pub(crate) fn run(operations: &[Operation]) {
 /// Returns a report for each case that failed. `index` varies the sample between the scenarios.
 fn run_scenario(operation: Operation, backend: Backend, index: usize) -> Vec<String> {
     let (name, started) = (format!("{operation:?} on {backend:?}"), Instant::now());
+    let prefix = env::var("KEYHOST_CASE").ok();
+    if (prefix.as_ref()).is_some_and(|it| !it.starts_with(&name) && !name.starts_with(it)) {
+        return Vec::new();
+    }
     let mut world = World::new(backend);
     operation.prepare(&world);
     let baseline = match Baseline::record(&mut world, operation) {
@@ -76,8 +80,8 @@ fn run_scenario(operation: Operation, backend: Backend, index: usize) -> Vec<Str
     let seed = setting("KEYHOST_FIRST_SEED").unwrap_or(0) as usize;
     let mut cases = plan::cases(&baseline, backend, index + seed);
     let total = cases.len();
-    if let Ok(text) = env::var("KEYHOST_CASE") {
-        cases.retain(|case| format!("{name}, {case}").contains(&text));
+    if let Some(prefix) = prefix {
+        cases.retain(|case| format!("{name}, {case}").starts_with(&prefix));
     } else if setting("KEYHOST_SEQUENCES").is_none() {
         cases = plan::sample(cases, index);
     }
