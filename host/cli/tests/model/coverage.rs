@@ -2,8 +2,8 @@
 //! any program.
 
 use crate::case::{Download, Edit, Kind, ROOT, Start};
-use crate::model::Model;
-use crate::plan::{Action, Launch, Refusal, Rekey, Stage};
+use crate::model::{Model, Refusal};
+use crate::plan::{Action, Launch, Rekey, Stage};
 use crate::runner::Situations;
 
 pub(crate) const DOWNLOAD_NESTED: &str =
@@ -48,7 +48,7 @@ fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
     match launch.refusal {
         Some(Refusal::ChangedConfiguration) => return vec![(CHANGE_REFUSED, true)],
         Some(Refusal::ParentKey) => return vec![(PARENT_KEY_REFUSED, true)],
-        None => {}
+        _ => {}
     }
     let (repository, id, start) = (&model.repository, launch.state, launch.start);
     let (module, zone) = (

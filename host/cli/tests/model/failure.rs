@@ -20,6 +20,8 @@ pub(crate) enum Violation {
     Unreadable,
     UnexpectedFailure,
     MissingRefusal,
+    /// A command was refused as expected, but for another reason.
+    WrongCause,
     /// A command changed something that it must leave alone.
     SideEffect,
     /// A team key file has the wrong members, generations or secrets.

@@ -31,6 +31,7 @@ mod generate;
 mod identities;
 mod model;
 mod plan;
+mod refusal;
 mod rewrite;
 mod runner;
 mod sandbox;

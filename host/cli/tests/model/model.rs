@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::case::{ENVIRONMENTS, Input, Kind, Repository, Selector, WORKSPACES};
+use crate::refusal::Cause;
 
 /// The person who runs every command, and is therefore in every recipients file.
 pub(crate) const OPERATOR: &str = "operator";
@@ -31,6 +32,34 @@ pub(crate) struct State {
     pub(crate) provider: &'static str,
     /// The sequence number of the apply that wrote the state, which stores it as an output.
     pub(crate) revision: usize,
+}
+
+/// The only reasons for which a command may fail.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Refusal {
+    /// The configuration changed during `exec`. The new contents must not receive the variables
+    /// that `exec` was started with.
+    ChangedConfiguration,
+    /// An `enforced` configuration does not accept the key of its parent configuration.
+    ParentKey,
+    /// For `status`: a state has other readers than its configuration.
+    Stale,
+    /// For `status` and `rekey`: the states of a module cannot be located.
+    UnknownLocation,
+}
+
+impl Cause for Refusal {
+    fn phrases(self) -> &'static [&'static str] {
+        match self {
+            Self::ChangedConfiguration => &["changed after `keyhost exec` started"],
+            Self::ParentKey => &["the state is enforced, so no parent's key was tried"],
+            Self::Stale => &[
+                "can read it, but is not configured",
+                "is configured, but cannot read it",
+            ],
+            Self::UnknownLocation => &["cannot tell where the module's states are"],
+        }
+    }
 }
 
 /// The backend environment and workspace recorded in a module's `.terraform` directory.
@@ -166,6 +195,16 @@ impl Model {
     pub(crate) fn stale(&self) -> Vec<StateId> {
         let covered = self.covered().into_iter();
         covered.filter(|id| self.is_stale(*id)).collect()
+    }
+
+    /// Every reason for which `status --check` must fail.
+    pub(crate) fn problems(&self) -> Vec<Refusal> {
+        let cause = |id: StateId| match self.is_blocked(id.module) {
+            true => Refusal::ParentKey,
+            false => Refusal::Stale,
+        };
+        let unknown = self.unknown().into_iter().map(|_| Refusal::UnknownLocation);
+        self.stale().into_iter().map(cause).chain(unknown).collect()
     }
 
     /// The modules whose states cannot be located.

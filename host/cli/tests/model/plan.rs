@@ -6,7 +6,7 @@ use crate::case::{Case, Download, ENVIRONMENTS, Edit, Kind, ROOT, Step, ZONES};
 use crate::files;
 use crate::model::{DataDirectory, MEMBERS, Model, StateId};
 
-pub(crate) use apply::{Launch, Refusal};
+pub(crate) use apply::Launch;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Stage {

@@ -21,6 +21,7 @@ mod key_file;
 mod model;
 pub(crate) mod oracle;
 mod plan;
+mod refusal;
 mod world;
 
 use proptest::strategy::Strategy;

@@ -10,7 +10,7 @@ use crate::commands;
 use crate::failure::{Checked, Counterexample, ensure};
 use crate::files::{self, Files};
 use crate::identities::Identities;
-use crate::model::{AUDITOR, DECOY, MEMBERS, Model, Readers};
+use crate::model::{AUDITOR, DECOY, MEMBERS, Model, Readers, Refusal};
 use crate::plan::{Action, Launch, Rekey, Stage};
 use crate::sandbox::{Output, Sandbox};
 use crate::transcript::Transcript;
@@ -121,8 +121,8 @@ impl World {
         let before = self.state_files(model);
         let commands = commands::apply(model, launch);
         let succeeded = commands.iter().all(|command| self.shell(command).succeeded);
-        let Some(refusal) = launch.refusal else {
-            ensure!(succeeded, UnexpectedFailure, "the apply failed");
+        self.transcript.check_outcome(succeeded, launch.refusal)?;
+        if launch.refusal.is_none() {
             self.check_states(model, &model.locations())?;
             // An apply without `keyhost exec` has just used the module's committed `encryption`
             // block, so checking that block would add nothing.
@@ -130,12 +130,7 @@ impl World {
                 true => Ok(()),
                 false => self.check_blocks(model, &[launch.state]),
             };
-        };
-        ensure!(
-            !succeeded,
-            MissingRefusal,
-            "the apply must be refused: {refusal:?}"
-        );
+        }
         ensure!(
             self.state_files(model) == before,
             SideEffect,
@@ -172,7 +167,13 @@ impl World {
             MissingRefusal,
             "rekey accepted a parent's key"
         );
+        if !refused.is_empty() {
+            self.transcript.check_cause(Refusal::ParentKey)?;
+        }
         report::check_unknown(model, &output)?;
+        if !model.unknown().is_empty() {
+            self.transcript.check_cause(Refusal::UnknownLocation)?;
+        }
         let after = self.state_files(model);
         let is_intact = refused.iter().all(|id| states.get(id) == after.get(id));
         ensure!(
@@ -198,6 +199,9 @@ impl World {
         let (states, data) = (self.state_files(model), self.data_files(model));
         let output = self.shell(&commands::status(&model.repository, download));
         report::check_status(model, &self.sandbox, &output)?;
+        for cause in model.problems() {
+            self.transcript.check_cause(cause)?;
+        }
         ensure!(
             self.state_files(model) == states,
             SideEffect,

@@ -2,7 +2,7 @@
 
 use super::{Action, Planner};
 use crate::case::{Apply, Download, Edit, Kind, Start};
-use crate::model::StateId;
+use crate::model::{Refusal, StateId};
 
 /// An [`Apply`] whose options have been adjusted to be valid for its module.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,16 +17,6 @@ pub(crate) struct Launch {
     pub(crate) runs_select: bool,
     pub(crate) sets_workspace: bool,
     pub(crate) refusal: Option<Refusal>,
-}
-
-/// The only reasons for which an apply may fail.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Refusal {
-    /// The configuration changed during `exec`. The new contents must not receive the variables
-    /// that `exec` was started with.
-    ChangedConfiguration,
-    /// An `enforced` configuration does not accept the key of its parent configuration.
-    ParentKey,
 }
 
 impl Planner {

@@ -3,8 +3,9 @@
 
 use super::case::{Change, Forgery, Kind, Layout, Start};
 use super::key_file::KeyFile;
-use super::model::{Model, Refusal};
+use super::model::Model;
 use super::plan::{Action, Launch, Stage, Verb};
+use super::refusal::Refusal;
 use crate::runner::Situations;
 
 pub(crate) const NEWER_AFTER_REMOVAL: &str =
@@ -166,7 +167,7 @@ fn rekey(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
         (REKEY_UNLISTED, *refusal == Some(Refusal::UnlistedReader)),
         (
             "rekey: refused, planted state",
-            *refusal == Some(Refusal::Forged),
+            matches!(refusal, Some(Refusal::Forged(_))),
         ),
         (
             "rekey: moves some states and refuses others",
@@ -201,7 +202,7 @@ fn retire(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
         (RETIRE_EARLIER, *refusal == Some(Refusal::Earlier)),
         (
             "retire: refused, planted state",
-            *refusal == Some(Refusal::Forged),
+            matches!(refusal, Some(Refusal::Forged(_))),
         ),
         (
             "retire: refused, newer or forked generation",

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::{Actor, Forgery, Name, PEOPLE, Repository};
 use super::key_file::{Generation, KeyFile, Names, Version};
+use super::refusal::Refusal;
 use crate::case::WORKSPACES;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,25 +27,6 @@ pub(crate) struct State {
     /// The people who must not be able to read the state: they were removed before some write of
     /// it, and were not added again.
     pub(crate) excluded: Names,
-}
-
-/// The only reasons for which a command may fail.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Refusal {
-    NotMember,
-    SelfRemoval,
-    /// The state's generation descends from the checkout's current one.
-    Newer,
-    Forked,
-    Retired,
-    Forged,
-    /// The generation is accepted but not current. A saved plan of that generation is refused, and
-    /// a state of that generation makes `status` and `retire` fail.
-    Earlier,
-    /// For `status`, `rekey` and `retire`: the state lists a member added only in another checkout.
-    UnlistedReader,
-    /// `team verify` does not accept the key file as a successor of its `--base`.
-    Diverged,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -177,8 +159,9 @@ impl Model {
 
     /// Why the state, if it exists, is not on the checkout's current generation.
     pub(crate) fn mismatch(&self, checkout: usize, id: StateId) -> Option<Refusal> {
-        let Some(version) = self.states.get(&id)?.version else {
-            return Some(Refusal::Forged);
+        let state = self.states.get(&id)?;
+        let Some(version) = state.version else {
+            return state.forgery.map(Refusal::Forged);
         };
         let (file, writer) = (
             self.file(checkout, self.team_of(id)),

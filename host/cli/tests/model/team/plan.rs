@@ -6,7 +6,8 @@ mod team;
 
 use super::case::{Actor, Case, Change, Operation, Step};
 use super::key_file::Version;
-use super::model::{Model, Refusal, StateId};
+use super::model::{Model, StateId};
+use super::refusal::Refusal;
 use crate::model::OPERATOR;
 
 pub(crate) use apply::{Launch, Verb};

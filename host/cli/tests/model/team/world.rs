@@ -136,7 +136,7 @@ impl World {
     /// Runs a command, and checks that it fails if and only if the stage expects a refusal.
     fn expect(&mut self, stage: &Stage, command: &str) -> Checked {
         let succeeded = self.shell(stage.actor, command).succeeded;
-        check_outcome(stage, succeeded)
+        self.transcript.check_outcome(succeeded, stage.refusal)
     }
 
     fn commit(&self) {
@@ -197,23 +197,10 @@ impl World {
             self.shell(stage.actor, &commands::team(repository, *team, "merge"))
                 .succeeded
         });
-        check_outcome(stage, succeeded)?;
+        self.transcript.check_outcome(succeeded, stage.refusal)?;
         if !succeeded {
             self.transcript.run(&self.sandbox, "git reset -q --hard");
         }
         Ok(())
     }
-}
-
-fn check_outcome(stage: &Stage, succeeded: bool) -> Checked {
-    if let Some(refusal) = stage.refusal {
-        ensure!(
-            !succeeded,
-            MissingRefusal,
-            "the command must be refused: {refusal:?}"
-        );
-    } else {
-        ensure!(succeeded, UnexpectedFailure, "the command failed");
-    }
-    Ok(())
 }

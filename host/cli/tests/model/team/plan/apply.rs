@@ -3,7 +3,8 @@
 use super::{Action, Planner};
 use crate::team::case::{Actor, Apply, Change, Kind, Layout, Start};
 use crate::team::key_file::Version;
-use crate::team::model::{Refusal, StateId};
+use crate::team::model::StateId;
+use crate::team::refusal::Refusal;
 
 /// A `tofu` command whose options have been adjusted to be valid for its module.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -52,7 +53,7 @@ impl Planner {
         self.push(
             actor,
             Action::Tofu(launch),
-            (!is_current).then_some(Refusal::Earlier),
+            (!is_current).then_some(Refusal::EarlierPlan),
         );
     }
 

@@ -4,7 +4,7 @@
 use super::{Action, Planner, operator};
 use crate::team::case::{Actor, Change, Name, PEOPLE, RECOVERY_KEYS};
 use crate::team::key_file::KeyFile;
-use crate::team::model::Refusal;
+use crate::team::refusal::Refusal;
 
 impl Planner {
     pub(super) fn change(&mut self, actor: Actor, team: usize, change: Change) {

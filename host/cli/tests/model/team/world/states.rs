@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
+use super::World;
 use super::key_files::owned;
-use super::{World, check_outcome};
 use crate::case::WORKSPACES;
 use crate::failure::{Checked, ensure};
 use crate::team::case::Kind;
@@ -112,7 +112,8 @@ impl World {
 
     pub(super) fn status(&mut self, stage: &Stage) -> Checked {
         let output = self.shell(stage.actor, "keyhost status --check --format json");
-        check_outcome(stage, output.succeeded)?;
+        self.transcript
+            .check_outcome(output.succeeded, stage.refusal)?;
         let entries = serde_json::from_str::<Vec<Value>>(&output.stdout);
         ensure!(entries.is_ok(), WrongReport, "status printed no JSON array");
         let (model, entries) = (&stage.model, entries.unwrap_or_default());

@@ -1,0 +1,59 @@
+//! The only reasons for which a command may fail, and how keyhost states them.
+
+use super::case::Forgery;
+use crate::refusal::Cause;
+
+// Which of these two describes an unknown generation depends on its number.
+const HIGHER_NUMBER: &str = "keyhost.team ends at generation";
+const OTHER_ID: &str = "keyhost.team does not have";
+const NO_TEAM_ENTRY: &str = "missing metadata";
+const UNLISTED: &str = "can read it, but is not in the key file";
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Refusal {
+    NotMember,
+    SelfRemoval,
+    /// The state's generation descends from the checkout's current one.
+    Newer,
+    Forked,
+    Retired,
+    Forged(Forgery),
+    /// The generation is accepted but not current. Such a state makes `status` and `retire` fail.
+    Earlier,
+    /// A saved plan has a generation that is no longer current.
+    EarlierPlan,
+    /// For `status`, `rekey` and `retire`: the state lists a member added only in another checkout.
+    UnlistedReader,
+    /// `team verify` does not accept the key file as a successor of its `--base`.
+    Diverged,
+}
+
+impl Cause for Refusal {
+    fn phrases(self) -> &'static [&'static str] {
+        match self {
+            Self::NotMember => &["as any of its members", "as a member that stays"],
+            Self::SelfRemoval => &["you cannot remove your own key"],
+            Self::Newer => &[HIGHER_NUMBER],
+            Self::Forked => &[OTHER_ID, HIGHER_NUMBER],
+            Self::Retired | Self::Forged(Forgery::FormerMember) => {
+                &["of the team key, which is retired"]
+            }
+            Self::Forged(Forgery::Plaintext) => &[
+                "unencrypted payload",
+                "found an unencrypted state",
+                "anyone with access to the backend can read it",
+            ],
+            Self::Forged(Forgery::PublicKeys) => &[NO_TEAM_ENTRY],
+            Self::Forged(Forgery::ParentKey) => &[NO_TEAM_ENTRY, OTHER_ID, HIGHER_NUMBER],
+            Self::Forged(Forgery::OwnTeam) => &[OTHER_ID],
+            // The forger's recovery entry lists the forger, which `rekey` may notice first.
+            Self::Forged(Forgery::SwappedRecovery | Forgery::CopiedMetadata) => {
+                &["the recovery entry was modified", UNLISTED]
+            }
+            Self::Earlier => &["but the current one is"],
+            Self::EarlierPlan => &["of the team key, which is no longer current"],
+            Self::UnlistedReader => &[UNLISTED],
+            Self::Diverged => &["is not a successor of"],
+        }
+    }
+}
