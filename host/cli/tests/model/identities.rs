@@ -40,13 +40,11 @@ impl Identities {
             let recipient = identity
                 .lines()
                 .find_map(|line| line.strip_prefix("# public key: "));
+            let recipient = recipient.expect("age-keygen prints the public key");
             fs::write(directory.join(&name), &output.stdout).expect("write an identity");
-            (
-                name,
-                recipient
-                    .expect("age-keygen prints the public key")
-                    .to_owned(),
-            )
+            let public_key = directory.join(format!("{name}.pub"));
+            fs::write(public_key, format!("{recipient}\n")).expect("write a public key");
+            (name, recipient.to_owned())
         });
         Self {
             directory: directory.to_owned(),

@@ -51,11 +51,6 @@ impl World {
         let names = [&PEOPLE[..], &RECOVERY_KEYS, &[OUTSIDER]].concat();
         let owned = names.iter().map(|name| (*name).to_owned()).collect();
         let identities = Identities::generate(&sandbox.identities(), owned);
-        for name in names {
-            let path = sandbox.identities().join(format!("{name}.pub"));
-            fs::write(path, format!("{}\n", identities.recipient(name)))
-                .expect("write a public key");
-        }
         fs::create_dir(sandbox.root.join("versions")).expect("create a directory");
         Self {
             sandbox,
