@@ -54,8 +54,8 @@ endurance: guests fuzz
 	$(CARGO) test --locked --workspace --test program -- --ignored
 	$(MAKE) sequences
 
-# Generated repositories and command sequences, checked against a model. Each of the two suites
-# runs this many, on all cores.
+# Generated repositories and command sequences, checked against a model. Each suite runs this
+# many, on all cores.
 SEQUENCES ?= 200
 sequences: tools
 	KEYHOST_SEQUENCES=$(SEQUENCES) $(CARGO) test --locked --workspace --test model -- --nocapture --test-threads 1

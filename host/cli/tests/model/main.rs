@@ -8,8 +8,9 @@
 //!    other module is accounted for. `rekey` covers the same states.
 //! 3. No command that succeeds leaves a state unreadable for its configuration or committed block.
 //!
-//! A command may fail only where the model expects a refusal. There are two suites: [`age`] varies
-//! the layout of the repository, and [`team`] adds checkouts, team keys and further invariants.
+//! A command may fail only where the model expects a refusal, and must then state the expected
+//! cause. [`age`] varies the layout of the repository, [`team`] adds checkouts, team keys and
+//! further invariants, and [`sources`] covers remote states and committed blocks.
 //!
 //! [`rewrite`] has no seeds. It injects faults into `rekey` and into the conversion to a team key.
 //!
@@ -35,6 +36,7 @@ mod refusal;
 mod rewrite;
 mod runner;
 mod sandbox;
+mod sources;
 mod team;
 mod transcript;
 mod world;
@@ -43,6 +45,7 @@ use keyhost_secrets::threads::cores;
 
 use crate::age::Age;
 use crate::runner::Suite;
+use crate::sources::Sources;
 use crate::team::Team;
 
 /// Runs each seed, after checking that its case still covers the situation that it was chosen for.
@@ -90,6 +93,11 @@ fn a_fault_during_rekey_never_loses_a_state() {
 #[test]
 fn a_conversion_can_be_completed_after_a_fault() {
     rewrite::run(&rewrite::CONVERSION);
+}
+
+#[test]
+fn generated_sources_sequences_satisfy_the_invariants() {
+    run_generated::<Sources>();
 }
 
 #[test]

@@ -11,11 +11,11 @@
 //!    and lists no member who is missing from that file.
 //! 8. A merged key file has the secrets, removals and retirements of both sides.
 
-mod case;
-mod commands;
+pub(crate) mod case;
+pub(crate) mod commands;
 pub(crate) mod coverage;
 pub(crate) mod envelope;
-mod files;
+pub(crate) mod files;
 mod generate;
 mod key_file;
 mod model;

@@ -1,0 +1,74 @@
+//! The suite for `terraform_remote_state` and committed blocks. Each repository has one module, the
+//! consumer, whose data sources read states from outside the repository.
+//!
+//! Steps replace those states, edit the configuration, and interrupt commands. The suite checks
+//! that:
+//!
+//! 9. A data source reads a state if and only if its own methods accept it, however `tofu` starts.
+//! 10. A wrapper never lets a module with a team key read an unencrypted state that the module's
+//!     configuration refuses.
+//! 11. With a team key, `status --check` and `retire` fail while the committed block accepts more
+//!     than the configuration.
+//! 12. `status --check` compares the readers of each key provider separately.
+//! 13. After a failure or a signal, no refused state has been read, the consumer's state is
+//!     intact, and repeating the command gives the usual result.
+
+mod case;
+mod commands;
+mod coverage;
+mod files;
+mod generate;
+mod model;
+mod plan;
+mod refusal;
+mod seeds;
+mod world;
+
+use proptest::strategy::Strategy;
+
+use self::case::Case;
+use self::plan::{Action, Stage};
+use crate::failure::Counterexample;
+use crate::runner::{Situations, Suite};
+
+pub(crate) struct Sources;
+
+impl Suite for Sources {
+    const NAME: &str = "sources";
+    type Case = Case;
+    type Stage = Stage;
+    type Action = Action;
+
+    fn cases() -> impl Strategy<Value = Case> {
+        generate::case()
+    }
+
+    fn plan(case: &Case) -> Vec<Stage> {
+        plan::plan(case)
+    }
+
+    fn action(stage: &Stage) -> &Action {
+        &stage.action
+    }
+
+    fn situations(stages: &[Stage]) -> Situations {
+        coverage::situations(stages)
+    }
+
+    fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
+        world::run(stages)
+    }
+
+    fn describe(stages: &[Stage]) -> Vec<String> {
+        let model = &stages[stages.len() - 1].model;
+        let configs = [
+            ("the parent configuration", model.parent),
+            ("the consumer's configuration", Some(model.config)),
+            ("the committed block", model.block),
+        ];
+        configs
+            .into_iter()
+            .filter_map(|(name, config)| Some(format!("{name}, at the end: {:?}", config?)))
+            .collect()
+    }
+}

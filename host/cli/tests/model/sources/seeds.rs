@@ -1,0 +1,51 @@
+//! The seeds that every test run includes.
+
+use super::{Sources, coverage};
+use crate::run_fixed;
+
+#[test]
+fn a_named_entry_applies_only_to_its_data_source() {
+    run_fixed::<Sources>(&[(587, coverage::OTHER_ENTRY), (587, coverage::FORGED_TEAM)]);
+}
+
+#[test]
+fn a_wrapper_uses_the_named_entries_of_the_nested_configuration() {
+    run_fixed::<Sources>(&[
+        (116, coverage::NESTED_ENTRY),
+        (116, coverage::OTHER_ENTRY_WRAPPED),
+        (116, coverage::PROVIDER_FAILS),
+        (116, coverage::AGENT_TERMINATED),
+        (907, coverage::ROOT_ENTRY),
+    ]);
+}
+
+#[test]
+fn a_wrapper_does_not_let_a_team_read_unencrypted_states() {
+    run_fixed::<Sources>(&[
+        (28, coverage::WEAK_WRAPPER),
+        (28, coverage::UNENCRYPTED),
+        (28, coverage::PROVIDER_KILLED),
+    ]);
+}
+
+#[test]
+fn status_and_retire_fail_until_a_weaker_block_is_regenerated() {
+    run_fixed::<Sources>(&[
+        (112, coverage::RETIRE_BLOCK),
+        (112, coverage::PRINT_KILLED),
+        (1335, coverage::STATUS_BLOCK),
+        (1335, coverage::STALE_BLOCK),
+        (1335, coverage::BLOCK_REFUSES),
+        (1335, coverage::OTHER_TEAM),
+        (1335, coverage::PRINT_FAILS),
+    ]);
+}
+
+#[test]
+fn status_reports_a_reader_who_left_only_one_provider() {
+    run_fixed::<Sources>(&[
+        (645, coverage::XOR_READER),
+        (645, coverage::PARENT_KEY),
+        (645, coverage::AGENT_KILLED),
+    ]);
+}
