@@ -120,7 +120,7 @@ pub(crate) enum ReadFault {
     AgentTerminated,
 }
 
-/// What happens when keyhost writes a generated block.
+/// What happens while keyhost generates a block.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum WriteFault {
     Fails,

@@ -61,18 +61,19 @@ pub(crate) fn faulty_plan(start: Start, fault: ReadFault) -> String {
 
 pub(crate) fn regenerate(fault: Option<WriteFault>) -> String {
     let print = "keyhost init --print hcl >$SANDBOX/printed";
-    // A write beyond the size limit raises SIGXFSZ, or fails if that signal is ignored. The limit
-    // does not apply to the pipe that collects the error.
-    let limited = |trap: &str| {
-        format!(
-            "{{ error=$({trap}ulimit -c 0; ulimit -f 0; exec 2>&1; {print}) || \
-             {{ echo \"$error $(kill -l $?)\" >&2; false; }}; }}"
-        )
-    };
     let print = match fault {
         None => print.to_owned(),
-        Some(WriteFault::Fails) => limited("trap '' XFSZ; "),
-        Some(WriteFault::Killed) => limited(""),
+        // The size limit does not apply to the pipe that collects the error.
+        Some(WriteFault::Fails) => format!(
+            "{{ error=$(trap '' XFSZ; ulimit -f 0; exec 2>&1; {print}) || \
+             {{ echo \"$error\" >&2; false; }}; }}"
+        ),
+        // Opening the FIFO returns once keyhost has opened it too, and waits for its contents.
+        Some(WriteFault::Killed) => format!(
+            "{{ fifo=$SANDBOX/fifo; mkfifo $fifo; {print} --var-file $fifo & \
+             exec 3>$fifo; rm $fifo; kill -KILL $!; \
+             wait $! || {{ echo SIG$(kill -l $?); false; }}; }}"
+        ),
     };
     // keyhost parses the module's files, so the output is moved into the module only after keyhost
     // has finished.

@@ -118,6 +118,14 @@ fn read(model: &Model, start: Start, source: usize) -> Conditions {
             "plan: a block with a fallback reads another team's state",
             is_read && has_fallback && state.key == Key::Network,
         ),
+        (
+            "plan: a block is present, and exec reads with the parent's method",
+            is_read
+                && !is_own
+                && start != Start::Plain
+                && model.block.is_some()
+                && state.key != Key::Unencrypted,
+        ),
         (STALE_BLOCK, is_read && start == Start::Plain && !is_own),
     ]
 }

@@ -128,10 +128,12 @@ impl Model {
         let is_valid = !is_forged || !self.is_team(key);
         let is_own = self.methods(start).accepts(Some(source)).contains(&key);
         let is_inherited = self.inherited(start, source).contains(&key);
+        let has_key = self.methods(start).chain(Some(source)).method != Key::Unencrypted;
         match start {
             _ if is_valid && is_own => Verdict::Read,
             Start::Plain if is_valid && is_inherited => Verdict::Unspecified,
             _ if is_valid && is_inherited => Verdict::Read,
+            _ if self.block.is_some() && !has_key => Verdict::Refused(Refusal::NoKeyForBlock),
             _ if self.block.is_some() => Verdict::Refused(Refusal::OtherKeyForBlock),
             _ => Verdict::Refused(Refusal::OtherKey),
         }
@@ -177,7 +179,11 @@ impl Model {
 
     /// Under a wrapper, the configuration that `exec` starts with decides this for all modules.
     fn reads_unencrypted(&self, start: Start, source: Option<usize>) -> bool {
-        let starting = self.parent.filter(|_| start == Start::Wrapper);
+        // The implicit default does not replace the default of a committed block.
+        let applies = |root: &Config| self.block.is_none() || root.entry(source).is_some();
+        let starting = self
+            .parent
+            .filter(|root| start == Start::Wrapper && applies(root));
         let config = starting.unwrap_or(self.methods(start));
         config.accepts(source).contains(&Key::Unencrypted)
     }

@@ -10,6 +10,8 @@ pub(crate) enum Refusal {
     OtherKey,
     /// The same with a committed block, whose methods `tofu` may try itself, even under `exec`.
     OtherKeyForBlock,
+    /// The state is encrypted, and the committed block has only `unencrypted` for it.
+    NoKeyForBlock,
     /// The wrapper's `TF_ENCRYPTION` allows unencrypted states that the module must refuse.
     WeakWrapper,
     /// The configuration gives a team key a fallback that outsiders can forge.
@@ -20,8 +22,8 @@ pub(crate) enum Refusal {
     RemovedReader,
     /// Standard output cannot be written.
     WriteError,
-    /// A signal ended keyhost when it wrote to standard output.
-    WriteSignal,
+    /// A signal ended keyhost.
+    Killed,
 }
 
 impl Cause for Refusal {
@@ -35,12 +37,13 @@ impl Cause for Refusal {
                 "missing metadata",
                 "keyhost.team does not have",
             ],
+            Self::NoKeyForBlock => &["decryption failed for all provided methods"],
             Self::WeakWrapper => &["requires encrypted remote states"],
             Self::Fallback => &["the fallback method."],
             Self::Block => &["the module's own `encryption` block"],
             Self::RemovedReader => &["can read it, but is not configured"],
             Self::WriteError => &["File too large"],
-            Self::WriteSignal => &["XFSZ"],
+            Self::Killed => &["SIGKILL"],
         }
     }
 }

@@ -64,7 +64,7 @@ impl World {
             Action::Regenerate(fault) => {
                 let cause = fault.map(|fault| match fault {
                     WriteFault::Fails => Refusal::WriteError,
-                    WriteFault::Killed => Refusal::WriteSignal,
+                    WriteFault::Killed => Refusal::Killed,
                 });
                 self.expect(&commands::regenerate(fault), cause.as_slice())?;
             }
