@@ -22,9 +22,9 @@ fn a_wrapper_uses_the_named_entries_of_the_nested_configuration() {
 #[test]
 fn a_wrapper_does_not_let_a_team_read_unencrypted_states() {
     run_fixed::<Sources>(&[
-        (28, coverage::WEAK_WRAPPER),
-        (28, coverage::UNENCRYPTED),
-        (28, coverage::PROVIDER_KILLED),
+        (1170, coverage::WEAK_WRAPPER),
+        (1170, coverage::UNENCRYPTED),
+        (1170, coverage::PROVIDER_KILLED),
     ]);
 }
 
