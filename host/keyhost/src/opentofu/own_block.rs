@@ -11,8 +11,9 @@ use keyhost_config::target::TargetName;
 use super::agent::Agent;
 use super::unit::resolver::Unit;
 use super::unit::survey::Survey;
-use crate::keys::decision::Key;
+use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::migration::Migration;
 use crate::keys::state::fallbacks;
 
 /// Describes how a module's own block undermines the team key of its state, if it does.
@@ -37,9 +38,14 @@ pub(super) fn problem(agent: &Agent, unit: &Unit) -> Option<String> {
         }
     }
     let is_stale = |(name, methods): &&(TargetName, Vec<OwnMethod>)| {
-        !methods
-            .iter()
-            .all(|it| is_accepted(session.providers(), name, it))
+        let is_accepted = |method| match is_accepted(session.providers(), name, method) {
+            Some(is_accepted) => is_accepted,
+            // keyhost cannot judge a key that the configuration lacks. Another module's state may
+            // need one, but a fallback of keyhost's is left over from a deleted provider.
+            None if !matches!(name, TargetName::Remote(_)) => false,
+            None => *method == OwnMethod::Other || Some(method) == methods.first(),
+        };
+        !methods.iter().all(is_accepted)
     };
     let (name, _) = targets.iter().find(is_stale)?;
     Some(format!(
@@ -78,33 +84,38 @@ fn defaulted_sources(
         .collect()
 }
 
-/// Whether a method of the block reads only what the configuration is meant to read. The
-/// configuration's forgeable fallbacks do not count, because they are about to be removed.
-fn is_accepted(providers: &KeyProviders<'_>, name: &TargetName, method: &OwnMethod) -> bool {
-    let any_reader = |target: &TargetName, test: &dyn Fn(&Key) -> bool| {
-        let forgeable = fallbacks::forgeable_in(providers, target).unwrap_or_default();
-        let is_forgeable =
-            |key: &Key| matches!(key, Key::Own(it) if forgeable.contains(&it.address));
-        let readers = providers.decide(target).map(|it| it.readers);
-        (readers.iter().flatten()).any(|key| test(key) && !is_forgeable(key))
-    };
-    let is_remote = matches!(name, TargetName::Remote(_));
-    match method {
-        OwnMethod::Unencrypted => any_reader(name, &Key::is_plaintext),
-        OwnMethod::Keyhost(text) => match text.parse::<Address>() {
-            Ok(address)
-                if providers
+/// Whether a method of the block reads only what the configuration is meant to read, or `None` if
+/// its key is not in the configuration. Forgeable fallbacks do not count, because they are about to
+/// be removed.
+fn is_accepted(
+    providers: &KeyProviders<'_>,
+    name: &TargetName,
+    method: &OwnMethod,
+) -> Option<bool> {
+    let provider = match method {
+        OwnMethod::Undeclared => return Some(true),
+        OwnMethod::Unencrypted => None,
+        OwnMethod::Keyhost(text) => {
+            let address: Address = text.parse().ok()?;
+            Some(
+                providers
                     .config
                     .addresses(address.plugin())
-                    .any(|it| *it == address) =>
-            {
-                let test = |key: &Key| key.own_provider() == Some(&address);
-                any_reader(name, &test) || any_reader(&TargetName::State, &test)
-            }
-            _ => is_remote,
-        },
-        OwnMethod::Undeclared => true,
-        // keyhost cannot judge another program's key. A remote state may need one.
-        _ => is_remote,
-    }
+                    .find(|it| **it == address)?,
+            )
+        }
+        _ => return None,
+    };
+    let unit = Circumstances {
+        needs_key: provider.is_some(),
+        ..Circumstances::default()
+    };
+    let readers = decide(providers, name, &unit, &Migration::None)
+        .ok()?
+        .readers;
+    let forgeable = fallbacks::forgeable_in(providers, name).unwrap_or_default();
+    Some(readers.iter().any(|key| {
+        let is_forgeable = matches!(key, Key::Own(it) if forgeable.contains(&it.address));
+        !is_forgeable && provider.map_or(key.is_plaintext(), |it| key.own_provider() == Some(it))
+    }))
 }

@@ -32,8 +32,8 @@ pub(crate) struct State {
 pub(crate) enum Verdict {
     Read,
     Refused(Refusal),
-    /// A committed block does not list the parent's methods, and the manual does not say whether
-    /// they apply.
+    /// A committed block does not list the parent's methods, but may reach the parent's key through
+    /// a provider of the same name.
     Unspecified,
 }
 
@@ -129,9 +129,11 @@ impl Model {
         let is_own = self.methods(start).accepts(Some(source)).contains(&key);
         let is_inherited = self.inherited(start, source).contains(&key);
         let has_key = self.methods(start).chain(Some(source)).method != Key::Unencrypted;
+        let follows_block = start == Start::Plain
+            || self.block.is_some() && self.config.entry(Some(source)).is_none();
         match start {
             _ if is_valid && is_own => Verdict::Read,
-            Start::Plain if is_valid && is_inherited => Verdict::Unspecified,
+            _ if is_valid && is_inherited && follows_block => Verdict::Unspecified,
             _ if is_valid && is_inherited => Verdict::Read,
             _ if self.block.is_some() && !has_key => Verdict::Refused(Refusal::NoKeyForBlock),
             _ if self.block.is_some() => Verdict::Refused(Refusal::OtherKeyForBlock),

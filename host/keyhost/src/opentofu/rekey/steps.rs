@@ -109,11 +109,7 @@ impl Module<'_> {
     ) -> Result<()> {
         let read = self.observe(workspace, &self.verifying(goal), &LIST, lock_timeout)?;
         if !read.process.succeeded {
-            // The agent's advice would be about keyhost's keys, which are not the ones at fault.
-            return Err(read
-                .process
-                .error("tofu failed to read the rewritten state")
-                .into());
+            return Err(read.read_back_error().into());
         }
         let is_new = match goal {
             Goal::Key(new) => read.stored == new.metadata && matches!(read.method, Some((_, true))),

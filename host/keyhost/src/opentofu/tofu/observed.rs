@@ -41,6 +41,13 @@ impl Observed {
         let failure = self.failure.map(TofuError::Undecryptable);
         failure.unwrap_or_else(|| self.process.error(summary))
     }
+
+    /// The error for a state that was just rewritten. It quotes `tofu`, because the agent would
+    /// blame its own keys for the failure of another method.
+    pub(crate) fn read_back_error(self) -> TofuError {
+        self.process
+            .error("tofu failed to read the rewritten state")
+    }
 }
 
 impl Module<'_> {

@@ -95,13 +95,23 @@ impl Running {
             let output = self.child.wait_with_output()?;
             let mut stderr = Vec::new();
             self.stderr.rewind()?;
-            self.stderr.take(MAXIMUM_STDERR).read_to_end(&mut stderr)?;
+            (&self.stderr)
+                .take(MAXIMUM_STDERR)
+                .read_to_end(&mut stderr)?;
             Ok(Finished {
                 succeeded: output.status.success(),
                 signal: output.status.signal(),
                 stdout: output.stdout.into(),
                 stderr: match stderr.is_empty() {
-                    true => output.status.to_string(),
+                    true if output.status.success() => String::new(),
+                    // On a full disk, the program's message is lost too.
+                    true => match self.stderr.write_all(b"\n") {
+                        Ok(()) => output.status.to_string(),
+                        Err(error) => format!(
+                            "{}\nits message could not be saved in TMPDIR: {error}",
+                            output.status
+                        ),
+                    },
                     false => String::from_utf8_lossy(&stderr).into_owned(),
                 },
             })

@@ -43,7 +43,7 @@ impl Module<'_> {
         let (agent, reading) = (self.runner.agent(), self.read_only());
         let (snapshot, decrypted) =
             agent.watching(&self.directory(), workspace, Watch::Record(None), || {
-                self.pull(workspace, &reading, timeout)
+                self.pull(workspace, &reading, timeout, |read| read.error(READ_FAILED))
             });
         let Some(snapshot) = snapshot? else {
             return Ok(None);
@@ -55,11 +55,13 @@ impl Module<'_> {
         Ok(Some(snapshot))
     }
 
+    /// Runs `tofu state pull`. `error` describes a failed read.
     pub(super) fn pull(
         &self,
         workspace: &str,
         encryption: &Encryption,
         timeout: Duration,
+        error: fn(Observed) -> TofuError,
     ) -> Result<Option<Snapshot>> {
         let pull = self.observe(
             workspace,
@@ -71,7 +73,7 @@ impl Module<'_> {
             return Ok(None);
         }
         if !pull.process.succeeded {
-            return Err(pull.error(READ_FAILED).into());
+            return Err(error(pull).into());
         }
         // For a missing state, `state pull` prints either nothing or an empty state.
         let snapshot = parse(&pull);
@@ -82,7 +84,7 @@ impl Module<'_> {
                 return Ok(None);
             }
             if !list.process.succeeded {
-                return Err(list.error(READ_FAILED).into());
+                return Err(error(list).into());
             }
         }
         let missing = || TofuError::Failed {

@@ -12,6 +12,7 @@ use tempfile::TempDir;
 use super::encryption::Encryption;
 use super::error::TofuError;
 use super::module::Module;
+use super::observed::Observed;
 use super::process;
 use super::scratch::private_directory;
 use super::snapshot::{Snapshot, refuse_loss};
@@ -58,7 +59,12 @@ impl SpareCopy {
                 .error("tofu failed to write a copy of the state with the new method")
                 .into());
         }
-        let read = module.pull(workspace, encryption, Duration::ZERO);
+        let read = module.pull(
+            workspace,
+            encryption,
+            Duration::ZERO,
+            Observed::read_back_error,
+        );
         let read = read.map_err(|error| RekeyError::UnreadableCopy(error.to_string()))?;
         refuse_loss(
             &snapshot.fields,

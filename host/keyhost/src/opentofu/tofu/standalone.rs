@@ -23,6 +23,9 @@ use crate::opentofu::agent::readers::may_refuse_reader_changes;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::survey::Survey;
 
+/// Stands for every method name: `exec` and `rekey` store a copy of the metadata under one key.
+const ANY_METHOD: &str = "any";
+
 /// The form of the generated encryption settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -56,8 +59,13 @@ pub fn standalone(
     let mut blocks = Blocks::default();
     for target in targets(&providers, &survey, &Migration::None)? {
         let mut methods = Vec::new();
-        for method in &target.methods {
-            let TofuMethod::AesGcm(method) = method else {
+        let configured = target.methods.iter().map(|method| match method {
+            TofuMethod::AesGcm(method) => Some((method, None)),
+            TofuMethod::Other(_) => None,
+        });
+        let guessed = guessed_names(&providers, &target).into_iter();
+        for method in configured.chain(guessed.map(|(method, name)| Some((method, Some(name))))) {
+            let Some((method, other)) = method else {
                 methods.push(blocks.unencrypted()?);
                 continue;
             };
@@ -71,27 +79,25 @@ pub fn standalone(
                     .flat_map(|it| ["--for".into(), it.to_string()]),
             );
             let own = names::provider_name(&method.address);
-            for candidate in candidate_methods(&providers, &target, method) {
-                let other = (candidate != method.address).then_some(candidate);
-                let name: Vec<_> = iter::once(own.as_str())
-                    .chain(purpose)
-                    .chain(other)
-                    .collect();
-                let name = name.join("-");
-                let alias = (name != own).then(|| names::metadata_key(candidate).into());
-                let mut attributes = vec![("command", command.clone().into())];
-                attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
-                let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
-                // The guard file (`keyhost_override.tofu`) refers to a method by a fixed name.
-                // Giving the state's primary method that name lets the file stay in the module.
-                let is_first = target.name == TargetName::State && methods.is_empty();
-                let name = if is_guarded && is_first {
-                    guard::METHOD_NAME
-                } else {
-                    &name
-                };
-                methods.push(blocks.aes_gcm(name, keys, &method.aad)?);
-            }
+            let name: Vec<_> = iter::once(own.as_str())
+                .chain(purpose)
+                .chain(other)
+                .collect();
+            let name = name.join("-");
+            let alias =
+                (name != own).then(|| metadata_key(other.unwrap_or(&method.address)).into());
+            let mut attributes = vec![("command", command.into())];
+            attributes.extend(alias.map(|alias| (METADATA_ALIAS_ATTRIBUTE, alias)));
+            let keys = blocks.declare(["key_provider", "external", &name], attributes)?;
+            // The guard file (`keyhost_override.tofu`) refers to a method by a fixed name. Giving
+            // the state's primary method that name lets the file stay in the module.
+            let is_first = target.name == TargetName::State && methods.is_empty();
+            let name = if is_guarded && is_first {
+                guard::METHOD_NAME
+            } else {
+                &name
+            };
+            methods.push(blocks.aes_gcm(name, keys, &method.aad)?);
         }
         blocks.target(&target.name, target.enforced, methods);
     }
@@ -119,24 +125,30 @@ fn purpose(
     }
 }
 
-/// The method names under which `tofu` has to look for the metadata of `method`. For another team's
-/// state, they include `main` and `team`, the names that `keyhost team` chooses. That state
-/// probably uses one of them, but `method` may be named differently, because this configuration
-/// already uses that name for its own key.
-fn candidate_methods<'a>(
+/// Further method names under which `tofu` looks for the metadata of another module's state, whose
+/// method may be named differently there. `tofu` gives each name to only one key provider of a
+/// target, so they go to the first that is not the state's.
+fn guessed_names<'a>(
     providers: &KeyProviders<'_>,
-    target: &Target,
-    method: &'a AesGcm,
-) -> Vec<&'a str> {
-    let team = providers.blocks.team_behind(&method.provider);
-    let is_foreign = matches!(target.name, TargetName::Remote(_))
-        && team.is_some()
-        && team != providers.blocks.team_of(&TargetName::State)
-        && target.methods.len() == 1;
-    let is_other =
-        |name: &&str| names::provider_name(name) != names::provider_name(&method.address);
-    let usual = ["main", "team"].into_iter().filter(|_| is_foreign);
-    iter::once(method.address.as_str())
-        .chain(usual.filter(is_other))
-        .collect()
+    target: &'a Target,
+) -> Vec<(&'a AesGcm, &'static str)> {
+    let state = providers.decide(&TargetName::State).ok();
+    let is_foreign = |method: &&AesGcm| {
+        matches!(target.name, TargetName::Remote(_))
+            && (state.iter().flat_map(|it| it.own_providers())).all(|it| *it != method.provider)
+    };
+    let Some(method) = target.ciphers().find(is_foreign) else {
+        return Vec::new();
+    };
+    let is_free =
+        |name: &&str| (target.ciphers()).all(|it| metadata_key(&it.address) != metadata_key(name));
+    let names = ["main", "team", ANY_METHOD].into_iter().filter(is_free);
+    names.map(|name| (method, name)).collect()
+}
+
+fn metadata_key(method: &str) -> String {
+    match method {
+        ANY_METHOD => names::COMMON_KEY.to_owned(),
+        _ => names::metadata_key(method),
+    }
 }
