@@ -17,6 +17,10 @@ pub(crate) const FORGED_TEAM: &str = "plan: refused, forged team key";
 pub(crate) const UNENCRYPTED: &str = "plan: refused, unencrypted";
 pub(crate) const WEAK_WRAPPER: &str = "plan: refused, the wrapper allows unencrypted states";
 pub(crate) const BLOCK_REFUSES: &str = "plan: refused by a fresh block";
+pub(crate) const BLOCK_OTHER_NAME: &str =
+    "plan: a block reads a state whose method has another name";
+pub(crate) const BLOCK_OTHER_TEAM: &str =
+    "plan: a block with a fallback reads another team's state";
 pub(crate) const STALE_BLOCK: &str = "plan: read only because the block is stale";
 pub(crate) const PROVIDER_FAILS: &str = "fault: the key provider fails";
 pub(crate) const PROVIDER_KILLED: &str = "fault: the key provider is killed";
@@ -111,11 +115,11 @@ fn read(model: &Model, start: Start, source: usize) -> Conditions {
         (WEAK_WRAPPER, is_refused(Refusal::WeakWrapper)),
         (BLOCK_REFUSES, is_other_key && block == Some(model.config)),
         (
-            "plan: a block reads a state whose method has another name",
+            BLOCK_OTHER_NAME,
             is_read && block.is_some() && is_foreign_age && !model.shares_names,
         ),
         (
-            "plan: a block with a fallback reads another team's state",
+            BLOCK_OTHER_TEAM,
             is_read && has_fallback && state.key == Key::Network,
         ),
         (

@@ -38,6 +38,16 @@ fn status_and_retire_fail_until_a_weaker_block_is_regenerated() {
         (1335, coverage::BLOCK_REFUSES),
         (1335, coverage::OTHER_TEAM),
         (1335, coverage::PRINT_FAILS),
+        (28, coverage::RETIRE_BLOCK),
+        (29, coverage::STALE_BLOCK),
+    ]);
+}
+
+#[test]
+fn a_generated_block_reads_the_states_of_other_modules() {
+    run_fixed::<Sources>(&[
+        (17, coverage::BLOCK_OTHER_NAME),
+        (6, coverage::BLOCK_OTHER_TEAM),
     ]);
 }
 
