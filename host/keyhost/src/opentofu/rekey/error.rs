@@ -29,7 +29,7 @@ pub enum RekeyError {
     UnreadableCopy(String),
     /// The state could not be read after an attempt to write it.
     #[error(
-        "cannot confirm that the state is still readable\n  {}\nhelp: a readable copy is in {copy}; if `keyhost status` cannot read the state either, store that file at {location}, and otherwise delete it",
+        "cannot confirm that the state is still readable\n  {}\nhelp: a readable copy is in {copy}; if no one can read the state, store that file at {location}, and otherwise delete it",
         nested(.cause)
     )]
     #[non_exhaustive]
