@@ -59,13 +59,11 @@ impl Config {
         varying.map(|attribute| attribute.name.as_str()).collect()
     }
 
-    /// The variable that an attribute depends on, if it depends neither on a second one nor on the
-    /// workspace.
+    /// The variables that an attribute depends on. `None` if it may depend on the workspace too.
     #[doc(hidden)]
-    pub fn sole_variable(&self, address: &Address, name: &str) -> Option<String> {
+    pub fn attribute_variables(&self, address: &Address, name: &str) -> Option<BTreeSet<String>> {
         let attribute = self.attributes(address).find(|it| it.name == name)?;
-        let mut variables = self.evaluator().only_variables(&attribute.value)?;
-        variables.pop_first().filter(|_| variables.is_empty())
+        self.evaluator().only_variables(&attribute.value)
     }
 
     /// Whether an attribute of a block refers to a variable.

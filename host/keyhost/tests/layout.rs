@@ -13,7 +13,7 @@ const SHARED: [&str; 4] = ["error", "Error", "Result", "built_in"];
 fn sources(module: &Path) -> Vec<PathBuf> {
     let mut files = vec![module.with_extension("rs")];
     for entry in fs::read_dir(module).into_iter().flatten() {
-        let path = entry.unwrap().path();
+        let path = entry.expect("readable").path();
         if path.is_file() && !path.ends_with("tests.rs") {
             files.extend(sources(&path.with_extension("")));
         }
@@ -23,7 +23,10 @@ fn sources(module: &Path) -> Vec<PathBuf> {
 
 /// The lines of a file that reach the crate's root for anything but `allowed`.
 fn violations(text: &str, depth: usize, allowed: &[&str]) -> Vec<String> {
-    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+    let code = text
+        .split("#[cfg(test)]\nmod tests {")
+        .next()
+        .unwrap_or(text);
     let is_allowed = |path: &str| {
         let mut names = path.split(|it: char| !it.is_alphanumeric() && it != '_');
         names.next().is_some_and(|name| allowed.contains(&name))
@@ -48,8 +51,8 @@ fn each_tree_uses_only_those_before_it() {
         let files = sources(&root.join(tree));
         assert!(files.len() > 10, "{tree} has only {files:?}");
         for file in files {
-            let name = file.strip_prefix(&root).unwrap();
-            let text = fs::read_to_string(&file).unwrap();
+            let name = file.strip_prefix(&root).expect("below the root");
+            let text = fs::read_to_string(&file).expect("readable");
             let lines = violations(&text, name.iter().count(), &allowed);
             found.extend((lines.iter()).map(|line| format!("{}: {line}", name.display())));
         }

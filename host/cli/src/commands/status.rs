@@ -86,7 +86,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     );
     ensure!(
         !(command.check && has_fallback),
-        "a fallback accepts data from outside the team\nhelp: run `{} team retire --remove-fallbacks`",
+        "a fallback accepts data from outside the team\nhelp: run `{} team retire --remove-fallbacks`, and regenerate any `encryption` block that is named above",
         global.keyhost()
     );
     Ok(())

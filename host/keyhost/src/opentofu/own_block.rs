@@ -27,7 +27,7 @@ pub(super) fn problem(agent: &Agent, unit: &Unit) -> Option<String> {
     let state = methods_of(&outline, &TargetName::State);
     if state.is_some_and(|methods| methods.first() != Some(&OwnMethod::Undeclared)) {
         let module = Survey::of_module(&unit.site.working, agent.environment());
-        targets.extend(defaulted_sources(&outline, &module, unit));
+        targets.extend(missing_targets(&outline, &module, unit));
     } else {
         // The module runs under `exec`, so its block is not a generated one. As in the
         // configuration, the first method of a remote state is then the user's choice.
@@ -41,9 +41,8 @@ pub(super) fn problem(agent: &Agent, unit: &Unit) -> Option<String> {
         let is_accepted = |method| match is_accepted(session.providers(), name, method) {
             Some(is_accepted) => is_accepted,
             // keyhost cannot judge a key that the configuration lacks. Another module's state may
-            // need one, but a fallback of keyhost's is left over from a deleted provider.
-            None if !matches!(name, TargetName::Remote(_)) => false,
-            None => *method == OwnMethod::Other || Some(method) == methods.first(),
+            // need one, but not as a fallback.
+            None => matches!(name, TargetName::Remote(_)) && Some(method) == methods.first(),
         };
         !methods.iter().all(is_accepted)
     };
@@ -60,27 +59,29 @@ fn methods_of<'a>(outline: &'a Outline, name: &TargetName) -> Option<&'a [OwnMet
     found.map(|(_, methods)| &methods[..])
 }
 
-/// The module's data sources for which the block has no target of their own, with the methods that
-/// `tofu` uses instead.
-fn defaulted_sources(
+/// The data for which the block has no target, with the methods that `tofu` uses instead.
+fn missing_targets(
     outline: &Outline,
     module: &Survey,
     unit: &Unit,
 ) -> Vec<(TargetName, Vec<OwnMethod>)> {
-    let default = TargetName::Remote(String::new());
-    let methods = methods_of(outline, &default).unwrap_or(&[OwnMethod::Unencrypted]);
-    let is_defaulted = |name: &TargetName| {
-        matches!(name, TargetName::Remote(source) if module.sources.contains(source))
-            && methods_of(outline, name).is_none()
-    };
-    let mut names = Vec::from_iter(unit.loaded.config.targets().filter(is_defaulted));
-    let named = outline.targets.iter().map(|(name, _)| name).chain(&names);
-    if !module.sources.are_all_in(named) {
-        names.push(default);
-    }
-    names
-        .into_iter()
-        .map(|name| (name, methods.to_vec()))
+    let (default, unencrypted) = (TargetName::Remote(String::new()), [OwnMethod::Unencrypted]);
+    let remote = methods_of(outline, &default).unwrap_or(&unencrypted);
+    // A named target does not cover the instances of its data source, so any data source needs the
+    // default.
+    let needs_default = module.has_children || !module.sources.is_empty();
+    let names = unit.loaded.config.targets().chain([default]);
+    let missing = names.filter(|name| methods_of(outline, name).is_none());
+    missing
+        .filter_map(|name| {
+            let methods = match &name {
+                TargetName::Plan => &unencrypted,
+                TargetName::Remote(label) if label.is_empty() && needs_default => remote,
+                TargetName::Remote(label) if module.may_have_source(label) => remote,
+                _ => return None,
+            };
+            Some((name, methods.to_vec()))
+        })
         .collect()
 }
 

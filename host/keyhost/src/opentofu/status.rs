@@ -83,10 +83,20 @@ impl Module<'_> {
         let unit = self.unit(workspace)?;
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
+        let providers = session.providers();
+        // The secret may have been unlocked for another environment, earlier in this command.
+        if let (Some(team), Some(_)) = (providers.decide(&TargetName::State)?.team, &status.team)
+            && status.method.is_some()
+            && !providers.has_recovery_identity()
+        {
+            let access = providers.require_own_access(&team);
+            status
+                .problems
+                .extend(access.err().map(|error| error.to_string()));
+        }
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
         // plant one there.
         if !self.runner.encryption.is_drill {
-            let providers = session.providers();
             let forgeable = fallbacks::forgeable(providers)?;
             let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
             problems.extend(own_block::problem(self.runner.agent(), &unit));

@@ -109,8 +109,16 @@ impl Model {
             self.reads_unencrypted(start, source)
                 && !self.reads_unencrypted(Start::InModule, source)
         };
-        (start == Start::Wrapper && self.has_team() && sources.any(is_weakened))
-            .then_some(Refusal::WeakWrapper)
+        // Without a team key or an entry of the root's, keyhost only warns.
+        let is_refused = |source: Option<usize>| {
+            let root_entry = self
+                .parent
+                .zip(source)
+                .and_then(|(root, index)| root.named[index]);
+            let has_team = self.has_team() || self.is_team(self.config.chain(source).method);
+            is_weakened(source) && (has_team || root_entry.is_some())
+        };
+        (start == Start::Wrapper && sources.any(is_refused)).then_some(Refusal::WeakWrapper)
     }
 
     pub(crate) fn verdict(&self, start: Start, source: usize) -> Verdict {
@@ -129,8 +137,12 @@ impl Model {
         let is_own = self.methods(start).accepts(Some(source)).contains(&key);
         let is_inherited = self.inherited(start, source).contains(&key);
         let has_key = self.methods(start).chain(Some(source)).method != Key::Unencrypted;
-        let follows_block = start == Start::Plain
-            || self.block.is_some() && self.config.entry(Some(source)).is_none();
+        let starting = self
+            .parent
+            .filter(|_| start == Start::Wrapper)
+            .unwrap_or(self.config);
+        let follows_block =
+            start == Start::Plain || self.block.is_some() && starting.entry(Some(source)).is_none();
         match start {
             _ if is_valid && is_own => Verdict::Read,
             _ if is_valid && is_inherited && follows_block => Verdict::Unspecified,

@@ -60,7 +60,7 @@ fn config(targets: &str) -> Config {
     }
     let mut remote = String::new();
     for target in targets.split('`').skip(1).step_by(2) {
-        let (name, methods) = target.split_once(": ").unwrap();
+        let (name, methods) = target.split_once(": ").expect("valid");
         let body = methods.rsplit(", ").fold(String::new(), |inner, method| {
             let kind = if method == "plain" {
                 "unencrypted"
@@ -82,12 +82,14 @@ fn config(targets: &str) -> Config {
     }
     let text = format!("encryption {{\n{text}remote_state_data_sources {{\n{remote}}}\n}}\n");
     let source = Source::new("test".to_owned(), text);
-    Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default()).unwrap()
+    Config::parse(source, Syntax::Hcl, Path::new(""), &Inputs::default()).expect("valid")
 }
 
 fn name(key: &Key) -> &str {
     match key {
-        Key::Own(named) | Key::Relative(_, named) => named.address.rsplit('.').next().unwrap(),
+        Key::Own(named) | Key::Relative(_, named) => {
+            named.address.rsplit('.').next().expect("valid")
+        }
         Key::Other(OtherMethod::Unencrypted) => "plain",
         Key::Other(OtherMethod::OpenTofu) => "opentofu",
         Key::Other(other) => panic!("{other:?}"),
@@ -124,7 +126,7 @@ fn decision(data: &str, targets: &str, command: &str) -> [String; 2] {
         "Plan" => TargetName::Plan,
         _ => TargetName::Remote("a".to_owned()),
     };
-    let decision = decide(&own, &target, &unit, &migration).unwrap();
+    let decision = decide(&own, &target, &unit, &migration).expect("valid");
     let readers = Vec::from_iter(decision.readers.iter().map(name));
     assert_eq!(decision.accepts_plaintext(), readers.contains(&"plain"));
     let is_written = !matches!(target, TargetName::Remote(_));
@@ -149,6 +151,6 @@ fn the_manual_shows_the_table() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/opentofu.md");
     let rows = TABLE.map(|row| format!("| {} |\n", row.join(" | ")).replace("  ", " "));
     let table = format!("|---|---|---|---|---|\n{}\n", rows.concat());
-    let page = fs::read_to_string(page).unwrap();
+    let page = fs::read_to_string(page).expect("the manual");
     assert!(page.contains(&table), "the manual lacks:\n{table}");
 }

@@ -17,7 +17,6 @@ mod provider;
 #[cfg(all(test, feature = "age"))]
 mod tests;
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
@@ -33,10 +32,9 @@ use super::registry::ProviderType;
 use super::resolve::ProviderBlocks;
 use crate::error::Result;
 use file::KeyFile;
-use metadata::Id;
 pub(super) use provider::TeamProvider;
 use secrets::Secrets;
-use unlock::{Effort, Unlocked};
+use unlock::{Attempts, Effort, Unlocked};
 
 pub(crate) const NAME: &str = "team";
 
@@ -72,8 +70,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
 pub(crate) struct Teams {
     files: Cache<Address, Arc<Team>>,
     pub(crate) unlocked: Unlocked,
-    /// The generations that this configuration has unlocked with its own credentials.
-    self_unlocked: Mutex<BTreeSet<Id>>,
+    attempts: Mutex<Attempts>,
     pub(super) allows_retired: bool,
 }
 

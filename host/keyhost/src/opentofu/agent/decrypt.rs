@@ -119,7 +119,14 @@ impl Agent {
         }
         let mut message = explain(&subject, &config, call, &causes);
         let has_team_key = candidates.iter().any(|it| GenerationRef::of(it).is_some());
-        if matches!(call.target, TargetName::Remote(_)) && (has_team_key || session.has_team()) {
+        let is_named = |name: TargetName| matches!(name, TargetName::Remote(it) if !it.is_empty());
+        if call.target == TargetName::Remote(String::new())
+            && session.config().targets().any(is_named)
+        {
+            message += "\nhelp: no `remote_state_data_source` applied; its name must be exact, as in `NAME[0]` or `MODULE.NAME`, and a wrapper may have to start in the module's directory";
+        } else if matches!(call.target, TargetName::Remote(_))
+            && (has_team_key || session.has_team())
+        {
             message += "\nhelp: if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`";
         }
         if relatives.excludes_parent && call.target == TargetName::State && call.keys == Keys::Usual

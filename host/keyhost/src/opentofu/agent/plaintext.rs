@@ -49,13 +49,18 @@ impl Agent {
                 self.warn_once(&error("encrypts").to_string());
             }
         }
-        if !allowed.is_migration {
-            for name in self.unencrypted_sources(unit, call) {
-                let decision = session.providers().decide(&TargetName::Remote(name))?;
-                if !decision.accepts_plaintext() && (session.has_team() || decision.team.is_some())
-                {
-                    return Err(error("requires encrypted remote states".to_owned()).into());
+        for name in self.unencrypted_sources(unit, call) {
+            // An exception for one data source is never meant for another configuration's modules.
+            let is_exception = !name.is_empty()
+                && (self.root().config().targets())
+                    .any(|it| it == TargetName::Remote(name.clone()));
+            let decision = session.providers().decide(&TargetName::Remote(name))?;
+            if !decision.accepts_plaintext() {
+                let error = error("requires encrypted remote states".to_owned());
+                if is_exception || session.has_team() || decision.team.is_some() {
+                    return Err(error.into());
                 }
+                self.warn_once(&error.to_string());
             }
         }
         Ok(())
@@ -67,8 +72,10 @@ impl Agent {
         let allowed = &call.plaintext;
         let named = allowed.sources.iter().filter(|(_, accepts)| **accepts);
         let mut names = Vec::from_iter(named.map(|(name, _)| name.clone()));
-        if names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted {
-            return names;
+        if allowed.is_migration
+            || names.is_empty() && allowed.remote_states == RemoteDefault::Encrypted
+        {
+            return Vec::new();
         }
         let module = Survey::of_module(&unit.site.working, self.environment());
         let uses_default = match allowed.remote_states {
@@ -76,7 +83,7 @@ impl Agent {
             RemoteDefault::Unencrypted => true,
             RemoteDefault::Absent => !module.has_remote_default,
         };
-        let has_all_sources = !matches!(call.target, TargetName::Remote(_));
+        let has_all_sources = call.role.lists_sources(&call.target);
         if uses_default && has_all_sources {
             names.extend(unit.loaded.config.targets().filter_map(|name| match name {
                 TargetName::Remote(name) if !allowed.sources.contains_key(&name) => Some(name),

@@ -107,7 +107,7 @@ pub(crate) struct Plaintext {
     #[serde(default)]
     pub(crate) remote_states: RemoteDefault,
     /// The data sources that have a target of their own, and whether it accepts unencrypted states.
-    /// Empty in the calls for remote states.
+    /// Empty unless [`Role::lists_sources`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) sources: BTreeMap<String, bool>,
     /// Whether the user requested a migration that adds a method to a target in
@@ -184,6 +184,14 @@ pub(crate) enum Role {
     /// The program that Terragrunt runs in place of `tofu`. Its call goes to this socket instead of
     /// the agent.
     Relay(PathBuf),
+}
+
+impl Role {
+    /// Whether the call has [`Plaintext::sources`]. One call at the start of `tofu` is enough, and
+    /// keeps `TF_ENCRYPTION` small.
+    pub(crate) fn lists_sources(&self, target: &TargetName) -> bool {
+        matches!((self, target), (Self::Write { .. }, TargetName::State))
+    }
 }
 
 /// Whether a key provider returns the key of stored data.

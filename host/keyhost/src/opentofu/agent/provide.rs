@@ -232,7 +232,7 @@ impl Agent {
 
 /// Clears the cached failures that the user can fix at another prompt.
 fn allow_prompts(session: &Session) {
-    session.providers().teams.unlocked.forget_failures();
+    session.providers().teams.forget_failures();
     #[cfg(feature = "age")]
     keyhost_native::age::forget_failed_prompts();
     lock(&session.deferred).retain(

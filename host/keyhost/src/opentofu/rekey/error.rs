@@ -24,6 +24,12 @@ pub enum RekeyError {
         "this tofu would drop fields of the state: {0}\nhelp: use a later tofu; to move a state from Terraform without those fields, run `keyhost exec --migrate-from unencrypted -- tofu apply`"
     )]
     DropsFields(String),
+    /// This `tofu` does not meet the module's `required_version`, which the string holds, and keyhost
+    /// cannot see which fields the state has.
+    #[error(
+        "this tofu does not meet the module's required_version ({0}), so it might drop fields of the state\nhelp: use a version that does, or correct the constraint"
+    )]
+    RequiredVersion(String),
     /// A copy of the state cannot be read after it was rewritten. The string says why.
     #[error("a rewritten copy cannot be read back, so the state was left unchanged\n  {}", nested(.0))]
     UnreadableCopy(String),

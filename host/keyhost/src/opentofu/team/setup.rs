@@ -1,13 +1,17 @@
 //! Adds a team key to the text of a configuration.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
+use keyhost_config::Config;
 use keyhost_config::encryption_editor::EncryptionEditor;
+use keyhost_config::inputs::Inputs;
 use keyhost_config::reference::Address;
 use keyhost_config::source::Source;
 use keyhost_config::states::States;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_config::template::quote;
 use keyhost_native::Settings;
 use serde_json::Value;
 
@@ -122,9 +126,9 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
 
 /// The members that replace a provider: the recipients of an `age` block, or else the provider.
 fn members(providers: &KeyProviders<'_>, address: &Address, text: &str) -> Result<Vec<NewMember>> {
-    let per_state = per_state_variables(providers, text)?;
+    let var_files = declared_var_files(providers.config, text)?;
     for block in providers.config.providers_behind(address) {
-        refuse_varying(providers, &block, &per_state)?;
+        refuse_varying(providers, &block, &var_files)?;
     }
     if !providers.blocks.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
@@ -158,22 +162,37 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
     })
 }
 
-/// The variables that the `states` block in `text` sets for particular backend locations.
-fn per_state_variables(providers: &KeyProviders<'_>, text: &str) -> Result<Vec<String>> {
-    let (config, directory) = (providers.config, providers.config.directory());
+/// The variables files that the `states` block in `text` gives to particular backend locations.
+fn declared_var_files(config: &Config, text: &str) -> Result<Vec<PathBuf>> {
     let source = Source::new(
         CONFIG.to_owned(),
         text.trim_start_matches('\u{feff}').to_owned(),
     );
-    let mut names = Vec::new();
-    for module in States::parse(source, Syntax::Hcl, directory)?.modules {
-        for file in &module.var_files {
-            // A file that this checkout lacks cannot give its states another key either.
-            let path = directory.join(&module.directory).join(file);
-            names.extend(config.context().variables_in(&path).unwrap_or_default());
-        }
+    let mut files = Vec::new();
+    for module in States::parse(source, Syntax::Hcl, config.directory())?.modules {
+        let directory = config.directory().join(&module.directory);
+        files.extend(module.var_files.iter().map(|file| directory.join(file)));
     }
-    Ok(names)
+    Ok(files)
+}
+
+/// Whether one of the files gives a variable another value than it has now.
+fn is_overridden(config: &Config, variable: &str, var_files: &[PathBuf]) -> bool {
+    let value = |config: &Config| config.read_variables().ok()?.remove(variable);
+    let value_in = |file: &PathBuf| {
+        let source = Source::new(
+            CONFIG.to_owned(),
+            format!("variable {} {{}}", quote(variable)),
+        );
+        let inputs = Inputs {
+            files: vec![file.clone()],
+            ..Inputs::default()
+        };
+        value(&Config::parse(source, Syntax::Hcl, config.directory(), &inputs).ok()?)
+    };
+    // A variable with a `command` or `file` ignores these files.
+    config.variable_source(variable).is_none()
+        && (var_files.iter().filter_map(value_in)).any(|other| Some(other) != value(config))
 }
 
 /// Refuses a key provider block that may select a different key for each deployment
@@ -182,17 +201,23 @@ fn per_state_variables(providers: &KeyProviders<'_>, text: &str) -> Result<Vec<S
 fn refuse_varying(
     providers: &KeyProviders<'_>,
     address: &Address,
-    per_state: &[String],
+    var_files: &[PathBuf],
 ) -> Result<()> {
     let descriptor = providers.blocks.descriptor(address)?;
-    // A secret has to come from a variable. That is one key as long as nothing chooses between
-    // values. Credentials may differ, because they are not part of the key.
+    // A secret has to come from variables. It is one key unless keyhost gives them other values for
+    // some states. Credentials may differ, because they are not part of the key.
     let is_one_key = |name: &str| {
-        let mut attributes = descriptor.attributes.iter();
-        let variable = providers.config.sole_variable(address, name);
+        let (config, mut attributes) = (providers.config, descriptor.attributes.iter());
+        let is_fixed = |variables: BTreeSet<String>| {
+            !variables
+                .iter()
+                .any(|it| is_overridden(config, it, var_files))
+        };
         attributes.any(|it| it.name == name && it.kind.is_hidden())
             && (!providers.blocks.derives_keys(address)
-                || variable.is_some_and(|it| !per_state.contains(&it)))
+                || config
+                    .attribute_variables(address, name)
+                    .is_some_and(is_fixed))
     };
     let mut varying = providers.config.varying_attributes(address).into_iter();
     match varying.find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name)) {

@@ -4,6 +4,7 @@
 pub(crate) const NO_STATE: &str = "No state file was found";
 pub(crate) const NO_MATCH: &str = "No matching objects found";
 pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
+pub(super) const UNSUPPORTED_VERSION: &str = "Unsupported OpenTofu Core version";
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
 pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
 

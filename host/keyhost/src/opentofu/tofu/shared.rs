@@ -11,6 +11,9 @@ use crate::opentofu::agent::protocol::{NewPlans, Plaintext, RemoteDefault};
 use crate::opentofu::agent::sessions::Agent;
 use crate::opentofu::unit::survey::Survey;
 
+/// Each target takes about 700 bytes, and Linux limits an environment variable to 128 KiB.
+const MAXIMUM_OTHER_SOURCES: usize = 100;
+
 /// The data sources that only other configurations name. `tofu` tells the agent which data source
 /// it is reading only if that has a target of its own, so a wrapper needs one for each of them.
 pub(super) fn other_sources(
@@ -23,16 +26,22 @@ pub(super) fn other_sources(
     if invocation.mode != Mode::Wrapper || !has(&TargetName::Remote(String::new())) {
         return BTreeSet::new();
     }
-    let all = agent.resolver.all();
+    let all = [agent.resolver.all(), agent.resolver.hidden()].concat();
     let names = all.iter().flat_map(|loaded| loaded.config.targets());
-    names
+    let names = names
         .filter(|name| !has(name))
         .filter_map(|name| match name {
             // The new target would replace the one in a module's own `encryption` block.
             TargetName::Remote(name) if !survey.foreign_sources.contains(&name) => Some(name),
             _ => None,
-        })
-        .collect()
+        });
+    // Those that a module below the starting configuration uses come first.
+    let ranked = BTreeSet::from_iter(names.map(|name| (!survey.sources.contains(&name), name)));
+    (ranked
+        .into_iter()
+        .take(MAXIMUM_OTHER_SOURCES)
+        .map(|(_, name)| name))
+    .collect()
 }
 
 /// Describes the unencrypted data that `tofu` accepts with these targets.

@@ -12,6 +12,7 @@ use serde_json::{Deserializer, json};
 
 use super::encryption::Encryption;
 use super::error::TofuError;
+use super::messages::UNSUPPORTED_VERSION;
 use super::module::Module;
 use super::observed::Observed;
 use crate::error::Result;
@@ -112,7 +113,7 @@ impl Module<'_> {
             return Ok(());
         }
         let module = self.with_temporary_backend()?;
-        for (number, (extension, constraint)) in required.into_iter().enumerate() {
+        for (number, (extension, constraint)) in required.iter().enumerate() {
             // The extension is kept, because later versions ignore the setting in `.tf` files.
             let path =
                 (module.directory()).join(format!("required_version_{number}.{extension}.json"));
@@ -121,9 +122,17 @@ impl Module<'_> {
         }
         let pull = ["state", "pull", "-no-color"];
         let check = module.observe(workspace, &module.read_only(), &pull, Duration::ZERO)?;
+        if check.process.failed_with(UNSUPPORTED_VERSION) {
+            let constraints = Vec::from_iter(required.iter().map(|(_, it)| it.as_str()));
+            return Err(
+                RekeyError::RequiredVersion(shown_text::sanitize(&constraints.join(", "))).into(),
+            );
+        }
         match check.process.succeeded {
             true => Ok(()),
-            false => Err(check.error("tofu failed to check the module's required_version, so it might drop fields of the state").into()),
+            false => Err(check
+                .error("tofu failed to check the module's required_version")
+                .into()),
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Turns one target into key providers and methods that call the agent.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 
 use hcl::Expression;
 use keyhost_config::target::TargetName;
@@ -116,15 +115,34 @@ impl Writer<'_> {
             self.blocks.target(name, enforced, methods);
             return Ok(());
         }
-        // The other data sources share the default's methods, but each tells the agent its name.
-        let is_default = *name == TargetName::Remote(String::new());
-        let others = self.other_sources.iter().filter(|_| is_default);
         let recorders = self.recorders(name, &free_keys)?;
-        for name in iter::once(name.clone()).chain(others.cloned().map(TargetName::Remote)) {
-            let mut methods = methods.clone();
-            let position = if is_read_only { 0 } else { methods.len() };
-            methods.insert(position, self.agent_method(&name, recorders.clone())?);
-            self.blocks.target(&name, enforced, methods);
+        if *name == TargetName::Remote(String::new()) {
+            self.add_other_sources(&methods, recorders.as_ref())?;
+        }
+        let position = if is_read_only { 0 } else { methods.len() };
+        let refuse = self.command(name, Role::Encrypt)?;
+        methods.insert(position, self.agent_method(name, refuse, recorders)?);
+        self.blocks.target(name, enforced, methods);
+        Ok(())
+    }
+
+    /// Adds targets that have the `default` methods for remote states, but tell the agent the name
+    /// of their data source.
+    fn add_other_sources(
+        &mut self,
+        default: &[Expression],
+        recorders: Option<&Expression>,
+    ) -> Result<()> {
+        let fail = || Expression::from(vec!["false"]);
+        for name in self.other_sources.iter().cloned().map(TargetName::Remote) {
+            // When `tofu` starts, it runs the key provider of each target's first method. This
+            // method has none.
+            let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, fail()));
+            let first =
+                (self.blocks).declare(["method", "external", "keyhost-skip"], commands.into())?;
+            let last = self.agent_method(&name, fail(), recorders.cloned())?;
+            self.blocks
+                .target(&name, false, [&[first], default, &[last]].concat());
         }
         Ok(())
     }
@@ -183,10 +201,11 @@ impl Writer<'_> {
     fn agent_method(
         &mut self,
         target: &TargetName,
+        encrypt_command: Expression,
         recorders: Option<Expression>,
     ) -> Result<Expression> {
         let mut attributes = vec![
-            ("encrypt_command", self.command(target, Role::Encrypt)?),
+            ("encrypt_command", encrypt_command),
             ("decrypt_command", self.command(target, Role::Decrypt)?),
         ];
         attributes.extend(recorders.map(|keys| ("keys", keys)));
@@ -234,8 +253,7 @@ impl Writer<'_> {
 
     fn command(&self, target: &TargetName, role: Role) -> Result<Expression> {
         let (migration, mut plaintext) = (&self.encryption.migration, self.plaintext.clone());
-        if matches!(target, TargetName::Remote(_)) {
-            // `TF_ENCRYPTION` would otherwise grow with the square of the number of data sources.
+        if !role.lists_sources(target) {
             plaintext.sources.clear();
         }
         let call = Call {

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 
-use keyhost_config::target::TargetName;
 use memchr::memmem;
 
 const TYPE: &str = "terraform_remote_state";
@@ -18,8 +17,14 @@ impl DataSources {
         let is_name =
             |byte: &&u8| byte.is_ascii_alphanumeric() || b"_-".contains(byte) || **byte > 127;
         let is_punctuation = |byte: &&u8| byte.is_ascii_whitespace() || br#"."\:{["#.contains(byte);
+        let (mut searched, mut line) = (0, 0);
         let names = memmem::find_iter(text, TYPE).filter_map(|start| {
-            let rest = &text[start + TYPE.len()..];
+            if let Some(end) = memchr::memrchr(b'\n', &text[searched..start]) {
+                line = start - text[searched + end..start].trim_ascii_start().len();
+            }
+            searched = start;
+            let is_comment = text[line..].starts_with(b"#") || text[line..].starts_with(b"//");
+            let rest = Some(&text[start + TYPE.len()..]).filter(|_| !is_comment)?;
             // In prose, the type is not followed by a quote or by a period and a name.
             let name = match rest.first()? {
                 b'.' => &rest[1..],
@@ -41,13 +46,8 @@ impl DataSources {
         self.0.contains(name_in(label))
     }
 
-    /// Whether each data source may have a block among `targets`.
-    pub(crate) fn are_all_in<'a>(&self, targets: impl Iterator<Item = &'a TargetName>) -> bool {
-        let named = BTreeSet::from_iter(targets.filter_map(|target| match target {
-            TargetName::Remote(label) => Some(name_in(label)),
-            _ => None,
-        }));
-        self.0.iter().all(|name| named.contains(name.as_str()))
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 }
 
@@ -75,7 +75,7 @@ mod tests {
             r#"data "terraform_remote_state" "net-1" {"#,
             r#"contents = "data \"terraform_remote_state\" \"net-1\" {""#,
             r#"{"data": {"terraform_remote_state": {"net-1": {"#,
-            "x = data.terraform_remote_state.net-1[0].outputs",
+            "# a comment\nx = data.terraform_remote_state.net-1[0].outputs",
         ] {
             assert_eq!(names(text), ["net-1"], "{text}");
         }
@@ -84,8 +84,10 @@ mod tests {
     #[test]
     fn prose_and_cut_off_text_name_nothing() {
         for text in [
-            "# use terraform_remote_state here",
-            "# see terraform_remote_state. Then",
+            "/* use terraform_remote_state here",
+            "/* see terraform_remote_state. Then",
+            "# data.terraform_remote_state.a",
+            "a = 1\n  // data.terraform_remote_state.a data.terraform_remote_state.b",
             "terraform_remote_state",
             "terraform_remote_state\" ",
         ] {

@@ -12,6 +12,7 @@ use super::error::UnitError;
 use super::loader::{Loaded, Loader};
 use super::lookup::{Lookup, Origin};
 use super::site::{Site, StateVariables};
+use super::tree::Tree;
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 
@@ -159,21 +160,33 @@ impl Resolver {
     pub(crate) fn all(&self) -> Vec<Arc<Loaded>> {
         let mut all = vec![Arc::clone(&self.loader.root)];
         if self.lookup.is_enabled {
-            for path in &self.lookup.tree().configs {
-                let directory = path.parent().unwrap_or(path);
-                // Go through the lookup, because it refuses a file that another user owns.
-                let path = self.lookup.candidates(directory).into_iter().next();
-                let load = |path: Result<PathBuf>| {
-                    self.loader
-                        .load(&path?, workspace::DEFAULT, &StateVariables::default())
-                };
-                let loaded = path.and_then(|path| load(path).ok());
-                all.extend(
-                    loaded.filter(|it| it.variant.identity != self.loader.root.variant.identity),
-                );
-            }
+            all.extend(self.others_in(&self.lookup.tree()));
         }
         all
+    }
+
+    /// The configurations in hidden directories, which [`Resolver::all`] lacks.
+    pub(crate) fn hidden(&self) -> Vec<Arc<Loaded>> {
+        match self.lookup.is_enabled {
+            true => self.others_in(&self.lookup.tree().read_hidden()),
+            false => Vec::new(),
+        }
+    }
+
+    fn others_in(&self, tree: &Tree) -> Vec<Arc<Loaded>> {
+        let load = |path: &PathBuf| {
+            // Go through the lookup, because it refuses a file that another user owns.
+            let candidates = self.lookup.candidates(path.parent().unwrap_or(path));
+            let path = candidates.into_iter().next()?.ok()?;
+            (self
+                .loader
+                .load(&path, workspace::DEFAULT, &StateVariables::default()))
+            .ok()
+        };
+        let loaded = tree.configs.iter().filter_map(load);
+        loaded
+            .filter(|it| it.variant.identity != self.loader.root.variant.identity)
+            .collect()
     }
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct Survey {
     /// string from which Terragrunt generates a file.
     pub(crate) reads_remote_state: bool,
     pub(crate) sources: DataSources,
+    /// Whether a module calls a child module, which may not be installed yet.
+    pub(crate) has_children: bool,
     /// The data sources for which a module's own `encryption` block has a method that does not come
     /// from keyhost.
     pub(crate) foreign_sources: BTreeSet<String>,
@@ -59,6 +61,11 @@ impl Survey {
         survey
     }
 
+    /// Whether a `remote_state_data_source` block with this label may apply to the module.
+    pub(crate) fn may_have_source(&self, label: &str) -> bool {
+        self.sources.contains(label) || self.has_children && label.contains('.')
+    }
+
     fn of_directory(directory: &Path) -> Self {
         let mut survey = Self::default();
         survey.add(&Listing::read(directory).unwrap_or_default());
@@ -74,6 +81,7 @@ impl Survey {
                 let mentions = |word: &str| memmem::find(&text, word.as_bytes()).is_some();
                 self.reads_remote_state |= mentions("terraform_remote_state");
                 self.sources.extend(DataSources::in_text(&text));
+                self.has_children |= is_module_file(name) && calls_module(&text);
                 has_encryption |= is_module_file(name)
                     && ["key_provider", "fallback", "remote_state_data_sources"]
                         .into_iter()
@@ -99,4 +107,15 @@ impl Survey {
             self.own_keys.extend(own.map(|own| own.metadata_key));
         }
     }
+}
+
+fn calls_module(text: &[u8]) -> bool {
+    let mut lines = text
+        .split(|byte| *byte == b'\n')
+        .map(<[u8]>::trim_ascii_start);
+    let is_block = |line: &[u8]| {
+        line.starts_with(b"module ") && !line[7..].trim_ascii_start().starts_with(b"=")
+    };
+    lines.any(is_block)
+        || text.trim_ascii_start().starts_with(b"{") && memmem::find(text, b"\"module\"").is_some()
 }

@@ -92,6 +92,8 @@ pub(crate) struct Tree {
     pub(crate) configs: Vec<PathBuf>,
     /// Every Terragrunt unit outside the download directories of Terragrunt and `tofu`.
     pub(crate) units: Vec<PathBuf>,
+    /// The hidden directories that were skipped, outside the download directories.
+    hidden: Vec<PathBuf>,
     pub(crate) is_complete: bool,
 }
 
@@ -99,13 +101,24 @@ impl Tree {
     /// Lists `top` and the directories below it. Skips links, unreadable directories, and hidden
     /// directories except Terragrunt's.
     pub(crate) fn read(top: &Path) -> Self {
+        Self::read_all(&[top.to_owned()], false)
+    }
+
+    /// Lists the hidden directories that this tree skipped, and all below them.
+    pub(crate) fn read_hidden(&self) -> Self {
+        Self::read_all(&self.hidden, true)
+    }
+
+    fn read_all(tops: &[PathBuf], includes_hidden: bool) -> Self {
         let mut tree = Self {
             listings: Vec::new(),
             configs: Vec::new(),
             units: Vec::new(),
+            hidden: Vec::new(),
             is_complete: true,
         };
-        let (mut queue, mut entries) = (VecDeque::from([(top.to_owned(), false)]), 0);
+        let mut queue = VecDeque::from_iter(tops.iter().map(|top| (top.clone(), false)));
+        let mut entries = 0;
         while let Some((path, is_copy)) = queue.pop_front() {
             if entries > MAXIMUM_ENTRIES {
                 tree.is_complete = false;
@@ -122,11 +135,14 @@ impl Tree {
             if !is_copy && listing.is_unit() {
                 tree.units.push(path);
             }
-            let children = listing.directories.iter().filter(|child| {
+            for child in listing.directories.iter().cloned() {
                 let name = child.file_name().unwrap_or_default().as_encoded_bytes();
-                !name.starts_with(b".") || name.starts_with(b".terragrunt-")
-            });
-            queue.extend(children.map(|child| (child.clone(), is_copy)));
+                if includes_hidden || !name.starts_with(b".") || name.starts_with(b".terragrunt-") {
+                    queue.push_back((child, is_copy));
+                } else if !is_copy {
+                    tree.hidden.push(child);
+                }
+            }
             tree.listings.push(listing);
         }
         tree

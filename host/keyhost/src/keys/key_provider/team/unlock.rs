@@ -1,20 +1,20 @@
 //! Unlocks a team key file: tries its members, cheapest first, until this user can decrypt one
 //! member's copy of the secret.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use keyhost_config::reference::Address;
 use keyhost_native::Error::Metadata;
 use keyhost_secrets::secret::Secret;
 
-use super::TeamBlock;
 use super::contents::{Holder, Member, ProviderKey};
 use super::error::TeamError;
 use super::file::KeyFile;
 use super::keys::PrivateKeys;
 use super::metadata::Id;
 use super::secrets::Secrets;
+use super::{TeamBlock, Teams};
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::cache::lock;
@@ -23,20 +23,20 @@ use crate::keys::key_provider::resolve::ProviderBlocks;
 /// The team secrets that one user has unlocked. Clones share them. The mutex is held during an
 /// unlock, so that concurrent requests cause one prompt.
 #[derive(Clone, Default)]
-pub struct Unlocked(Arc<Mutex<Attempts>>);
+pub struct Unlocked(Arc<Mutex<BTreeMap<Id, Secret>>>);
 
+/// The unlocks that one configuration has tried with its own credentials. Another configuration, or
+/// the same one in another workspace, may have other credentials.
 #[derive(Default)]
-struct Attempts {
-    secrets: BTreeMap<Id, Secret>,
-    /// Failed unlocks by generation, configuration directory and block address. A failure applies
-    /// only to its block, because another block may have other credentials.
-    failures: BTreeMap<(Id, PathBuf, String), TeamError>,
+pub(super) struct Attempts {
+    succeeded: BTreeSet<Id>,
+    failed: BTreeMap<(Id, Address), TeamError>,
 }
 
-impl Unlocked {
+impl Teams {
     /// Forgets the failed unlocks, so that the next request tries again and may prompt.
     pub(crate) fn forget_failures(&self) {
-        lock(&self.0).failures.clear();
+        lock(&self.attempts).failed.clear();
     }
 }
 
@@ -74,26 +74,41 @@ impl TeamBlock {
         max_effort: Effort,
     ) -> Result<Secrets> {
         let id = file.contents.current().reference.id;
-        let mut attempts = lock(&providers.teams.unlocked.0);
-        if let Some(secret) = attempts.secrets.get(&id) {
+        let mut unlocked = lock(&providers.teams.unlocked.0);
+        if let Some(secret) = unlocked.get(&id) {
             return file.open(secret);
         }
-        let directory = providers.config.directory().to_owned();
-        let attempt = (id, directory, self.address.to_string());
-        if let Some(error) = attempts.failures.get(&attempt) {
+        let (secret, secrets) = self.attempt(providers, file, max_effort)?;
+        unlocked.insert(id, secret);
+        Ok(secrets)
+    }
+
+    /// Unlocks the file with this configuration's credentials, unless they have failed before.
+    /// Returns the current secret, and all secrets.
+    fn attempt(
+        &self,
+        providers: &KeyProviders<'_>,
+        file: &KeyFile,
+        max_effort: Effort,
+    ) -> Result<(Secret, Secrets)> {
+        let (id, attempts) = (
+            file.contents.current().reference.id,
+            &providers.teams.attempts,
+        );
+        let attempt = (id, self.address.clone());
+        if let Some(error) = lock(attempts).failed.get(&attempt) {
             return Err(error.clone().into());
         }
         let members: Vec<_> = file.contents.members.iter().collect();
         let secret = self.try_members(providers, &file.name, &members, max_effort);
         let secret = secret.inspect_err(|error| {
             if max_effort == Effort::Any {
-                attempts.failures.insert(attempt, error.clone());
+                lock(attempts).failed.insert(attempt, error.clone());
             }
         })?;
         let secrets = file.open(&secret)?;
-        attempts.secrets.insert(id, secret);
-        lock(&providers.teams.self_unlocked).insert(id);
-        Ok(secrets)
+        lock(attempts).succeeded.insert(id);
+        Ok((secret, secrets))
     }
 
     /// Fails if this configuration declares a provider member, but can use the key file only
@@ -109,11 +124,9 @@ impl TeamBlock {
         };
         let id = file.contents.current().reference.id;
         let _one_prompt = lock(&providers.teams.unlocked.0);
-        let mut self_unlocked = lock(&providers.teams.self_unlocked);
-        if file.contents.providers().any(is_declared) && !self_unlocked.contains(&id) {
-            let members: Vec<_> = file.contents.members.iter().collect();
-            file.open(&self.try_members(providers, &file.name, &members, Effort::Any)?)?;
-            self_unlocked.insert(id);
+        let has_succeeded = lock(&providers.teams.attempts).succeeded.contains(&id);
+        if !has_succeeded && file.contents.providers().any(is_declared) {
+            self.attempt(providers, file, Effort::Any)?;
         }
         Ok(())
     }

@@ -12,7 +12,7 @@ fn state(instances: Value) -> Value {
 }
 
 fn fields(state: &Value) -> Fields {
-    Fields::of(&serde_json::to_vec_pretty(state).unwrap()).unwrap()
+    Fields::of(&serde_json::to_vec_pretty(state).expect("valid")).expect("valid")
 }
 
 fn dropped(old: &Value, new: &Value) -> String {
@@ -24,7 +24,7 @@ fn a_field_is_missed_at_every_level() {
     let new = state(json!([{ "private": "x" }]));
     for place in ["", "/outputs/o", "/resources/0", "/resources/0/instances/0"] {
         let mut old = new.clone();
-        old.pointer_mut(place).unwrap()["later"] = json!(true);
+        old.pointer_mut(place).expect("valid")["later"] = json!(true);
         assert_eq!(dropped(&old, &new), "later", "{place}");
         assert_eq!(dropped(&new, &old), "", "{place}");
         assert!(!fields(&old).are_among(&fields(&new)), "{place}");
@@ -47,7 +47,7 @@ fn empty_and_obsolete_fields_may_go() {
     let mut old = state(json!([instance]));
     old["resources"][0]["each"] = json!("list");
     assert_eq!(dropped(&old, &state(json!([{}]))), "");
-    let spaced = Fields::of(b"{\"version\":4,\"a\":[ \n],\"b\":[0]}").unwrap();
+    let spaced = Fields::of(b"{\"version\":4,\"a\":[ \n],\"b\":[0]}").expect("valid");
     assert_eq!(spaced.dropped_in(&fields(&state(json!([])))), ["b"]);
 }
 

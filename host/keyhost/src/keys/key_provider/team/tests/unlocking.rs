@@ -46,7 +46,7 @@ fn a_failed_unlock_is_not_retried_until_the_failure_is_forgotten() {
         checkout.kms.is_down.store(false, SeqCst);
         key.verify(None).expect_err("the failure is cached");
         assert_eq!(checkout.requests(), 1);
-        providers.teams.unlocked.forget_failures();
+        providers.teams.forget_failures();
         key.verify(None).expect("unlocked");
     });
 }
