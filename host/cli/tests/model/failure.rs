@@ -45,6 +45,28 @@ pub(crate) struct Counterexample<Stage> {
 }
 
 impl<Stage> Counterexample<Stage> {
+    /// Performs the stages in order, and stops at the first failure.
+    pub(crate) fn find<World>(
+        stages: &[Stage],
+        mut world: World,
+        perform: fn(&mut World, &Stage) -> Checked,
+        transcript: fn(World) -> Transcript,
+    ) -> Result<(), Self>
+    where
+        Stage: Clone,
+    {
+        for (index, stage) in stages.iter().enumerate() {
+            if let Err(failure) = perform(&mut world, stage) {
+                return Err(Self {
+                    stages: stages[..=index].to_vec(),
+                    failure,
+                    transcript: transcript(world),
+                });
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) fn report(&self, repository: &[String]) -> String {
         let output: Vec<_> = self.transcript.last_output.lines().collect();
         format!(

@@ -31,21 +31,12 @@ pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
             .chain([AUDITOR, DECOY])
             .map(str::to_owned),
     );
-    let mut world = World {
+    let world = World {
         identities: Identities::generate(&sandbox.identities(), names),
         sandbox,
         transcript: Transcript::default(),
     };
-    for (index, stage) in stages.iter().enumerate() {
-        if let Err(failure) = world.perform(stage) {
-            return Err(Counterexample {
-                stages: stages[..=index].to_vec(),
-                failure,
-                transcript: world.transcript,
-            });
-        }
-    }
-    Ok(())
+    Counterexample::find(stages, world, World::perform, |world| world.transcript)
 }
 
 impl World {

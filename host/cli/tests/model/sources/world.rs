@@ -33,22 +33,13 @@ struct World {
 
 pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
     let sandbox = Sandbox::new();
-    let mut world = World {
+    let world = World {
         identities: Identities::generate(&sandbox.identities(), PEOPLE.map(str::to_owned).into()),
         sandbox,
         transcript: Transcript::default(),
         state: Vec::new(),
     };
-    for (index, stage) in stages.iter().enumerate() {
-        if let Err(failure) = world.perform(stage) {
-            return Err(Counterexample {
-                stages: stages[..=index].to_vec(),
-                failure,
-                transcript: world.transcript,
-            });
-        }
-    }
-    Ok(())
+    Counterexample::find(stages, world, World::perform, |world| world.transcript)
 }
 
 impl World {

@@ -32,17 +32,8 @@ struct World {
 }
 
 pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
-    let mut world = World::new();
-    for (index, stage) in stages.iter().enumerate() {
-        if let Err(failure) = world.perform(stage) {
-            return Err(Counterexample {
-                stages: stages[..=index].to_vec(),
-                failure,
-                transcript: world.transcript,
-            });
-        }
-    }
-    Ok(())
+    let world = World::new();
+    Counterexample::find(stages, world, World::perform, |world| world.transcript)
 }
 
 impl World {
