@@ -123,7 +123,7 @@ impl Agent {
         if call.target == TargetName::Remote(String::new())
             && session.config().targets().any(is_named)
         {
-            message += "\nhelp: no `remote_state_data_source` applied; its name must be exact, as in `NAME[0]` or `MODULE.NAME`, and a wrapper may have to start in the module's directory";
+            message += "\nhelp: no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory";
         } else if matches!(call.target, TargetName::Remote(_))
             && (has_team_key || session.has_team())
         {

@@ -27,7 +27,7 @@ pub enum RekeyError {
     /// This `tofu` does not meet the module's `required_version`, which the string holds, and keyhost
     /// cannot see which fields the state has.
     #[error(
-        "this tofu does not meet the module's required_version ({0}), so it might drop fields of the state\nhelp: use a version that does, or correct the constraint"
+        "this tofu does not meet the module's required_version ({0}), so it might drop fields of the state\nhelp: use a tofu version that meets the constraint, or correct the constraint"
     )]
     RequiredVersion(String),
     /// A copy of the state cannot be read after it was rewritten. The string says why.
