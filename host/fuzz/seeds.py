@@ -105,6 +105,8 @@ seed(
     '{"magic":"OpenTofu-External-Key-Provider","version":1}\n'
     '{"keys":{"encryption_key":"AAAA","decryption_key":[0,0,0]},"meta":{"external_data":{"n":1}}}',
 )
+seed("command_line", "-var 'a=b c' -state=\"in\"\0-chdir=app\0env\0new\0--\0prod")
+seed("command_line", "-no-color\0apply\0-var-file\0prod.tfvars\0tfplan")
 seed("external_request", "null")
 seed("agent_message", '{"version":1,"config":"/a","operation":{"StoredKey":["a",{"b":"{}"}]}}\ndata')
 seed("agent_message", '{"payload":"AAAA"}')

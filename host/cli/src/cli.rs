@@ -56,6 +56,12 @@ pub(crate) struct Global {
     /// KEYHOST_CONFIG]
     #[arg(long, global = true, value_name = "PATH")]
     pub(crate) config: Option<PathBuf>,
+    /// Internal: the configuration that `keyhost init --print env` printed TF_ENCRYPTION for
+    #[arg(long, hide = true, value_name = "PATH")]
+    pub(crate) exported_from: Option<PathBuf>,
+    /// The result of the lookup, if it differs by the caller.
+    #[arg(skip)]
+    pub(crate) found_config: Option<PathBuf>,
     /// Set a variable. Other users can see command-line arguments, so use KEYHOST_VAR_NAME or
     /// --var-file for secrets
     #[arg(long, global = true, value_name = "NAME=VALUE")]

@@ -16,6 +16,7 @@ use keyhost::team::Unlocked;
 use keyhost::tofu::Encryption;
 use keyhost::unit;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::reference::Address;
 use keyhost_config::source::{ConfigError, Source};
 use keyhost_config::syntax::Syntax;
 use keyhost_config::{Config, workspace};
@@ -39,7 +40,8 @@ static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
 impl Global {
     /// The path of the configuration.
     pub(crate) fn config_path(&self) -> PathBuf {
-        self.config.clone().unwrap_or_else(defaults::config)
+        let known = self.config.clone().or(self.found_config.clone());
+        known.unwrap_or_else(defaults::config)
     }
 
     /// The configuration that `--config` or `KEYHOST_CONFIG` names. If there is one, keyhost does
@@ -51,7 +53,7 @@ impl Global {
     /// The path of the configuration for `directory`: the named configuration, or else the nearest
     /// one.
     fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
-        if let Some(path) = self.named_config() {
+        if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }
         unit::find_config(directory)?.ok_or_else(|| {
@@ -69,6 +71,20 @@ impl Global {
             ))
             .into()
         })
+    }
+
+    /// These options, with the configuration in which `tofu`'s request for `address` is looked up.
+    pub(crate) fn for_tofu(&self, address: &Address) -> anyhow::Result<Self> {
+        let (mut global, exported) = (self.clone(), self.exported_from.as_deref());
+        match self.named_config() {
+            // The exported settings fit only their own configuration, whatever KEYHOST_CONFIG names.
+            Some(_) => global.config = global.config.or(self.exported_from.clone()),
+            None => {
+                let found = unit::find_config_for_tofu(exported, address, &self.inputs()?);
+                global.found_config = found.map_err(unwrap_config_error)?;
+            }
+        }
+        Ok(global)
     }
 
     /// The selected workspace. If `--config` or `KEYHOST_CONFIG` names a module directory, this is

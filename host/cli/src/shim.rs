@@ -1,4 +1,5 @@
-//! A shim for `tofu`, for tools that cannot put `keyhost exec` before a command.
+//! Shims: one for `tofu`, for tools that cannot put `keyhost exec` before a command, and one that
+//! `keyhost exec` puts before Terraform.
 
 use std::env;
 use std::ffi::OsString;
@@ -9,7 +10,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use keyhost::agent::SOCKET_VARIABLE;
 use keyhost::tofu::program::{self, is_named_tofu};
-use keyhost::tofu::{Invocation, Mode};
+use keyhost::tofu::{Invocation, Mode, terraform};
 use keyhost_config::inputs::TF_ENCRYPTION;
 
 use crate::error::StartFailed;
@@ -58,6 +59,21 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
         .env(DEPTH_VARIABLE, (depth + 1).to_string())
         .exec();
     let program = files::shown(arguments[0].as_ref());
+    Err(StartFailed { program, cause }.into())
+}
+
+/// Replaces this process with the real Terraform, unless that would write a guarded state.
+pub(crate) fn run_terraform(arguments: &[OsString]) -> anyhow::Result<()> {
+    let terraform = || {
+        let mut command = Command::new(terraform::NAME);
+        command.env("PATH", terraform::original_path());
+        command
+    };
+    terraform::refuse(&Invocation::new(arguments), terraform())?;
+    let (program, cause) = (
+        terraform::NAME.to_owned(),
+        terraform().args(&arguments[1..]).exec(),
+    );
     Err(StartFailed { program, cause }.into())
 }
 

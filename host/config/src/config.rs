@@ -167,6 +167,24 @@ impl Config {
         self.depends_on_workspace
     }
 
+    /// Whether the `var_files` of the backend location set a variable of the configuration.
+    #[doc(hidden)]
+    pub fn depends_on_location(&self) -> bool {
+        let (context, files) = (self.context(), &self.context().state_files);
+        let mut names = files
+            .iter()
+            .flat_map(|it| context.variables_in(it))
+            .flatten();
+        names.any(|name| self.has_variable(&name))
+    }
+
+    /// Whether the variable `name` has a value here, which may differ from its value in `other`.
+    #[doc(hidden)]
+    pub fn has_other_value(&self, name: &str, other: &Self) -> bool {
+        let both = self.scope.variable(name).zip(other.scope.variable(name));
+        both.is_some_and(|(own, other)| own.has_value() && own.value != other.value)
+    }
+
     /// Whether a data file has changed since it was read: a variable's `file`, a file that an
     /// expression read, or a file passed to [`Config::watch`], such as a list of recipients.
     pub fn is_stale(&self) -> bool {

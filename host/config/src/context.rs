@@ -10,6 +10,7 @@ use std::time::{Duration, SystemTime};
 use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
+use super::inputs::Rank;
 use super::read::read;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Source};
@@ -26,6 +27,10 @@ pub struct Context {
     cutoff: Option<SystemTime>,
     /// The variables whose default must not be used, each with the reason to show in the error.
     pub(super) withheld: BTreeMap<String, String>,
+    /// For some of those variables, the highest source that must not be used either.
+    pub(super) outranked: BTreeMap<String, Rank>,
+    /// The `-var` names that the configuration need not declare.
+    pub(super) optional_values: BTreeSet<String>,
     pub(super) state_files: Vec<PathBuf>,
     /// The regular files that were read.
     watched: Arc<Mutex<BTreeSet<PathBuf>>>,
@@ -69,6 +74,24 @@ impl Context {
     #[must_use]
     pub fn withhold(mut self, name: &str, reason: &str) -> Self {
         self.withheld.insert(name.to_owned(), reason.to_owned());
+        self
+    }
+
+    /// Ignores the values of the variable `name` from sources up to `rank`, because a higher source
+    /// is known to exist, and is not available.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outrank(mut self, name: &str, rank: Rank) -> Self {
+        self.outranked.insert(name.to_owned(), rank);
+        self
+    }
+
+    /// Ignores the `-var` values with these names if the configuration does not declare them,
+    /// because they may be meant for another configuration or for a backend.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn optional_values(mut self, names: impl IntoIterator<Item = String>) -> Self {
+        self.optional_values.extend(names);
         self
     }
 

@@ -20,6 +20,7 @@ use super::secret_source::{KeySecret, SecretSource};
 use super::source::{ConfigError, Span};
 use super::sources::Sources;
 use super::uses::Uses;
+use super::variable::Variable;
 use super::workspace;
 
 /// The names that expressions can refer to, and the values computed so far.
@@ -74,6 +75,10 @@ impl Scope {
 
     pub(super) fn has_variable(&self, name: &str) -> bool {
         self.symbols.variables.contains_key(name)
+    }
+
+    pub(super) fn variable(&self, name: &str) -> Option<&Variable> {
+        self.symbols.variables.get(name)
     }
 
     pub(super) fn variable_names(&self) -> impl Iterator<Item = &str> {

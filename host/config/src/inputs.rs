@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::environment;
@@ -39,6 +40,21 @@ pub struct Inputs {
     /// `TF_ENCRYPTION`: an `encryption` block or its contents, in HCL or JSON. It is merged over
     /// the configuration's block.
     pub encryption: Option<Secret>,
+}
+
+/// The sources of a variable's value in [`Inputs`], from the lowest precedence to the highest.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Rank {
+    /// `TF_VAR_name`.
+    ModuleEnvironment,
+    /// `KEYHOST_VAR_name`.
+    Environment,
+    /// `-var-file`.
+    File,
+    /// `-var`.
+    Value,
 }
 
 impl std::fmt::Debug for Inputs {

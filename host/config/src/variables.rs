@@ -10,7 +10,7 @@ use super::context::Context;
 use super::document::{self, Block, Body};
 use super::evaluate::{Evaluator, Scope};
 use super::functions::files::expanded;
-use super::inputs::{Inputs, OWN_PREFIX};
+use super::inputs::{Inputs, OWN_PREFIX, Rank};
 use super::layout::VARIABLES_FILE;
 use super::nfc;
 use super::parser;
@@ -60,15 +60,18 @@ pub(super) fn variables(
             (variable.value, variable.withheld) = (None, Some(reason.clone()));
         }
     }
-    let scope = Scope::of_values();
+    let (context, scope) = (&sources.context, Scope::of_values());
+    let counts = |name: &str, rank: Rank| context.outranked.get(name).is_none_or(|it| *it < rank);
     for (name, text) in &inputs.module_environment {
         let variable = variables.get_mut(name);
+        let variable = variable.filter(|_| counts(name, Rank::ModuleEnvironment));
         if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
             set_from_string(variable, name, text, &scope)?;
         }
     }
     for (name, text) in &inputs.environment {
-        if let Some(variable) = variables.get_mut(name) {
+        let variable = variables.get_mut(name);
+        if let Some(variable) = variable.filter(|_| counts(name, Rank::Environment)) {
             if text.is_empty() && variable.source.is_some() {
                 let message = format!(
                     "{OWN_PREFIX}{name} is empty\n\
@@ -81,30 +84,27 @@ pub(super) fn variables(
     }
     // The module's variables files cannot set a variable with a `command` or `file`, because their
     // values may be meant for an unrelated module variable of the same name.
-    let without_source = |variable: &Variable| variable.source.is_none();
+    let without_source = |_: &str, variable: &Variable| variable.source.is_none();
     for path in files {
-        read_file(
-            &sources.context,
-            path,
-            &scope,
-            &mut variables,
-            without_source,
-        )?;
+        read_file(context, path, &scope, &mut variables, without_source)?;
     }
     for path in &inputs.files {
-        read_file(&sources.context, path, &scope, &mut variables, |_| true)?;
+        let is_settable = |name: &str, _: &Variable| counts(name, Rank::File);
+        read_file(context, path, &scope, &mut variables, is_settable)?;
     }
     for (name, text) in &inputs.values {
-        let variable = variables.get_mut(name).ok_or_else(|| {
-            let file = sources.name();
-            ConfigError::new(format!(
-                "-var {name}: {file} declares no variable \"{name}\""
-            ))
-        })?;
-        set_from_string(variable, name, text, &scope)?;
+        match variables.get_mut(name) {
+            Some(variable) => set_from_string(variable, name, text, &scope)?,
+            None if context.optional_values.contains(name) => {}
+            None => {
+                return Err(ConfigError::new(format!(
+                    "-var {name}: {} declares no variable \"{name}\"",
+                    sources.name()
+                )));
+            }
+        }
     }
-    for path in &sources.context.state_files {
-        let context = &sources.context;
+    for path in &context.state_files {
         read_file(context, path, &scope, &mut variables, without_source)?;
     }
     Ok(variables)
@@ -197,7 +197,7 @@ fn read_file(
     path: &Path,
     scope: &Scope,
     variables: &mut Variables,
-    is_settable: impl Fn(&Variable) -> bool,
+    is_settable: impl Fn(&str, &Variable) -> bool,
 ) -> Result<(), ConfigError> {
     let mut sources = Sources::new(shown_text::path(path));
     let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
@@ -205,7 +205,7 @@ fn read_file(
     for attribute in &body.attributes {
         // Ignore undeclared variables, because a file may serve several configurations.
         let variable = variables.get_mut(&attribute.name);
-        if let Some(variable) = variable.filter(|variable| is_settable(variable)) {
+        if let Some(variable) = variable.filter(|variable| is_settable(&attribute.name, variable)) {
             let value = evaluator.evaluate(&attribute.value)?;
             let set = variable.set(&attribute.name, value);
             set.map_err(|message| evaluator.error(&attribute.span, message))?;

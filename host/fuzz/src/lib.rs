@@ -336,6 +336,16 @@ pub fn agent_message(data: &[u8]) {
     keyhost::tofu::Callback::parse_messages(data);
 }
 
+/// Parses a value of `TF_CLI_ARGS` and the arguments of `tofu`, which null bytes separate.
+pub fn command_line(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    let mut parts = text.split('\0');
+    let inherited = parts.next().unwrap_or_default();
+    let words = tofu::command_words(parts.map(str::to_owned).collect(), inherited);
+    // An option that was taken for an operand could be taken for the workspace.
+    assert!(words.iter().flatten().all(|it| it == "-" || !it.starts_with('-')));
+}
+
 /// Parses OpenTofu's request to an external key provider.
 pub fn external_request(data: &[u8]) {
     let _ = read_request(data);

@@ -11,6 +11,7 @@ pub mod unit;
 
 pub(crate) mod compat;
 
+mod git;
 mod own_block;
 mod rekey;
 mod status;

@@ -255,7 +255,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
         let message = finding.message(&global.keyhost(), files::in_shell);
         match finding {
-            Finding::MissingGuard(_) => report.note("guard", &message),
+            Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),
             _ => report.add("state", Err(anyhow::Error::msg(message))),
         }

@@ -37,6 +37,7 @@ pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
         .as_ref()
         .context("no key provider was named")?;
     let purpose = read_request(input?)?;
+    let global = &global.for_tofu(address)?;
     files::print(&answer(provide(global, address, command.data, &purpose)?)?)
 }
 
@@ -60,6 +61,9 @@ fn provide(
     let output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)
     })?;
+    if data != Data::Remote {
+        providers.check_location_for_tofu(purpose.stored(), &output.metadata)?;
+    }
     if let (Data::State, Some(stored)) = (data, purpose.stored()) {
         providers.check_readers_for_tofu(address, stored, &output.metadata)?;
     }

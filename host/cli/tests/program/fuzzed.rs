@@ -12,11 +12,12 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 22] = [
+const TARGETS: [(&str, Target); 23] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("backend", fuzz::backend),
     ("cases", fuzz::cases),
+    ("command_line", fuzz::command_line),
     ("component", fuzz::component),
     ("configuration", fuzz::configuration),
     ("credentials_object", fuzz::credentials_object),

@@ -11,6 +11,7 @@ mod slots;
 mod verdicts;
 mod visit;
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -35,7 +36,8 @@ pub struct Inventory<'a> {
     program: Option<OsString>,
     /// The variable values and other inputs with which keyhost's configurations are loaded.
     inputs: Inputs,
-    backend_inputs: Inputs,
+    /// The variables of the backends, which those configurations need not declare.
+    backend_variables: BTreeSet<String>,
     /// Caches the contents of the files that were read, because a pipe can be read only once.
     context: Context,
     options: Box<Factory<'a>>,
@@ -100,7 +102,7 @@ impl<'a> Inventory<'a> {
             encryption,
             migration,
             program: None,
-            backend_inputs: inputs.clone(),
+            backend_variables: BTreeSet::new(),
             inputs,
             context: Context::default(),
             options: Box::new(options),
@@ -161,9 +163,9 @@ impl<'a> Inventory<'a> {
         if let Some(position) = servers.position(|it| it.agent().root().identity() == config) {
             return Ok(position);
         }
-        self.servers.push(Server::start(Agent::new(
-            options.context(self.context.fork()),
-        )?)?);
+        let context = self.context.fork();
+        let options = options.context(context.optional_values(self.backend_variables.clone()));
+        self.servers.push(Server::start(Agent::new(options)?)?);
         Ok(self.servers.len() - 1)
     }
 }

@@ -5,7 +5,6 @@ mod changes;
 mod cleanup;
 mod draft;
 mod edit;
-mod git;
 mod merge;
 mod new_member;
 mod remove;

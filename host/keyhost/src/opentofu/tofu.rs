@@ -22,6 +22,8 @@ pub mod program;
 pub(crate) mod runner;
 pub(crate) mod snapshot;
 pub(crate) mod spare_copy;
+#[doc(hidden)]
+pub mod terraform;
 pub(crate) mod terragrunt;
 
 mod blocks;

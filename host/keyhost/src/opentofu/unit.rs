@@ -5,6 +5,7 @@
 
 pub(crate) mod backend;
 pub(crate) mod caller;
+pub(crate) mod command_check;
 pub(crate) mod command_line;
 pub(crate) mod data_sources;
 pub(crate) mod discovery;
@@ -20,8 +21,11 @@ pub(crate) mod site;
 pub(crate) mod survey;
 pub(crate) mod tree;
 
+mod ancestors;
 mod environments;
 pub(crate) mod error;
+mod fallback;
+mod sparse;
 mod standalone;
 
 #[doc(hidden)]
@@ -29,6 +33,6 @@ pub use environments::{Evaluated, environments};
 pub use error::UnitError;
 #[doc(hidden)]
 pub use standalone::{
-    enclosing_config, find_config, has_enclosing_files, load_config, load_config_for_tofu,
-    load_config_without_state,
+    check_printed_values, enclosing_config, find_config, find_config_for_tofu, has_enclosing_files,
+    load_config, load_config_for_tofu, load_config_without_state,
 };

@@ -85,6 +85,7 @@ pub(super) fn run(socket: Option<PathBuf>) -> anyhow::Result<()> {
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         if let Some(directory) = socket.as_deref().and_then(Path::parent) {
             let _ = socket.as_ref().map(fs::remove_file);
+            let _ = fs::remove_file(directory.join(keyhost::tofu::terraform::NAME));
             let _ = fs::remove_dir(directory);
         }
         process::exit(0);

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{find_root_modules, guard};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
@@ -28,6 +29,11 @@ pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<S
     if guards.all_guards {
         for module in unguarded(&find_root_modules(files::parent(config))?) {
             report += &install(&module.join(guard::FILE_NAME))?;
+        }
+        for stack in guard::unguarded_stacks(files::parent(config)) {
+            let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
+            report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
+            report += "\n";
         }
     } else if is_wanted {
         report += &report_missing(&find_root_modules(files::parent(config)).unwrap_or_default());

@@ -4,6 +4,7 @@ use std::path::{self, Path};
 
 use anyhow::ensure;
 use keyhost::tofu::{self, Form, guard};
+use keyhost::unit;
 use keyhost_config::lookup;
 
 use crate::cli::{Global, InitPrint};
@@ -16,8 +17,14 @@ pub(super) fn run(global: &Global, format: InitPrint) -> anyhow::Result<()> {
         InitPrint::Hcl => (Form::Module, portable_command(global)?),
         InitPrint::Env => {
             let mut words = global.program()?;
+            // The settings apply in every directory, so a found configuration must not be forced on
+            // modules that have another one.
+            let option = match global.named_config() {
+                Some(_) => "--config",
+                None => "--exported-from",
+            };
             words.extend([
-                "--config".to_owned(),
+                option.to_owned(),
                 utf8(&path::absolute(global.config_path())?)?,
             ]);
             (Form::Environment, words)
@@ -27,12 +34,9 @@ pub(super) fn run(global: &Global, format: InitPrint) -> anyhow::Result<()> {
         !files::is_standard_stream(&global.config_path()),
         "tofu cannot use a configuration from standard input\nhelp: save it to a file"
     );
-    files::print(tofu::standalone(
-        &global.load_config()?,
-        Path::new("."),
-        &keyhost,
-        form,
-    )?)
+    let config = global.load_config()?;
+    unit::check_printed_values(&config, &global.config_path(), &global.inputs()?)?;
+    files::print(tofu::standalone(&config, Path::new("."), &keyhost, form)?)
 }
 
 /// The keyhost command line for a printed `terraform` block. It uses relative paths, because the

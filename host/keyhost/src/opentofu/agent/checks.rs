@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
@@ -99,11 +100,11 @@ impl Agent {
 /// different readers from the `new` key. A configuration without a `plan` block is refused too,
 /// because the plan then has no key to compare.
 pub(super) fn check_saved_plan(
-    unit: &Unit,
+    config: &Config,
     stored: Option<&StoredMetadata>,
     new: &StoredMetadata,
 ) -> Result<()> {
-    if !unit.loaded.config.has_target(&TargetName::Plan) {
+    if !config.has_target(&TargetName::Plan) {
         let cause = "the configuration has no `plan` block, so the plan has no key to compare";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }

@@ -3,6 +3,7 @@
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 
+use super::checks::check_saved_plan;
 use super::dispatch::Resolved;
 use super::provide::module_suffix;
 use super::sessions::Agent;
@@ -13,6 +14,7 @@ use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::readers::Readers;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::resolver::Unit;
 
@@ -96,6 +98,23 @@ impl KeyProviders<'_> {
     ) -> Result<()> {
         let caller = Caller::started_by_tofu(&Environment::current());
         refuse_reader_changes(self, address, &caller, stored, || Ok(new.clone()))
+    }
+
+    /// Applies the agent's check of a saved plan to the `tofu` that started this process.
+    ///
+    /// # Errors
+    /// [`UnitError::SavedPlan`] if the plan may belong to a location with another key.
+    #[doc(hidden)]
+    pub fn check_location_for_tofu(
+        &self,
+        stored: Option<&StoredMetadata>,
+        new: &StoredMetadata,
+    ) -> Result<()> {
+        let command = || CommandLine::of_tofu(&Environment::current());
+        match self.config.depends_on_location() && command().applies_saved_plan("".as_ref()) {
+            true => check_saved_plan(self.config, stored, new),
+            false => Ok(()),
+        }
     }
 }
 

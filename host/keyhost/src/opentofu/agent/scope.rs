@@ -7,8 +7,8 @@ use super::protocol::{Operation, Request};
 use super::sessions::Agent;
 use crate::error::Result;
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::command_check::check_command;
 use crate::opentofu::unit::loader::Loaded;
-use crate::opentofu::unit::resolver::check_migration;
 use crate::opentofu::unit::site::StateVariables;
 
 impl Agent {
@@ -53,7 +53,7 @@ impl Agent {
             return Ok(None);
         }
         if let Some(site) = &site {
-            check_migration(&loaded.config, site, caller)?;
+            check_command(&loaded.config, site, caller)?;
         }
         Ok(Some(loaded))
     }

@@ -1,12 +1,12 @@
 //! Hides the agent's inputs from the processes that it serves.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::process::Command;
 use std::{env, path};
 
 use keyhost_config::Config;
-use keyhost_config::inputs::{OWN_PREFIX, TF_ENCRYPTION};
+use keyhost_config::inputs::{Inputs, OWN_PREFIX, Rank, TF_ENCRYPTION};
 
 use super::sessions::Agent;
 use crate::opentofu::unit::enclosing::Enclosing;
@@ -55,30 +55,55 @@ impl Agent {
             &resolver.loader.inputs,
             resolver.loader.enclosing.clone().unwrap_or_default(),
         );
-        let name = |(name, _): &(String, String)| name.clone();
-        let mut variables: BTreeSet<_> = inputs.values.iter().map(name).collect();
-        for path in &inputs.files {
-            variables.extend(
-                root.config()
-                    .context()
-                    .variables_in(path)
-                    .into_iter()
-                    .flatten(),
-            );
+        let loaded = resolver.loader.loaded();
+        let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
+        let is_inherited = |name: &str, rank: Rank| match rank {
+            Rank::ModuleEnvironment => {
+                self.options.shares_environment || !is_sensitive(&configs, name)
+            }
+            _ => rank == Rank::Environment && self.options.shares_environment,
+        };
+        let (mut variables, mut outranked) = (outer.variables, outer.outranked);
+        for (name, mut sources) in given_values(inputs, root.config()) {
+            let winner = sources.pop();
+            let Some((rank, value)) = winner.filter(|(rank, _)| !is_inherited(&name, *rank)) else {
+                continue;
+            };
+            // Only the processes that `tofu` starts get the variables files.
+            let loser = sources.into_iter().rfind(|(other, _)| {
+                *other < rank && (*other == Rank::File || is_inherited(&name, *other))
+            });
+            if let Some((loser, _)) = loser.filter(|(_, it)| it.is_none() || *it != value) {
+                outranked.insert(name.clone(), loser);
+            }
+            variables.insert(name);
         }
-        if !self.options.shares_environment {
-            let loaded = resolver.loader.loaded();
-            let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
-            let of_module = inputs.module_environment.iter().map(name);
-            variables.extend(of_module.filter(|name| is_sensitive(&configs, name)));
-            variables.extend(inputs.environment.iter().map(name));
-        }
-        variables.extend(outer.variables);
         Enclosing {
             config: root.identity().to_owned(),
             variables,
+            outranked,
             var_files: inputs.files.iter().flat_map(path::absolute).collect(),
             is_overridden: root.config().is_overridden() || outer.is_overridden,
         }
     }
+}
+
+/// The sources that set each variable, in rising precedence. A file's values are not read.
+fn given_values<'a>(
+    inputs: &'a Inputs,
+    config: &Config,
+) -> BTreeMap<String, Vec<(Rank, Option<&'a str>)>> {
+    let of = |rank: Rank, values: &'a [(String, String)]| {
+        (values.iter()).map(move |(name, value)| (name.clone(), (rank, Some(value.as_str()))))
+    };
+    let in_files = (inputs.files.iter()).flat_map(|path| config.context().variables_in(path));
+    let all = of(Rank::ModuleEnvironment, &inputs.module_environment)
+        .chain(of(Rank::Environment, &inputs.environment))
+        .chain(in_files.flatten().map(|name| (name, (Rank::File, None))))
+        .chain(of(Rank::Value, &inputs.values));
+    let mut sources = BTreeMap::<_, Vec<_>>::new();
+    for (name, source) in all {
+        sources.entry(name).or_default().push(source);
+    }
+    sources
 }

@@ -29,7 +29,7 @@ impl Inventory<'_> {
             .iter()
             .map(|top| self.search(&environment, top))
             .collect();
-        self.pass_values_to_backends(&searches);
+        self.allow_backend_values(&searches);
         for searched in &mut searches {
             self.generate_stacks(searched);
         }
@@ -64,20 +64,15 @@ impl Inventory<'_> {
         Searched { top, lookup, found }
     }
 
-    /// Turns each `--var` that names a variable of a backend into an environment value. Unlike a
-    /// `--var`, an environment value does not have to be declared in keyhost's configuration.
-    fn pass_values_to_backends(&mut self, searches: &[Searched<'_>]) {
+    /// Lets `--var` name a variable of a backend that keyhost's configuration does not declare.
+    fn allow_backend_values(&mut self, searches: &[Searched<'_>]) {
         if self.inputs.values.is_empty() {
             return;
         }
         let found = searches.iter().flat_map(|searched| searched.found.values());
         let candidates = found.filter_map(Found::candidate);
-        let names: BTreeSet<_> = candidates.flat_map(Candidate::backend_variables).collect();
-        let inputs = &mut self.inputs;
-        let moved = inputs
-            .values
-            .extract_if(.., |(name, _)| names.contains(name));
-        inputs.environment.extend(moved);
+        self.backend_variables
+            .extend(candidates.flat_map(Candidate::backend_variables));
     }
 
     fn generate_stacks(&mut self, searched: &mut Searched<'_>) {

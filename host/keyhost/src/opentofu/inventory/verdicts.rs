@@ -86,7 +86,7 @@ impl Inventory<'_> {
 
     fn module(&mut self, path: &Path, candidate: &Candidate) -> Result<Vec<Verdict>> {
         let server = self.server(path)?;
-        let located = locate::module(&self.runner(server), candidate, &self.backend_inputs)?;
+        let located = locate::module(&self.runner(server), candidate, &self.inputs)?;
         Ok(self.covered(server, located))
     }
 

@@ -2,14 +2,15 @@
 
 use keyhost_secrets::secret::Secret;
 
+use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::Draft;
 use super::remove::Confirm;
-use super::{TeamKey, git};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::team::contents::{Contents, Holder, Member, Removal};
 use crate::keys::key_provider::team::error::{TeamError, refused};
 use crate::keys::key_provider::team::file::KeyFile;
+use crate::opentofu::git;
 
 impl TeamKey<'_> {
     /// Merges another version into the file, and starts a generation. `other` has that version's

@@ -8,15 +8,16 @@ use keyhost_config::workspace;
 use keyhost_secrets::message;
 use keyhost_secrets::shown_text::sanitize;
 
+use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
 use super::users::Use;
-use super::{TeamKey, git};
 use crate::error::Result;
 use crate::keys::key_provider::team::TeamBlock;
 use crate::keys::key_provider::team::error::refused;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::git;
 use crate::opentofu::inventory::{Entry, Inventory, Location, Verdict};
 use crate::opentofu::own_block;
 use crate::opentofu::tofu::{Module, Status};

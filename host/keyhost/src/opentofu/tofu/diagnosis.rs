@@ -18,6 +18,7 @@ use crate::keys::key_provider::cache::lock;
 use crate::keys::migration::{Migration, OtherMethod};
 use crate::opentofu::agent::sessions::Agent;
 use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::tree::{Listing, STACK_FILE};
 use crate::opentofu::unit::{UnitError, find_config, local_state};
 
 /// The first OpenTofu release with external key providers.
@@ -45,6 +46,8 @@ pub enum Finding {
     ModuleFallback(String),
     /// This [guard] file does not exist.
     MissingGuard(PathBuf),
+    /// The units of the Terragrunt stack in this directory are not known to get a [guard] file.
+    UnguardedStack(PathBuf),
     /// This [guard] file still exists after a migration away from keyhost.
     LeftoverGuard(PathBuf),
     /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
@@ -107,6 +110,17 @@ impl Finding {
             Self::MissingGuard(path) => format!(
                 "tofu writes an unencrypted state here if it runs without `keyhost exec`\nhelp: run `keyhost init --print guard > {}`",
                 quote(path)
+            ),
+            Self::UnguardedStack(directory) => format!(
+                "the units of {} are generated, and have no guard unless their sources do\n\
+                 help: add this block to a file that they include, such as root.hcl:\n  \
+                 generate \"keyhost_guard\" {{\n    \
+                   path      = \"{}\"\n    \
+                   if_exists = \"skip\"\n    \
+                   contents  = run_cmd(\"--terragrunt-quiet\", \"keyhost\", \"init\", \"--print\", \"guard\")\n  \
+                 }}",
+                shown(&directory.join(STACK_FILE)),
+                guard::FILE_NAME
             ),
             Self::LeftoverGuard(path) => format!(
                 "{} still stops tofu from running without keyhost\nhelp: delete it once every workspace is migrated",
@@ -221,6 +235,9 @@ pub fn examine(agent: &Agent, directory: &Path) -> Vec<Finding> {
     if module.is_module && guard::own_method(&module).is_none() && !path.exists() {
         findings.push(Finding::MissingGuard(path));
     }
+    if Listing::read(directory).is_ok_and(|it| guard::is_unguarded_stack(&it)) {
+        findings.push(Finding::UnguardedStack(directory.to_owned()));
+    }
     findings
 }
 
@@ -268,7 +285,7 @@ fn state_methods(agent: &Agent, directory: &Path) -> Vec<Method> {
     methods.map(|named| named.method.clone()).collect()
 }
 
-fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
+pub(super) fn reads_unencrypted(agent: &Agent, directory: &Path) -> bool {
     match &state_methods(agent, directory)[..] {
         [] | [Method::Unencrypted] => true,
         // If keyhost's configuration has no fallback, `tofu` keeps those of the module's own

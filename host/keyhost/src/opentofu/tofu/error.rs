@@ -63,6 +63,12 @@ pub enum TofuError {
         "Terraform cannot encrypt states, and {0} requires that\nhelp: run tofu instead, or delete the file to accept an unencrypted state"
     )]
     Terraform(String),
+    /// A program other than `tofu` wrote the states of these guarded modules under `keyhost exec`.
+    #[error(
+        "the command left an unencrypted state in {0}\n  it may have run Terraform, which cannot encrypt states and ignores the guard file\n\
+         help: make it run tofu, encrypt the state with `keyhost rekey --migrate-from unencrypted`, and replace the secrets in it"
+    )]
+    LeftUnencrypted(String),
     /// Terragrunt failed, and predates the commands that keyhost uses.
     #[error("{0} cannot describe its units\nhelp: install Terragrunt 1.0 or later")]
     OldTerragrunt(String),

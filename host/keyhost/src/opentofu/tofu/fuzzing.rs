@@ -2,6 +2,7 @@
 
 use super::snapshot::find_state;
 use crate::keys::state::fields::Fields;
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::data_sources::DataSources;
 
 /// Parses the output of `tofu state pull`. Returns whether the state would lose a field if it were
@@ -14,4 +15,13 @@ pub fn loses_own_fields(output: &[u8]) -> bool {
 /// Whether a module file has a `terraform_remote_state` that `label` names.
 pub fn has_data_source(file: &[u8], label: &str) -> bool {
     DataSources::in_text(file).contains(label)
+}
+
+/// Parses a command line of `tofu` and a value of `TF_CLI_ARGS`. Returns the subcommand and the
+/// operands, or `None` if the command is not understood.
+pub fn command_words(arguments: Vec<String>, inherited: &str) -> Option<Vec<String>> {
+    let environment = [("TF_CLI_ARGS".into(), inherited.into())];
+    let line = CommandLine::new(arguments, &environment.into_iter().collect());
+    let words = line.words().into_iter().map(str::to_owned);
+    line.doubt().is_none().then(|| words.collect())
 }

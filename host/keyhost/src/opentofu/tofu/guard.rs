@@ -1,15 +1,16 @@
 //! A module file that makes `tofu` fail, instead of writing an unencrypted state, when it runs
 //! without keyhost.
 
-use std::ffi::OsStr;
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
 
 use keyhost_config::outline::Outline;
+use keyhost_secrets::file;
+use memchr::memmem;
 
-use super::error::TofuError;
-use super::invocation::Invocation;
-use super::{messages, process};
-use crate::opentofu::unit::error::shown;
+#[doc(hidden)]
+pub use super::terraform::refuse_terraform;
+use crate::opentofu::unit::caller::canonical;
+use crate::opentofu::unit::tree::{Listing, STACK_DIRECTORY, Tree, repository};
 
 /// The file's name. An override file can coexist with the module's own `encryption` block, and
 /// Terraform, which has no such block, ignores `.tofu` files.
@@ -38,25 +39,37 @@ pub fn own_method(module: &Outline) -> Option<&str> {
     (!method.starts_with("method.unencrypted.")).then_some(method.as_str())
 }
 
-/// Refuses a Terraform command that would write a guarded module's state, because Terraform itself
-/// ignores the guard file. `program` is the command's first word.
-///
-/// # Errors
-/// If the command would have Terraform write the state of a guarded module.
+/// The Terragrunt stacks in and below `directory` whose units are not known to be guarded.
 #[doc(hidden)]
-pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> crate::Result<()> {
-    let path = invocation.directory.join(FILE_NAME);
-    if !invocation.writes_with_terraform() || !path.exists() {
-        return Ok(());
-    }
-    // Check the program's version, because `terraform` may be another name for `tofu`.
-    let mut command = Command::new(program);
-    let version = process::run(
-        command.arg("version").env("CHECKPOINT_DISABLE", "1"),
-        Stdio::piped(),
-    );
-    match version.map(|it| messages::version(&String::from_utf8_lossy(&it.stdout), "OpenTofu ")) {
-        Ok(None) => Err(TofuError::Terraform(shown(&path)).into()),
-        Ok(Some(_)) | Err(_) => Ok(()),
-    }
+pub fn unguarded_stacks(directory: &Path) -> Vec<PathBuf> {
+    let listings = Tree::read(directory).listings.into_iter();
+    let stacks = listings.filter(is_unguarded_stack).map(|it| it.path);
+    stacks
+        .filter(|it| it.iter().all(|part| part != STACK_DIRECTORY))
+        .collect()
+}
+
+/// A stack's units are generated, so a guard file has to come from their sources or from a
+/// `generate` block in or above the stack.
+pub(super) fn is_unguarded_stack(stack: &Listing) -> bool {
+    let source = canonical(&stack.path);
+    let generates_guard = |listing: Listing| {
+        let names = listing.files.iter().filter(|name| name.ends_with(".hcl"));
+        let mut texts = names.flat_map(|name| file::read(&listing.path.join(name), 16 << 20));
+        texts.any(|text| memmem::find(&text, FILE_NAME.as_bytes()).is_some())
+    };
+    let has_generator = || {
+        let parents = source.ancestors();
+        let parents =
+            parents.take_while(|it| repository(&source).is_none_or(|top| it.starts_with(top)));
+        parents.flat_map(Listing::read).any(generates_guard)
+    };
+    let has_guarded_units = || {
+        let tree = Tree::read(&source.join(STACK_DIRECTORY));
+        let is_guarded = |unit: &PathBuf| {
+            unit.join(FILE_NAME).exists() || Listing::read(unit).is_ok_and(generates_guard)
+        };
+        !tree.units.is_empty() && tree.units.iter().all(is_guarded)
+    };
+    stack.is_stack() && !has_generator() && !has_guarded_units()
 }

@@ -67,7 +67,10 @@ impl Invocation {
             _ => Mode::Wrapper,
         };
         let mut arguments = line.arguments().iter();
-        let directory = arguments.find_map(|word| word.strip_prefix("-chdir="));
+        let directory = match is_tofu {
+            true => line.values("chdir").pop(),
+            false => arguments.find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned())),
+        };
         Self {
             mode,
             directory: directory.unwrap_or_default().into(),
@@ -148,7 +151,7 @@ fn tofu_mode(line: &CommandLine) -> Mode {
         ]
         | ["providers", "lock" | "mirror", ..]
         | ["workspace", "show", ..] => Mode::Stateless,
-        ["output" | "show", ..] | ["state", "list" | "pull" | "show", ..] => Mode::ReadOnly,
+        _ if line.only_prints_state() => Mode::ReadOnly,
         _ => Mode::ReadWrite,
     }
 }

@@ -70,7 +70,7 @@ fn skip_shims(program: &OsStr, environment: &Environment) -> Option<OsString> {
 }
 
 /// Whether `path` resolves to any installation of keyhost.
-fn is_shim(path: &Path) -> bool {
+pub(super) fn is_shim(path: &Path) -> bool {
     let own = env::current_exe().and_then(|own| own.canonicalize()).ok();
     let target = path.canonicalize();
     target.is_ok_and(|target| target.ends_with("keyhost") || Some(target) == own)

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::command_line::CommandLine;
+use super::download::{has_terragrunt_ancestor, is_in_shared_download};
 use super::environment::Environment;
 
 /// A process that needs a key. The default value represents a process that works on no module.
@@ -24,6 +25,12 @@ pub(crate) struct Caller {
     data_directory: OsString,
     #[serde(default)]
     pub(crate) command: CommandLine,
+    /// The `TF_VAR_` variables of a `tofu init`, which evaluates its backend with them.
+    #[serde(default)]
+    pub(super) init_variables: Option<Vec<(String, Zeroizing<String>)>>,
+    /// See [`is_in_shared_download`].
+    #[serde(default)]
+    pub(crate) is_in_shared_download: bool,
 }
 
 impl Caller {
@@ -37,14 +44,25 @@ impl Caller {
                 .map(|(name, value)| (name, value.into()))
                 .collect(),
             data_directory: environment.data_directory(&directory).into(),
+            is_in_shared_download: is_in_shared_download(
+                &directory,
+                environment,
+                has_terragrunt_ancestor,
+            ),
             directory: directory.into(),
-            command: CommandLine::default(),
+            ..Self::default()
         }
     }
 
     /// This process, which `tofu` started.
     pub(crate) fn started_by_tofu(environment: &Environment) -> Self {
-        Self::new(environment, Path::new("")).running(CommandLine::of_parent(environment))
+        let mut caller =
+            Self::new(environment, Path::new("")).running(CommandLine::of_tofu(environment));
+        if caller.command.words().first() == Some(&"init") {
+            let variables = environment.inputs().module_environment.into_iter();
+            caller.init_variables = Some(variables.map(|(name, it)| (name, it.into())).collect());
+        }
+        caller
     }
 
     #[must_use]

@@ -1,19 +1,32 @@
-//! The arguments of a `tofu` command.
+//! The arguments of a `tofu` command, read as `tofu` reads them.
+//!
+//! A key request names neither the workspace nor the backend, so keyhost has to take both from the
+//! command line. The parser accepts what is known to have one meaning in every supported version of
+//! `tofu`, and reports anything else as a [doubt](CommandLine::doubt).
 
-use std::fs;
-use std::os::unix::process::parent_id;
-use std::process::{Command, Stdio};
+mod split;
+mod vocabulary;
+
+use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::ancestors::ancestors;
 use super::environment::Environment;
+use crate::opentofu::tofu::program::is_named_tofu;
 
-/// The arguments after the program's name. Empty if they are not known.
+/// The most programs that may stand between `tofu` and keyhost, such as a shell or `op run`.
+const MAXIMUM_WRAPPERS: usize = 4;
+
+/// The arguments after the program's name. Empty if the caller is not `tofu`.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct CommandLine {
     arguments: Vec<String>,
-    /// The arguments from `TF_CLI_ARGS` and `TF_CLI_ARGS_<subcommand>`.
+    /// The arguments from `TF_CLI_ARGS_<subcommand>` and then `TF_CLI_ARGS`.
     inherited: Vec<String>,
+    /// Why these two lists may be wrong.
+    #[serde(default)]
+    doubt: Option<String>,
 }
 
 /// Omits the arguments, which can contain secrets.
@@ -23,55 +36,108 @@ impl std::fmt::Debug for CommandLine {
     }
 }
 
+/// Arguments, sorted into options and other words.
+#[derive(Default)]
+struct Parsed<'a> {
+    /// The subcommand as it was typed, and the operands.
+    words: Vec<&'a str>,
+    options: Vec<(&'a str, Option<&'a str>)>,
+    doubt: Option<String>,
+}
+
 impl CommandLine {
     pub(crate) fn new(arguments: Vec<String>, environment: &Environment) -> Self {
+        let suffix = parse(&arguments).subcommand().join("_").replace('-', "_");
         let mut line = Self {
             arguments,
-            inherited: Vec::new(),
+            ..Self::default()
         };
-        let specific = format!("TF_CLI_ARGS_{}", line.words().first().unwrap_or(&""));
-        let texts = ["TF_CLI_ARGS", &specific].map(|name| environment.text(name));
-        let words = texts.into_iter().flatten().map(shell_words::split);
-        // A variable with unbalanced quotes can be ignored, because `tofu` refuses it.
-        line.inherited = words.flat_map(Result::unwrap_or_default).collect();
+        for name in [&format!("TF_CLI_ARGS_{suffix}"), "TF_CLI_ARGS"] {
+            let text = environment.get(name).unwrap_or_default().to_string_lossy();
+            let (words, is_certain) = split::words(&text);
+            line.inherited.extend(words);
+            if !is_certain {
+                line.doubt = Some(format!("{name} has shell syntax or an empty word"));
+            }
+        }
         line
     }
 
-    /// The command line of the `tofu` that started this process. It is needed because a key request
-    /// does not name the workspace or backend.
-    pub(crate) fn of_parent(environment: &Environment) -> Self {
-        let process = parent_id();
-        let words = from_proc(process).or_else(|| from_ps(process));
-        Self::new(words.into_iter().flatten().skip(1).collect(), environment)
+    /// The command line of the `tofu` that started this process, directly or through wrappers.
+    pub(crate) fn of_tofu(environment: &Environment) -> Self {
+        let mut ancestors = ancestors().take(MAXIMUM_WRAPPERS + 1).peekable();
+        if ancestors.peek().is_none() {
+            return Self {
+                doubt: Some("neither /proc nor `ps` shows the command line".to_owned()),
+                ..Self::default()
+            };
+        }
+        let tofu = ancestors.find(|(program, arguments)| {
+            // `tofu` can have any name. A wrapper has keyhost's own command among its arguments.
+            is_named_tofu(Path::new(program))
+                || !parse(arguments).subcommand().is_empty()
+                    && arguments.iter().all(|word| word != "external")
+        });
+        tofu.map_or_else(Self::default, |(_, words)| Self::new(words, environment))
     }
 
     pub(crate) fn arguments(&self) -> &[String] {
         &self.arguments
     }
 
-    /// The subcommand and the other arguments that are not options.
+    /// The subcommand, with any alias resolved, and the operands.
     pub(crate) fn words(&self) -> Vec<&str> {
-        let words = self.arguments.iter().map(String::as_str);
-        words.filter(|word| !word.starts_with('-')).collect()
+        let mut words = self.parsed().words;
+        vocabulary::resolve_alias(&mut words);
+        words
+    }
+
+    /// The first part of the command that keyhost does not understand. It quotes no value.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        let parsed = self.parsed();
+        let of_words = match self.words()[..] {
+            [first, ..] if parsed.subcommand().is_empty() => {
+                Some(format!("the command{} is unknown", quoted("", first)))
+            }
+            ["workspace", second, ..] if parsed.subcommand().len() == 1 => Some(format!(
+                "the command{} is unknown",
+                quoted("workspace ", second)
+            )),
+            ["workspace", _, _, _, ..] => Some("it names several workspaces".to_owned()),
+            _ => None,
+        };
+        self.doubt.clone().or(parsed.doubt).or(of_words)
     }
 
     /// Whether the command is known never to replace an existing state's contents.
     pub(crate) fn only_reads_state(&self) -> bool {
         match self.words()[..] {
             ["init", ..] => !self.has("migrate-state") && !self.has("force-copy"),
-            [
-                "console" | "graph" | "output" | "plan" | "providers" | "show" | "workspace",
-                ..,
-            ]
-            | ["state", "list" | "pull" | "show", ..] => true,
-            _ => false,
+            ["console" | "graph" | "plan" | "providers" | "workspace", ..] => true,
+            _ => self.only_prints_state(),
         }
     }
 
-    /// Every option, with the value after its `=` if it has one.
+    /// Whether the command prints data from a state or plan, and so needs no key to encrypt.
+    pub(crate) fn only_prints_state(&self) -> bool {
+        matches!(
+            self.words()[..],
+            ["output" | "show", ..] | ["state", "list" | "pull" | "show", ..]
+        )
+    }
+
+    /// Whether the command applies a saved plan. `tofu` runs in `directory`.
+    pub(crate) fn applies_saved_plan(&self, directory: &Path) -> bool {
+        let ["apply", operands @ ..] = &self.words()[..] else {
+            return false;
+        };
+        // `ps` splits an argument that has spaces.
+        (0..operands.len()).any(|start| directory.join(operands[start..].join(" ")).is_file())
+    }
+
+    /// Every option with its value, from the lowest precedence to the highest.
     pub(crate) fn options(&self) -> impl DoubleEndedIterator<Item = (&str, Option<&str>)> {
-        let words = self.inherited.iter().chain(&self.arguments);
-        words.filter_map(|word| option(word))
+        self.parsed().options.into_iter()
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
@@ -85,58 +151,79 @@ impl CommandLine {
         Some(!is_off)
     }
 
-    /// All values of an option that takes one, as `-name=value` or `-name value`.
+    /// All values of an option that takes one.
     pub(crate) fn values(&self, name: &str) -> Vec<String> {
-        let mut words = self.inherited.iter().chain(&self.arguments);
-        let mut values = Vec::new();
-        while let Some(word) = words.next() {
-            if let Some((_, value)) = option(word).filter(|(other, _)| *other == name) {
-                values.extend(value.or_else(|| words.next().map(String::as_str)));
-            }
-        }
-        values.into_iter().map(str::to_owned).collect()
+        let named = self.options().filter(|(other, _)| *other == name);
+        named.filter_map(|(_, it)| it.map(str::to_owned)).collect()
+    }
+
+    /// `tofu` inserts the inherited arguments after the subcommand, and then parses the result.
+    fn parsed(&self) -> Parsed<'_> {
+        let own = parse(&self.arguments);
+        let last = own.subcommand().last();
+        let position = last.and_then(|last| self.arguments.iter().position(|word| word == last));
+        let (before, after) = self.arguments.split_at(position.map_or(0, |it| it + 1));
+        parse(before.iter().chain(&self.inherited).chain(after))
     }
 }
 
-/// Splits `-name=value`. Go's flag parser accepts one or two dashes.
+impl<'a> Parsed<'a> {
+    /// Empty if the subcommand is unknown.
+    fn subcommand(&self) -> &[&'a str] {
+        &self.words[..vocabulary::subcommand_length(&self.words)]
+    }
+
+    fn suspect(&mut self, name: &str, problem: &str) {
+        let describe = || format!("the option{} {problem}", quoted("-", name));
+        self.doubt.get_or_insert_with(describe);
+    }
+}
+
+/// Accepts options after operands. The versions of `tofu` that do not accept them fail there.
+fn parse<'a>(arguments: impl IntoIterator<Item = &'a String>) -> Parsed<'a> {
+    let mut arguments = arguments.into_iter().map(String::as_str).peekable();
+    let (mut parsed, mut has_ended) = (Parsed::default(), false);
+    while let Some(word) = arguments.next() {
+        match option(word) {
+            None => parsed.words.push(word),
+            Some(("", None)) => has_ended = true,
+            Some((name, mut value)) => {
+                let takes_value = vocabulary::takes_value(name);
+                if takes_value == Some(true) && value.is_none() {
+                    // Some versions remove options such as `-no-color` before they look for values.
+                    value = arguments.next_if(|next| option(next).is_none());
+                }
+                match (takes_value, value) {
+                    _ if has_ended => parsed.suspect(name, "follows `--`"),
+                    (None, _) => parsed.suspect(name, "is unknown"),
+                    (Some(true), None) => parsed.suspect(name, "has no value"),
+                    (Some(_), _) => {}
+                }
+                parsed.options.push((name, value));
+            }
+        }
+    }
+    parsed
+}
+
+/// Splits `-name=value`. Go's flag parser accepts one or two dashes, and `-` is an operand.
 fn option(word: &str) -> Option<(&str, Option<&str>)> {
-    let option = word.strip_prefix("--").or_else(|| word.strip_prefix('-'))?;
+    let option = word.strip_prefix('-').filter(|rest| !rest.is_empty())?;
+    let option = option.strip_prefix('-').unwrap_or(option);
     Some(match option.split_once('=') {
         Some((name, value)) => (name, Some(value)),
         None => (option, None),
     })
 }
 
-fn from_proc(process: u32) -> Option<Vec<String>> {
-    let bytes = fs::read(format!("/proc/{process}/cmdline")).ok()?;
-    let text = String::from_utf8_lossy(&bytes);
-    Some(text.split_terminator('\0').map(str::to_owned).collect())
-}
-
-/// Reads the command line with `ps`, for systems without `/proc`. An argument that contains spaces
-/// is split into several.
-fn from_ps(process: u32) -> Option<Vec<String>> {
-    let mut ps = Command::new("ps");
-    ps.args(["-ww", "-o", "args=", "-p", &process.to_string()]);
-    let output = ps.stdin(Stdio::null()).output().ok()?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    Some(text.split_whitespace().map(str::to_owned).collect())
+/// A name for a message, after a space. Empty if the word may be a misplaced secret instead.
+fn quoted(prefix: &str, name: &str) -> String {
+    let is_name = name.len() <= 32 && name.bytes().all(|it| it.is_ascii_lowercase() || it == b'-');
+    match is_name {
+        true => format!(" `{prefix}{name}`"),
+        false => String::new(),
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::CommandLine;
-
-    #[test]
-    fn options_come_from_tf_cli_args_too_and_take_values_after_a_space_or_equals_sign() {
-        let variable = "-backend-config='a b' -force-copy";
-        let environment = [("TF_CLI_ARGS_init".into(), variable.into())];
-        let arguments = "-chdir=x init --backend-config c -backend-config=d=e -force-copy=false";
-        let arguments = arguments.split(' ').map(str::to_owned).collect();
-        let line = CommandLine::new(arguments, &environment.into_iter().collect());
-        assert_eq!(line.words()[0], "init");
-        assert_eq!(line.values("backend-config"), ["a b", "c", "d=e"]);
-        assert_eq!(line.flag("force-copy"), Some(false));
-        assert_eq!(line.flag("reconfigure"), None);
-    }
-}
+mod tests;

@@ -9,17 +9,23 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use keyhost_config::lookup::FILE_NAME;
+use keyhost_config::module::is_module_file;
 use sha1::{Digest, Sha1};
 
+use super::ancestors::ancestors;
 use super::caller::{Caller, canonical};
 use super::environment::Environment;
-use super::tree::UNIT_FILES;
+use super::tree::{Listing, UNIT_FILES};
 
 /// The file that Terragrunt writes into the top directory of its copy of a unit.
 pub(super) const MARKER: &str = ".terragrunt-source-version";
 
 /// The name of Terragrunt's default download directory, which is inside the unit.
 const CACHE: &str = ".terragrunt-cache";
+
+/// How far above keyhost Terragrunt is looked for. `tofu`, shims and version managers come between.
+const MAXIMUM_ANCESTORS: usize = 8;
 
 /// A working directory that Terragrunt copied a unit to.
 pub(super) struct Download<'a> {
@@ -75,26 +81,49 @@ impl<'a> Download<'a> {
 
 /// Whether Terragrunt started the caller to read a dependency's outputs, in a directory whose path
 /// does not identify that dependency.
-pub(super) fn is_unnamed_dependency(caller: &Caller, environment: &Environment) -> bool {
-    let directory = caller.directory();
-    let name = directory.file_name().unwrap_or_default().as_encoded_bytes();
-    let is_in_unit = directory
-        .parent()
-        .is_some_and(|parent| parent.ends_with(CACHE))
-        && environment.get("TG_DOWNLOAD_DIR").is_none();
-    let arguments: Vec<_> = caller
-        .command
-        .arguments()
-        .iter()
-        .map(String::as_str)
-        .collect();
-    name.iter().all(u8::is_ascii_digit)
-        && !is_in_unit
+pub(super) fn is_unnamed_dependency(caller: &Caller) -> bool {
+    let arguments = Vec::from_iter(caller.command.arguments().iter().map(String::as_str));
+    // Terragrunt puts only the generated backend there.
+    let is_bare = |listing: Listing| {
+        listing.files.iter().filter(|it| is_module_file(it)).count() <= 1
+            && !listing.is_unit()
+            && !listing.has(FILE_NAME)
+    };
+    caller.is_in_shared_download
         && matches!(
             arguments[..],
             ["init", "-get=false", ..] | ["output", "-json", ..]
         )
-        && !directory.join(keyhost_config::lookup::FILE_NAME).exists()
+        && Listing::read(caller.directory()).is_ok_and(is_bare)
+}
+
+/// Whether `directory` can be one that Terragrunt created, outside any unit, to read a dependency.
+/// Its name is not enough: it has to be inside `TG_DOWNLOAD_DIR`, or be used by a process for which
+/// `is_under_terragrunt` holds, since an option or a unit can choose the download directory too.
+pub(crate) fn is_in_shared_download(
+    directory: &Path,
+    environment: &Environment,
+    is_under_terragrunt: impl FnOnce() -> bool,
+) -> bool {
+    let name = directory.file_name().unwrap_or_default().as_encoded_bytes();
+    let is_number = name.iter().all(u8::is_ascii_digit);
+    let Some(parent) = directory.parent().filter(|_| is_number) else {
+        return false;
+    };
+    let started_in = Path::new(environment.get("PWD").unwrap_or_default());
+    match environment.get("TG_DOWNLOAD_DIR") {
+        Some(named) if canonical(&started_in.join(named)) == parent => true,
+        None if parent.ends_with(CACHE) => false,
+        _ => is_under_terragrunt(),
+    }
+}
+
+/// Whether Terragrunt started this process, directly or not.
+pub(super) fn has_terragrunt_ancestor() -> bool {
+    ancestors().take(MAXIMUM_ANCESTORS).any(|(program, _)| {
+        let name = Path::new(&program).file_name().unwrap_or_default();
+        name.as_encoded_bytes().starts_with(b"terragrunt")
+    })
 }
 
 fn hash(unit: &Path) -> String {

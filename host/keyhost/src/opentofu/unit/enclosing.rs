@@ -1,9 +1,10 @@
 //! Information that `keyhost exec` passes to the processes that it starts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use keyhost_config::Context;
+use keyhost_config::inputs::Rank;
 use serde::{Deserialize, Serialize};
 
 use super::environment::Environment;
@@ -25,6 +26,9 @@ pub(crate) struct Enclosing {
     pub(crate) config: PathBuf,
     /// The variables whose values the agent has but its descendant processes did not inherit.
     pub(crate) variables: BTreeSet<String>,
+    /// For each of those that descendants do inherit a losing value of, the highest such source.
+    #[serde(default)]
+    pub(crate) outranked: BTreeMap<String, Rank>,
     pub(crate) var_files: Vec<PathBuf>,
     /// Whether an inherited `TF_ENCRYPTION` replaced a setting.
     pub(crate) is_overridden: bool,
@@ -37,8 +41,12 @@ impl Enclosing {
     }
 
     /// Makes it an error to use one of these `variables` unless it has been given a value, so that
-    /// its default cannot apply.
+    /// neither its default nor a value that the agent overrode can apply.
     pub(crate) fn withhold(&self, context: Context) -> Context {
+        let outranked = self.outranked.iter();
+        let context = outranked.fold(context, |context, (name, rank)| {
+            context.outrank(name, *rank)
+        });
         let names = self.variables.iter();
         names.fold(context, |context, name| context.withhold(name, WITHHELD))
     }

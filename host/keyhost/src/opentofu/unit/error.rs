@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_config::lookup::relative;
+use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_secrets::shown_text::{self, sanitize};
 
 use crate::error::Blame;
@@ -84,10 +84,107 @@ pub enum UnitError {
     SeveralLocations,
     /// No configuration is found for a directory, and the repository has several.
     #[error(
-        "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several\nhelp: run tofu inside the repository, or name the configuration with --config",
+        "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and there are several nearby\nhelp: run tofu inside the repository, or name the configuration with --config",
         shown(.0)
     )]
     UnknownConfiguration(PathBuf),
+    /// A configuration is above a directory, where the lookup does not reach it.
+    #[error(
+        "cannot tell which keyhost.hcl applies to {}\n  {} is above it, but {}\nhelp: pass --config {1}",
+        shown(directory),
+        shown(config),
+        if config.ends_with(FILE_NAME) { "parents are searched only inside a Git repository" } else { "is never looked up" }
+    )]
+    #[non_exhaustive]
+    UnsearchedConfiguration {
+        /// The module's directory.
+        directory: PathBuf,
+        /// The configuration above it.
+        config: PathBuf,
+    },
+    /// A module is in a submodule or nested repository that has no configuration for it.
+    #[error(
+        "no keyhost.hcl applies to {}\n  {} is another repository, which `status`, `rekey` and `team retire` do not search\n\
+         help: add a keyhost.hcl to that repository, or name the configuration with --config",
+        shown(directory),
+        shown(repository)
+    )]
+    #[non_exhaustive]
+    OtherRepository {
+        /// The module's directory.
+        directory: PathBuf,
+        /// The root of the repository that contains it.
+        repository: PathBuf,
+    },
+    /// Git tracks the nearest configuration, but a sparse checkout omits it.
+    #[error(
+        "the sparse checkout lacks {}, which chooses the key\nhelp: add that file, and those that it uses, with `git sparse-checkout add`",
+        shown(.0)
+    )]
+    OmittedConfiguration(PathBuf),
+    /// Git cannot say whether the sparse checkout at this path omits a configuration.
+    #[error(
+        "cannot tell whether the sparse checkout lacks a keyhost.hcl\n  Git cannot list the files of {}\nhelp: check that `git ls-files` works there, or name the configuration with --config",
+        shown(.0)
+    )]
+    UnlistedCheckout(PathBuf),
+    /// The settings in `TF_ENCRYPTION` were printed for another configuration than the module's.
+    #[error(
+        "TF_ENCRYPTION was generated from {}, but this module uses {}\nhelp: export the output of `keyhost init --print env` in this module, or use `keyhost exec`",
+        shown(exported),
+        shown(config)
+    )]
+    #[non_exhaustive]
+    ExportedElsewhere {
+        /// The configuration that the settings were printed for.
+        exported: PathBuf,
+        /// The module's configuration.
+        config: PathBuf,
+    },
+    /// A module's `encryption` block names a key provider that two configurations declare.
+    #[error(
+        "cannot tell which {address} the `encryption` block means\n  {} is nearer, but `keyhost exec` uses {}, which encrypts states or plans\n\
+         help: add a `state` block to the nearer file, or rename its key provider",
+        shown(nearest),
+        shown(config)
+    )]
+    #[non_exhaustive]
+    AmbiguousProvider {
+        /// The key provider's address.
+        address: String,
+        /// The nearest configuration, which encrypts neither states nor plans.
+        nearest: PathBuf,
+        /// The module's configuration.
+        config: PathBuf,
+    },
+    /// Printed settings would silently use another value than the one given with `--var`.
+    #[error(
+        "the printed settings cannot contain --var {0}, and would use another value\nhelp: use --var-file instead, or set KEYHOST_VAR_{0} wherever tofu runs"
+    )]
+    UnprintableValue(String),
+    /// keyhost does not understand the command line of `tofu`, which may select another state.
+    #[error(
+        "the key depends on the {subject}, and keyhost cannot tell which one this command uses\n  {cause}\n\
+         help: correct or remove that part of the command line or of TF_CLI_ARGS; a newer tofu may need a newer keyhost"
+    )]
+    #[non_exhaustive]
+    UnclearCommand {
+        /// What the key depends on: `workspace` or `backend location`.
+        subject: &'static str,
+        /// The part that is not understood.
+        cause: String,
+    },
+    /// An option makes `tofu` write another file than the state that determined the key.
+    #[error(
+        "the key depends on the {subject}, but -{option} names a file that may belong to another one\nhelp: remove -{option}, and switch to the {subject} instead"
+    )]
+    #[non_exhaustive]
+    OtherStateFile {
+        /// What the key depends on: `workspace` or `backend location`.
+        subject: &'static str,
+        /// The option's name.
+        option: &'static str,
+    },
     /// A directory is Terragrunt's copy of a unit that cannot be found.
     #[error(
         "cannot tell which Terragrunt unit was copied to {}\nhelp: run Terragrunt inside the repository, with a path that has no symbolic link, or name the configuration with --config",
@@ -207,6 +304,13 @@ impl UnitError {
         match self {
             Self::MissingModule { .. }
             | Self::UnknownConfiguration(_)
+            | Self::UnsearchedConfiguration { .. }
+            | Self::OtherRepository { .. }
+            | Self::OmittedConfiguration(_)
+            | Self::UnlistedCheckout(_)
+            | Self::ExportedElsewhere { .. }
+            | Self::AmbiguousProvider { .. }
+            | Self::UnprintableValue(_)
             | Self::UnknownUnit(_)
             | Self::JsonConfiguration(_)
             | Self::CopiedConfiguration(_)

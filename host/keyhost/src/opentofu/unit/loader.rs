@@ -169,11 +169,10 @@ impl Loader {
         }
         let mut inputs = self.inputs.clone();
         if variant.identity != self.root.variant.identity {
-            // The inputs are meant for the configuration that the command started with. Other
-            // configurations get the `--var` values as if from the environment, so they need not
-            // declare those variables. If `TF_ENCRYPTION` overrides the starting configuration, the
-            // others ignore it and keep their own keys.
-            inputs.environment.append(&mut inputs.values);
+            // The inputs are meant for the configuration that the command started with, so others
+            // need not declare the `--var` variables. If `TF_ENCRYPTION` overrides the starting
+            // configuration, the others ignore it and keep their own keys.
+            context = context.optional_values(inputs.values.iter().map(|(name, _)| name.clone()));
             if self.root.config.is_overridden() {
                 inputs.encryption = None;
             }

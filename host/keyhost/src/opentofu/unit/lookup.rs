@@ -10,6 +10,7 @@ use super::caller::{Caller, canonical, directory_of, identity};
 use super::download::{Download, is_unnamed_dependency};
 use super::environment::Environment;
 use super::error::{UnitError, shown};
+use super::sparse::Omitted;
 use super::tree::{STACK_DIRECTORY, Tree, repository};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
@@ -35,6 +36,7 @@ pub(crate) struct Lookup {
     /// If this is false, `start` applies everywhere.
     pub(crate) is_enabled: bool,
     tree: Arc<Mutex<Option<Arc<Tree>>>>,
+    pub(super) omitted: Omitted,
 }
 
 impl Lookup {
@@ -44,6 +46,7 @@ impl Lookup {
             start: start.map(Path::to_owned),
             is_enabled,
             tree: Arc::default(),
+            omitted: Omitted::default(),
         }
     }
 
@@ -82,18 +85,18 @@ impl Lookup {
     pub(crate) fn origin(&self, caller: &Caller) -> Origin {
         let (working, environment) = (caller.directory(), &self.environment);
         let Some(download) = Download::containing(working) else {
-            return match is_unnamed_dependency(caller, environment) {
+            return match is_unnamed_dependency(caller) {
                 true => Origin::Dependency,
                 false => Origin::Source(lookup::outside_caches(working)),
             };
         };
-        let in_tree = || {
-            let tree = self.tree();
-            let mut units = tree.units.iter();
-            units
-                .find(|unit| download.belongs_to(unit, environment))
-                .cloned()
+        let among = |tree: &Tree| {
+            let own = tree.units.iter().map(|unit| (unit.clone(), unit));
+            let mut paths = own.chain(tree.linked_units());
+            let (_, unit) = paths.find(|(path, _)| download.belongs_to(path, environment))?;
+            Some(unit.clone())
         };
+        let in_tree = || among(&self.tree());
         // Terragrunt generates the units of a stack while it runs, so the cached tree may lack the
         // unit and has to be read again.
         let in_current_tree = || {
@@ -102,7 +105,8 @@ impl Lookup {
         };
         let unit = (download.adjacent_unit(environment).or_else(in_tree))
             .or_else(in_current_tree)
-            .or_else(|| download.containing_unit());
+            .or_else(|| download.containing_unit())
+            .or_else(|| among(&self.tree().read_hidden()));
         unit.map_or(Origin::UnknownUnit, Origin::Source)
     }
 
@@ -115,26 +119,30 @@ impl Lookup {
         let boundary = self.start().map(directory_of);
         let found = lookup::candidates(source, boundary.as_deref());
         let mut found: Vec<_> = found.into_iter().map(|path| refuse_copy(path?)).collect();
-        let nearest = source.ancestors();
-        let nearest =
-            nearest.take_while(|parent| parent.join(FILE_NAME).symlink_metadata().is_err());
-        let json = nearest.map(|parent| parent.join(FILE_NAME).with_extension("json"));
-        if let Some(json) = json
-            .take_while(|_| !found.is_empty())
-            .find(|path| path.is_file())
-        {
-            found.insert(0, Err(UnitError::JsonConfiguration(shown(&json)).into()));
+        // A file that the search passes over may be meant to choose the key.
+        let (mut position, mut passed) = (0, Vec::new());
+        for parent in source.ancestors() {
+            let path = parent.join(FILE_NAME);
+            let json = path.with_extension("json");
+            if path.symlink_metadata().is_ok() {
+                position += 1;
+            } else if position == 0 && !found.is_empty() && json.is_file() {
+                passed.push((0, UnitError::JsonConfiguration(shown(&json))));
+            } else {
+                passed.extend(
+                    self.omitted
+                        .hides_config_in(parent)
+                        .map(|it| (position, it)),
+                );
+            }
+            if parent.join(".git").exists() {
+                break;
+            }
+        }
+        for (position, error) in passed.into_iter().rev() {
+            found.insert(position.min(found.len()), Err(error.into()));
         }
         found
-    }
-
-    /// Whether the starting configuration is the only one that could apply to any directory.
-    pub(crate) fn has_one_config(&self) -> bool {
-        !self.is_enabled || {
-            let (tree, start) = (self.tree(), self.start().map(identity));
-            let is_start = |path: &PathBuf| Some(identity(path)) == start;
-            tree.is_complete && tree.configs.iter().all(is_start)
-        }
     }
 
     /// Collects the declarations for a source directory from the `states` blocks in and above it.

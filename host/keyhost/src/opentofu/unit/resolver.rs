@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::lookup::relative;
-use keyhost_config::{Config, workspace};
+use keyhost_config::workspace;
 
 use super::caller::{Caller, identity};
-use super::error::UnitError;
+use super::command_check::check_command;
+use super::fallback;
 use super::loader::{Loaded, Loader};
 use super::lookup::{Lookup, Origin};
 use super::site::{Site, StateVariables};
@@ -29,11 +30,8 @@ impl Unit {
     /// writes to the backend that a saved plan names, whichever backend the module is initialized
     /// with.
     pub(crate) fn may_use_other_location(&self, caller: &Caller) -> bool {
-        let (config, files) = (&self.loaded.config, self.site.variables.files.iter());
-        let mut names = files
-            .flat_map(|path| config.context().variables_in(path))
-            .flatten();
-        self.site.applies_saved_plan(caller) && names.any(|name| config.has_variable(&name))
+        caller.command.applies_saved_plan(&self.site.working)
+            && self.loaded.config.depends_on_location()
     }
 }
 
@@ -65,7 +63,7 @@ impl Resolver {
         let site = self.site(lookup, caller)?;
         let workspace = site.workspace(caller).to_owned();
         let unit = self.resolve_site(lookup, site, &workspace)?;
-        check_migration(&unit.loaded.config, &unit.site, caller)?;
+        check_command(&unit.loaded.config, &unit.site, caller)?;
         Ok(unit)
     }
 
@@ -90,15 +88,12 @@ impl Resolver {
                 nearest = Some(loaded);
             }
         }
-        let loaded = match (nearest, &site.origin) {
-            (Some(loaded), _) => loaded,
-            // Terragrunt only reads a dependency's state, but `tofu` still demands an encryption
-            // key, so the starting configuration supplies one.
-            (None, Origin::Dependency) => load(start)?,
-            (None, _) if lookup.has_one_config() => load(start)?,
-            (None, Origin::UnknownUnit) => return Err(UnitError::UnknownUnit(site.working).into()),
-            (None, Origin::Source(source)) => {
-                return Err(UnitError::UnknownConfiguration(source.clone()).into());
+        let loaded = match nearest {
+            Some(loaded) => loaded,
+            None => {
+                let loaded = load(start)?;
+                fallback::check(lookup, &loaded, &site)?;
+                loaded
             }
         };
         Ok(Unit {
@@ -187,15 +182,5 @@ impl Resolver {
         loaded
             .filter(|it| it.variant.identity != self.loader.root.variant.identity)
             .collect()
-    }
-}
-
-/// If the key depends on the workspace, refuses a `tofu init` that might copy the states of other
-/// workspaces. `tofu` requests one key per command, and does not say which workspace's state it
-/// encrypts with that key.
-pub(crate) fn check_migration(config: &Config, site: &Site, caller: &Caller) -> Result<()> {
-    match config.depends_on_workspace() && site.may_copy_other_workspaces(caller) {
-        true => Err(UnitError::WorkspaceMigration.into()),
-        false => Ok(()),
     }
 }

@@ -102,16 +102,7 @@ impl Module<'_> {
         let Some(block) = BackendBlock::read(self.working)? else {
             return Ok((Backend::implicit(self.working), BTreeSet::new()));
         };
-        let (mut inputs, kind) = (self.inputs.clone(), block.kind().to_owned());
-        let files = self.init.values("var-file").into_iter();
-        inputs
-            .files
-            .extend(files.map(|file| self.working.join(file)));
-        inputs.files.extend(self.var_files(declared));
-        for assignment in self.init.values("var") {
-            let (name, value) = assignment.split_once('=').unwrap_or_default();
-            inputs.values.push((name.to_owned(), value.to_owned()));
-        }
+        let (inputs, kind) = (self.backend_inputs(declared), block.kind().to_owned());
         let overrides = [
             self.init.values("backend-config"),
             declared.backend_config.clone(),
@@ -119,6 +110,32 @@ impl Module<'_> {
         let evaluated = block.evaluate(self.working, self.context, &inputs, &overrides.concat())?;
         let backend = Backend::new(&kind, evaluated.settings, self.working);
         Ok((backend, evaluated.variables))
+    }
+
+    /// Ranks the variables as for a configuration: the location's `var_files` come last. Among the
+    /// `-var` and `-var-file` options of `tofu init`, the later one wins.
+    fn backend_inputs(&self, declared: &Declaration) -> Inputs {
+        let (mut inputs, mut values) = (self.inputs.clone(), Vec::new());
+        let mut add_file = |path: PathBuf, earlier: &mut Vec<(String, String)>| {
+            let names = self.context.variables_in(&path).unwrap_or_default();
+            earlier.retain(|(name, _)| !names.contains(name));
+            inputs.files.push(path);
+        };
+        for option in self.init.options() {
+            match option {
+                ("var-file", Some(file)) => add_file(self.working.join(file), &mut values),
+                ("var", Some(assignment)) => {
+                    let (name, value) = assignment.split_once('=').unwrap_or_default();
+                    values.push((name.to_owned(), value.to_owned()));
+                }
+                _ => {}
+            }
+        }
+        values.splice(..0, self.inputs.values.clone());
+        for path in self.var_files(declared) {
+            add_file(path, &mut values);
+        }
+        Inputs { values, ..inputs }
     }
 
     pub(crate) fn var_files(&self, declared: &Declaration) -> Vec<PathBuf> {
@@ -139,11 +156,18 @@ impl Site {
             next_backend: None,
             variables: StateVariables::default(),
         };
+        let mut inputs = lookup.environment.inputs();
+        if let Some(variables) = &caller.init_variables {
+            let variables = variables
+                .iter()
+                .map(|(name, it)| (name.clone(), it.to_string()));
+            inputs.module_environment = variables.collect();
+        }
         let module = Module {
             source: site.source(),
             working,
             context: &Context::default(),
-            inputs: &lookup.environment.inputs(),
+            inputs: &inputs,
             init: &CommandLine::default(),
         };
         // In an initialized module, `tofu init` configures a new backend only with one of these
@@ -200,17 +224,6 @@ impl Site {
             }
             _ => caller.workspace(),
         }
-    }
-
-    pub(super) fn applies_saved_plan(&self, caller: &Caller) -> bool {
-        let command = &caller.command;
-        let is_plan = |word: &str| {
-            let mut values = ["var-file", "state", "state-out", "backup"]
-                .iter()
-                .flat_map(|name| command.values(name));
-            self.working.join(word).is_file() && values.all(|value| value != word)
-        };
-        matches!(command.words()[..], ["apply", .., last] if is_plan(last))
     }
 
     /// Whether the caller's `tofu init` may copy the state of a workspace other than its own.

@@ -3,15 +3,17 @@
 use std::path::{self, Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
+use keyhost_config::reference::Address;
 use keyhost_config::{Config, Context, lookup};
 
-use super::caller::Caller;
+use super::caller::{Caller, identity};
+use super::command_check::check_command;
 use super::enclosing::Enclosing;
 use super::environment::Environment;
 use super::error::UnitError;
-use super::loader::prepare;
+use super::loader::{Loader, prepare};
 use super::lookup::{Lookup, Origin, refuse_copy};
-use super::resolver::check_migration;
+use super::resolver::Resolver;
 use super::site::Site;
 use crate::error::Result;
 
@@ -37,6 +39,77 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
         return refuse_copy(own).map(Some);
     }
     lookup.candidates(&source).into_iter().next().transpose()
+}
+
+/// Finds the configuration whose provider at `address` has the key for the `tofu` that started this
+/// process. It is the one that `keyhost exec` would use, unless only a nearer one declares the
+/// provider. `exported` is the configuration that `TF_ENCRYPTION` was printed for, if any.
+///
+/// # Errors
+/// As for [`find_config`], and if the module has another configuration than `exported`.
+pub fn find_config_for_tofu(
+    exported: Option<&Path>,
+    address: &Address,
+    inputs: &Inputs,
+) -> Result<Option<PathBuf>> {
+    let start = match exported {
+        Some(path) => path.to_owned(),
+        None => match find_config(Path::new(""))? {
+            Some(path) => path,
+            None => return Ok(None),
+        },
+    };
+    let lookup = Lookup::new(Environment::current(), Some(&start), true);
+    let (caller, mut inputs) = (Caller::started_by_tofu(&lookup.environment), inputs.clone());
+    // A pipe can be read only once, and values do not affect which configuration applies.
+    inputs.files.retain(|path| path.is_file());
+    let context = Context::default().workspace(caller.workspace());
+    let loader = match Loader::new(&lookup, &start, inputs, context) {
+        Ok(loader) if exported.is_some() || !loader.root.has_targets() => loader,
+        Err(error) if exported.is_some() => return Err(error),
+        // If it does not load, the agent serves it, or the caller reports the error.
+        Ok(_) | Err(_) => return Ok(Some(start)),
+    };
+    let resolver = Resolver::new(lookup, loader);
+    let (unit, root) = (
+        resolver.resolve(&resolver.lookup, &caller)?,
+        &resolver.loader.root,
+    );
+    let declares = |config: &Config| config.addresses(address.plugin()).any(|it| it == address);
+    let config = unit.loaded.path.clone();
+    match (declares(&root.config), declares(&unit.loaded.config)) {
+        _ if identity(&config) == root.variant.identity => Ok(Some(start)),
+        _ if exported.is_some() => Err(UnitError::ExportedElsewhere {
+            exported: start,
+            config,
+        }
+        .into()),
+        (true, true) => Err(UnitError::AmbiguousProvider {
+            address: address.to_string(),
+            nearest: start,
+            config,
+        }
+        .into()),
+        (true, false) => Ok(Some(start)),
+        (false, _) => Ok(Some(config)),
+    }
+}
+
+/// Refuses to print settings for `config` if they would silently lose one of the `--var` values in
+/// `inputs`. Those are never printed, because they may be secret.
+///
+/// # Errors
+/// If a variable has another value without `--var`.
+pub fn check_printed_values(config: &Config, path: &Path, inputs: &Inputs) -> Result<()> {
+    let mut remaining = inputs.clone();
+    let values = std::mem::take(&mut remaining.values);
+    // If it does not load without the values, `tofu` gets that error too.
+    let without = Config::load_in(config.context(), path, &remaining).ok();
+    let differs = |name: &String| without.iter().any(|it| it.has_other_value(name, config));
+    match values.into_iter().map(|(name, _)| name).find(differs) {
+        Some(name) => Err(UnitError::UnprintableValue(name).into()),
+        None => Ok(()),
+    }
 }
 
 /// The configuration that the enclosing `keyhost exec` started with.
@@ -114,6 +187,6 @@ fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result
     let context = Context::default().workspace(site.workspace(caller));
     let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
     let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;
-    check_migration(&config, &site, caller)?;
+    check_command(&config, &site, caller)?;
     Ok(config)
 }

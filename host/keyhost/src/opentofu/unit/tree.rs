@@ -9,6 +9,7 @@ use keyhost_config::lookup;
 use keyhost_config::module::{GUARD_FILE, is_module_file};
 use keyhost_secrets::file;
 
+use super::caller::canonical;
 use super::download::MARKER;
 
 pub(crate) const UNIT_FILES: [&str; 2] = ["terragrunt.hcl", "terragrunt.hcl.json"];
@@ -87,6 +88,7 @@ impl Listing {
 
 /// The directories that can affect a command, in breadth-first order.
 pub(crate) struct Tree {
+    pub(crate) top: PathBuf,
     pub(crate) listings: Vec<Listing>,
     /// Every `keyhost.hcl` outside the download directories of Terragrunt and `tofu`.
     pub(crate) configs: Vec<PathBuf>,
@@ -101,16 +103,29 @@ impl Tree {
     /// Lists `top` and the directories below it. Skips links, unreadable directories, and hidden
     /// directories except Terragrunt's.
     pub(crate) fn read(top: &Path) -> Self {
-        Self::read_all(&[top.to_owned()], false)
+        Self::read_all(top, &[top.to_owned()], false)
+    }
+
+    /// Every path of a unit that leads through one symbolic link in the tree, with the unit itself.
+    pub(crate) fn linked_units(&self) -> impl Iterator<Item = (PathBuf, &PathBuf)> {
+        let links = self.listings.iter().flat_map(|listing| &listing.links);
+        links.flat_map(|link| {
+            let target = canonical(link);
+            self.units.iter().filter_map(move |unit| {
+                let below = unit.strip_prefix(&target).ok()?;
+                Some((link.iter().chain(below).collect(), unit))
+            })
+        })
     }
 
     /// Lists the hidden directories that this tree skipped, and all below them.
     pub(crate) fn read_hidden(&self) -> Self {
-        Self::read_all(&self.hidden, true)
+        Self::read_all(&self.top, &self.hidden, true)
     }
 
-    fn read_all(tops: &[PathBuf], includes_hidden: bool) -> Self {
+    fn read_all(top: &Path, tops: &[PathBuf], includes_hidden: bool) -> Self {
         let mut tree = Self {
+            top: top.to_owned(),
             listings: Vec::new(),
             configs: Vec::new(),
             units: Vec::new(),

@@ -1,7 +1,8 @@
-//! The Git queries of the team commands.
+//! Queries to Git.
 
 use std::ffi::{OsStr, OsString};
-use std::path::Path;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use keyhost_config::module::is_module_file;
@@ -24,18 +25,29 @@ pub(super) fn is_reverting(file: &Path) -> bool {
 }
 
 /// Git is not installed, or refuses the repository.
+#[derive(Clone, Copy)]
 pub(super) struct Unavailable;
 
 /// Finds a module or Terragrunt file that a sparse checkout of `directory` omits.
 pub(super) fn missing_module(directory: &Path) -> Result<Option<String>, Unavailable> {
-    let list = run(&canonical(directory), &["ls-files", "-t", "-z"]).ok_or(Unavailable)?;
-    let list = String::from_utf8_lossy(&list);
-    let mut skipped = list.split('\0').filter_map(|it| it.strip_prefix("S "));
-    let found = skipped.find(|path| {
-        let name = path.rsplit('/').next().unwrap_or(path);
-        (is_module_file(name) || name.starts_with("terragrunt.")) && !directory.join(path).exists()
-    });
-    Ok(found.map(str::to_owned))
+    let mut paths = omitted(directory, &[])?.into_iter();
+    Ok(paths
+        .find(|path| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            is_module_file(&name) || name.starts_with("terragrunt.")
+        })
+        .map(|path| path.to_string_lossy().into_owned()))
+}
+
+/// The tracked files below `directory` that a sparse checkout omits, relative to it. `patterns`
+/// narrows the list, unless it is empty.
+pub(super) fn omitted(directory: &Path, patterns: &[&str]) -> Result<Vec<PathBuf>, Unavailable> {
+    let arguments = [&["ls-files", "-t", "-z", "--"], patterns].concat();
+    let list = run(&canonical(directory), &arguments).ok_or(Unavailable)?;
+    let lines = list.split(|byte| *byte == 0);
+    let skipped = lines.filter_map(|line| line.strip_prefix(b"S "));
+    let paths = skipped.map(|path| PathBuf::from(OsStr::from_bytes(path)));
+    Ok(paths.filter(|it| !directory.join(it).exists()).collect())
 }
 
 fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {

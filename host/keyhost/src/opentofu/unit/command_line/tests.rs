@@ -1,0 +1,133 @@
+use keyhost_secrets::crypto::random::Random;
+
+use super::{CommandLine, split};
+
+fn line(arguments: &str, environment: &[(&str, &str)]) -> CommandLine {
+    let environment = environment
+        .iter()
+        .map(|(name, it)| (name.into(), it.into()));
+    let arguments = arguments.split_whitespace().map(str::to_owned);
+    CommandLine::new(arguments.collect(), &environment.collect())
+}
+
+#[test]
+fn every_spelling_of_a_command_has_the_same_words_and_options() {
+    for (arguments, variable, value) in [
+        ("workspace new -state=in prod", "", ""),
+        ("-chdir=app env new --state in -- prod", "", ""),
+        ("-chdir app workspace new prod -state in", "", ""),
+        ("workspace new -no-color -state in prod", "", ""),
+        ("workspace new prod", "TF_CLI_ARGS", "-state in"),
+        (
+            "workspace new prod",
+            "TF_CLI_ARGS_workspace_new",
+            "-state=in",
+        ),
+        ("workspace new in prod", "TF_CLI_ARGS", "-state"),
+        ("env new", "TF_CLI_ARGS_env_new", "-state 'in' \"prod\""),
+        ("workspace", "TF_CLI_ARGS_workspace", "new -state=in prod"),
+        ("", "TF_CLI_ARGS", "env new -state=in prod"),
+        ("env new -state=in prod", "TF_CLI_ARGS_workspace_new", "dev"),
+        (
+            "workspace new -state=in prod",
+            "TF_CLI_ARGS_workspace",
+            "dev",
+        ),
+    ] {
+        let line = line(arguments, &[(variable, value)]);
+        assert_eq!(line.words(), ["workspace", "new", "prod"], "{arguments}");
+        assert_eq!(line.values("state"), ["in"], "{arguments}");
+        assert_eq!(line.doubt(), None, "{arguments}");
+    }
+    assert!(line("state ls", &[]).only_prints_state());
+    let inherited = [("TF_CLI_ARGS_state_replace_provider", "-lock=false")];
+    let replacing = line("state replace-provider a b", &inherited);
+    assert_eq!(replacing.flag("lock"), Some(false));
+}
+
+/// The order is the one in the "CLI command args" line of `TF_LOG=info tofu`, version 1.11.5.
+#[test]
+fn the_general_variable_overrides_the_commands_and_the_command_line_overrides_both() {
+    let environment = [
+        ("TF_CLI_ARGS", "-backend-config=general -force-copy"),
+        ("TF_CLI_ARGS_init", "-backend-config='a b'"),
+    ];
+    let line = line("init --backend-config c -force-copy=false", &environment);
+    assert_eq!(line.values("backend-config"), ["a b", "general", "c"]);
+    assert_eq!(line.flag("force-copy"), Some(false));
+    assert_eq!(line.flag("reconfigure"), None);
+}
+
+#[test]
+fn words_that_may_have_another_meaning_are_doubts_that_quote_no_value() {
+    for (arguments, value, doubt) in [
+        (
+            "apply -workspace=SECRET",
+            "",
+            "the option `-workspace` is unknown",
+        ),
+        ("apply -SECRET", "", "the option is unknown"),
+        (
+            "apply -var-file -no-color x",
+            "",
+            "the option `-var-file` has no value",
+        ),
+        ("apply -- -lock", "", "the option `-lock` follows `--`"),
+        ("promote prod", "", "the command `promote` is unknown"),
+        (
+            "workspace copy a",
+            "",
+            "the command `workspace copy` is unknown",
+        ),
+        ("workspace new a b", "", "it names several workspaces"),
+        (
+            "apply",
+            "-var a=SECRET; plan",
+            "TF_CLI_ARGS has shell syntax or an empty word",
+        ),
+        (
+            "apply",
+            "-var ''",
+            "TF_CLI_ARGS has shell syntax or an empty word",
+        ),
+    ] {
+        let line = line(arguments, &[("TF_CLI_ARGS", value)]);
+        assert_eq!(line.doubt().as_deref(), Some(doubt), "{arguments}");
+    }
+    assert_eq!(line("state push -backup - -", &[]).doubt(), None);
+}
+
+#[test]
+fn a_saved_plan_is_an_operand_of_apply_wherever_it_stands() {
+    let directory = env!("CARGO_MANIFEST_DIR").as_ref();
+    let applies = |arguments, value| {
+        line(arguments, &[("TF_CLI_ARGS_apply", value)]).applies_saved_plan(directory)
+    };
+    assert!(applies("apply Cargo.toml -no-color", ""));
+    assert!(applies("apply", "Cargo.toml"));
+    assert!(!applies("apply -var-file Cargo.toml", ""));
+    assert!(!applies("apply Cargo.toml", "-target-file"));
+    assert!(!applies("show Cargo.toml", ""));
+}
+
+#[test]
+fn quoted_words_are_split_into_themselves() {
+    let alphabet = Vec::from_iter("ab =#;&|<>`()$\\\"'\n\té".chars());
+    let mut random = Random::new(Some(1));
+    for length in (1..7).cycle().take(2_000) {
+        let mut word = || {
+            let bytes = random.bytes(length).expect("seeded").into_iter();
+            String::from_iter(bytes.map(|byte| alphabet[usize::from(byte) % alphabet.len()]))
+        };
+        let words = [word(), word(), word()];
+        let double = words[1].replace('\\', "\\\\").replace('"', "\\\"");
+        let escaped = String::from_iter(words[2].chars().flat_map(|it| ['\\', it]));
+        let text = format!(
+            "'{}' \"{double}\"\t{escaped}",
+            words[0].replace('\'', "'\\''")
+        );
+        assert_eq!(split::words(&text), (words.to_vec(), true), "{text}");
+        // Unquoted, it may mean anything, but has to be parsed.
+        let _ = line(&words[0], &[("TF_CLI_ARGS", &words.concat())]).doubt();
+    }
+}

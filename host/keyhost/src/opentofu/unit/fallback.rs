@@ -1,0 +1,73 @@
+//! Decides whether the starting configuration applies to a directory that has none above it.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::FILE_NAME;
+
+use super::caller::{directory_of, identity};
+use super::error::UnitError;
+use super::loader::Loaded;
+use super::lookup::{Lookup, Origin};
+use super::site::Site;
+use super::tree::{Tree, repository};
+use crate::error::Result;
+
+/// Succeeds only if the same key would apply wherever the command had started: `start` is the only
+/// configuration near the site, and no repository boundary hides the site from it.
+pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> {
+    // Terragrunt only reads a dependency's state, but `tofu` still demands an encryption key.
+    if !lookup.is_enabled || site.origin == Origin::Dependency {
+        return Ok(());
+    }
+    let (source, top) = (site.source(), lookup.top());
+    let is_only_one = |tree: &Tree| {
+        let omitted = lookup.omitted.configs(&tree.top);
+        let mut configs = tree.configs.iter().chain(omitted.iter().flatten());
+        let is_start = |path: &PathBuf| identity(path) == start.variant.identity;
+        tree.is_complete && omitted.is_ok() && configs.all(is_start)
+    };
+    if site.origin == Origin::UnknownUnit {
+        return match !start.has_targets() && is_only_one(&lookup.tree()) {
+            true => Ok(()),
+            false => Err(UnitError::UnknownUnit(source.to_owned()).into()),
+        };
+    }
+    let own = repository(source);
+    if let Some(nested) = own.filter(|own| *own != top && own.starts_with(&top))
+        && start.has_targets()
+    {
+        return Err(UnitError::OtherRepository {
+            directory: source.to_owned(),
+            repository: nested.to_owned(),
+        }
+        .into());
+    }
+    if let Some(config) = unsearched_config(source, own) {
+        return Err(UnitError::UnsearchedConfiguration {
+            directory: source.to_owned(),
+            config,
+        }
+        .into());
+    }
+    // Outside Git, nothing marks where a project ends, so examine all that the two have in common.
+    let area = own.or_else(|| {
+        let mut parents = source.ancestors().filter(|it| it.parent().is_some());
+        let common = parents.find(|parent| directory_of(&start.path).starts_with(parent));
+        common.filter(|_| repository(&top).is_none())
+    });
+    let area = area.filter(|area| *area != top);
+    match is_only_one(&lookup.tree()) && area.is_none_or(|area| is_only_one(&Tree::read(area))) {
+        true => Ok(()),
+        false => Err(UnitError::UnknownConfiguration(source.to_owned()).into()),
+    }
+}
+
+/// A configuration above `source` that the lookup does not return: one in a parent outside Git, or
+/// a `keyhost.json`.
+fn unsearched_config(source: &Path, repository: Option<&Path>) -> Option<PathBuf> {
+    let parents = source.ancestors();
+    let parents = parents.take_while(|it| repository.is_none_or(|top| it.starts_with(top)));
+    let paths = parents.map(|parent| parent.join(FILE_NAME));
+    let mut paths = paths.flat_map(|path| [path.with_extension("json"), path]);
+    paths.find(|path| path.is_file())
+}

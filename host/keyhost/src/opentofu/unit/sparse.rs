@@ -1,0 +1,76 @@
+//! The configurations that Git tracks, but that a sparse checkout omits.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+use keyhost_config::lookup::FILE_NAME;
+use keyhost_secrets::file;
+
+use super::error::UnitError;
+use super::tree::repository;
+use crate::keys::key_provider::cache::lock;
+use crate::opentofu::git;
+
+const MAXIMUM_FILE_SIZE: usize = 1 << 20;
+
+type Listed = Result<Vec<PathBuf>, git::Unavailable>;
+
+/// Git's answers, by the repository and the time at which its index was written. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct Omitted(Arc<Mutex<BTreeMap<Version, Listed>>>);
+
+type Version = (PathBuf, Option<SystemTime>);
+
+impl Omitted {
+    /// The omitted configurations of the repository at `top`. Runs Git only in a sparse checkout.
+    pub(super) fn configs(&self, top: &Path) -> Listed {
+        let data = data_directory(top);
+        if !data.join("info/sparse-checkout").exists() {
+            return Ok(Vec::new());
+        }
+        let written = fs::metadata(data.join("index")).and_then(|index| index.modified());
+        let list = || {
+            let paths = git::omitted(top, &[&format!(":(glob)**/{FILE_NAME}")])?;
+            Ok(paths.iter().map(|path| top.join(path)).collect())
+        };
+        let mut known = lock(&self.0);
+        let entry = known.entry((top.to_owned(), written.ok()));
+        entry.or_insert_with(list).clone()
+    }
+
+    /// Returns an error if `parent`, which is a module's directory or a parent of it, may have a
+    /// configuration that is not checked out.
+    pub(super) fn hides_config_in(&self, parent: &Path) -> Option<UnitError> {
+        let (top, path) = (repository(parent)?, parent.join(FILE_NAME));
+        match self.configs(top) {
+            Ok(paths) => (paths.contains(&path)).then_some(UnitError::OmittedConfiguration(path)),
+            // In cone mode, the files of every parent of a directory are checked out with it.
+            Err(git::Unavailable) if is_cone(top) => None,
+            Err(git::Unavailable) => Some(UnitError::UnlistedCheckout(top.to_owned())),
+        }
+    }
+}
+
+/// In a worktree or a submodule, `.git` is a file that names the directory.
+fn data_directory(top: &Path) -> PathBuf {
+    let path = top.join(".git");
+    let text = text_of(&path);
+    let named = text.strip_prefix("gitdir: ");
+    named.map_or(path, |named| top.join(named.trim_end()))
+}
+
+fn is_cone(top: &Path) -> bool {
+    let mut texts = ["config.worktree", "config"].iter().map(|name| {
+        let text = text_of(&data_directory(top).join(name)).to_lowercase();
+        let mut lines = text.lines().map(|line| line.replace([' ', '\t'], ""));
+        lines.rfind(|line| line.starts_with("sparsecheckoutcone="))
+    });
+    texts.find_map(|line| line).as_deref() == Some("sparsecheckoutcone=true")
+}
+
+fn text_of(path: &Path) -> String {
+    String::from_utf8_lossy(&file::read(path, MAXIMUM_FILE_SIZE).unwrap_or_default()).into_owned()
+}
