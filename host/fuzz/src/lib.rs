@@ -343,7 +343,12 @@ pub fn command_line(data: &[u8]) {
     let inherited = parts.next().unwrap_or_default();
     let words = tofu::command_words(parts.map(str::to_owned).collect(), inherited);
     // An option that was taken for an operand could be taken for the workspace.
-    assert!(words.iter().flatten().all(|it| it == "-" || !it.starts_with('-')));
+    assert!(
+        words
+            .iter()
+            .flatten()
+            .all(|it| it == "-" || !it.starts_with('-'))
+    );
 }
 
 /// Parses OpenTofu's request to an external key provider.

@@ -82,7 +82,7 @@ pub enum UnitError {
         "the module has states in several locations\nhelp: use `keyhost::inventory::Inventory`"
     )]
     SeveralLocations,
-    /// No configuration is found for a directory, and the repository has several.
+    /// No configuration is found for a directory, and there are several that it might use.
     #[error(
         "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and there are several nearby\nhelp: run tofu inside the repository, or name the configuration with --config",
         shown(.0)
