@@ -40,7 +40,7 @@ static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
 impl Global {
     /// The path of the configuration.
     pub(crate) fn config_path(&self) -> PathBuf {
-        let known = self.config.clone().or(self.found_config.clone());
+        let known = self.named_config().or(self.found_config.clone());
         known.unwrap_or_else(defaults::config)
     }
 
@@ -76,13 +76,9 @@ impl Global {
     /// These options, with the configuration in which `tofu`'s request for `address` is looked up.
     pub(crate) fn for_tofu(&self, address: &Address) -> anyhow::Result<Self> {
         let (mut global, exported) = (self.clone(), self.exported_from.as_deref());
-        match self.named_config() {
-            // The exported settings fit only their own configuration, whatever KEYHOST_CONFIG names.
-            Some(_) => global.config = global.config.or(self.exported_from.clone()),
-            None => {
-                let found = unit::find_config_for_tofu(exported, address, &self.inputs()?);
-                global.found_config = found.map_err(unwrap_config_error)?;
-            }
+        if self.config.is_none() && (exported.is_some() || self.named_config().is_none()) {
+            let found = unit::find_config_for_tofu(exported, address, &self.inputs()?);
+            global.found_config = found.map_err(unwrap_config_error)?;
         }
         Ok(global)
     }

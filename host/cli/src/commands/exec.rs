@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use keyhost::agent::Server;
-use keyhost::tofu::{Migration, Mode, terraform};
+use keyhost::tofu::{Migration, Mode, bypass, terraform};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::process::is_output_closed;
@@ -91,10 +91,13 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
             return Err(error);
         }
     };
-    let may_run_terraform = setup.invocation.mode == Mode::Wrapper && setup.variable.is_some();
-    let path =
-        (server.as_ref().filter(|_| may_run_terraform)).and_then(terraform::intercepting_path);
-    let started_at = server.as_ref().and_then(terraform::file_time);
+    let encrypting = server.as_ref().filter(|_| setup.variable.is_some());
+    let path = encrypting
+        .filter(|_| setup.invocation.mode == Mode::Wrapper)
+        .and_then(terraform::intercepting_path);
+    let bypass = encrypting
+        .filter(|_| setup.migration == Migration::None)
+        .and_then(|server| bypass::Check::before(server, &command.command));
     let configure_environment = |child: &mut Command| {
         child.envs(path.iter().map(|path| ("PATH", path)));
         if !setup.keeps_environment {
@@ -126,9 +129,8 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     if !is_nested {
         report::after(global, command, &setup, code);
     }
-    let is_checked = code == 0 && may_run_terraform && setup.migration == Migration::None;
-    if let Some(start) = started_at.filter(|_| is_checked) {
-        terraform::check_written(&setup.agent, &command.command, start)?;
+    if let Some(check) = bypass.filter(|_| code == 0) {
+        check.after(&setup.agent)?;
     }
     match (code, all_closed) {
         (0, true) => Ok(()),

@@ -7,6 +7,8 @@
 #![doc = include_str!("../../examples/custom_provider.rs")]
 //! ```
 
+#[doc(hidden)]
+pub mod bypass;
 pub mod diagnosis;
 #[doc(hidden)]
 pub mod fuzzing;

@@ -63,10 +63,10 @@ pub enum TofuError {
         "Terraform cannot encrypt states, and {0} requires that\nhelp: run tofu instead, or delete the file to accept an unencrypted state"
     )]
     Terraform(String),
-    /// A program other than `tofu` wrote the states of these guarded modules under `keyhost exec`.
+    /// A program wrote the states of these modules under `keyhost exec` without requesting a key.
     #[error(
-        "the command left an unencrypted state in {0}\n  it may have run Terraform, which cannot encrypt states and ignores the guard file\n\
-         help: make it run tofu, encrypt the state with `keyhost rekey --migrate-from unencrypted`, and replace the secrets in it"
+        "the command left an unencrypted state in {0}\n  it ran a program that ignores TF_ENCRYPTION, such as Terraform, or did not pass that variable on\n\
+         help: make it run OpenTofu 1.10 or later, encrypt the state with `keyhost rekey --migrate-from unencrypted`, and replace the secrets in it"
     )]
     LeftUnencrypted(String),
     /// Terragrunt failed, and predates the commands that keyhost uses.

@@ -167,6 +167,9 @@ impl Search<'_> {
             if declared.is_excluded {
                 return self.skip(path, Skipped::Excluded);
             }
+            if self.is_in_link {
+                self.lookup.check_link(&canonical("".as_ref()).join(path))?;
+            }
             let candidate = Candidate {
                 listing: listing.clone(),
                 source: source.clone(),

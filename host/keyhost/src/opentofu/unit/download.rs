@@ -58,7 +58,12 @@ impl<'a> Download<'a> {
     }
 
     pub(super) fn belongs_to(&self, unit: &Path, environment: &Environment) -> bool {
-        hash(unit) == self.digest || hash(&to_logical_path(unit, environment)) == self.digest
+        self.is_of(unit) || self.is_of(&to_logical_path(unit, environment))
+    }
+
+    /// Whether Terragrunt reached the unit by exactly this path.
+    pub(super) fn is_of(&self, path: &Path) -> bool {
+        hash(path) == self.digest
     }
 
     /// The unit that contains the download directory, if the downloaded copy has the same

@@ -116,6 +116,20 @@ pub enum UnitError {
         /// The root of the repository that contains it.
         repository: PathBuf,
     },
+    /// A Terragrunt unit is a link below one configuration, and its target is below another.
+    #[error(
+        "cannot tell which keyhost.hcl applies to {}\n  it is below {}, but a symbolic link leads out of that directory\n\
+         help: replace the link with a unit whose terragrunt.hcl includes the shared one",
+        shown(unit),
+        shown(config)
+    )]
+    #[non_exhaustive]
+    LinkedUnit {
+        /// The unit's path, with the link.
+        unit: PathBuf,
+        /// The configuration above the link.
+        config: PathBuf,
+    },
     /// Git tracks the nearest configuration, but a sparse checkout omits it.
     #[error(
         "the sparse checkout lacks {}, which chooses the key\nhelp: add that file, and those that it uses, with `git sparse-checkout add`",
@@ -306,6 +320,7 @@ impl UnitError {
             | Self::UnknownConfiguration(_)
             | Self::UnsearchedConfiguration { .. }
             | Self::OtherRepository { .. }
+            | Self::LinkedUnit { .. }
             | Self::OmittedConfiguration(_)
             | Self::UnlistedCheckout(_)
             | Self::ExportedElsewhere { .. }

@@ -7,7 +7,7 @@ use keyhost_config::lookup::{self, FILE_NAME};
 use keyhost_config::states::{Declaration, States};
 
 use super::caller::{Caller, canonical, directory_of, identity};
-use super::download::{Download, is_unnamed_dependency};
+use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
 use super::error::{UnitError, shown};
 use super::sparse::Omitted;
@@ -108,6 +108,36 @@ impl Lookup {
             .or_else(|| download.containing_unit())
             .or_else(|| among(&self.tree().read_hidden()));
         unit.map_or(Origin::UnknownUnit, Origin::Source)
+    }
+
+    /// Applies [`Lookup::check_link`] to the path by which Terragrunt reached `unit`, if `working`
+    /// is its copy of that unit.
+    pub(super) fn check_copy(&self, working: &Path, unit: &Path) -> Result<()> {
+        let download = Download::containing(working);
+        let Some(download) = download.filter(|it| self.is_enabled && !it.is_of(unit)) else {
+            return Ok(());
+        };
+        let (tree, typed) = (self.tree(), to_logical_path(unit, &self.environment));
+        let mut paths = tree.linked_units().map(|(path, _)| path).chain([typed]);
+        let used = paths.find(|path| download.belongs_to(path, &self.environment));
+        used.map_or(Ok(()), |path| self.check_link(&path))
+    }
+
+    /// Refuses a Terragrunt unit whose absolute `path` leads through a link, below a configuration
+    /// that is not above the link's target. Terragrunt chooses the state by the path, so that
+    /// configuration may be meant for it, whereas the lookup resolves links.
+    pub(super) fn check_link(&self, path: &Path) -> Result<()> {
+        let (source, top) = (canonical(path), self.top());
+        let parents = path.ancestors().map(canonical);
+        let mut passed = parents.filter(|it| it.starts_with(&top) && !source.starts_with(it));
+        match passed.find(|parent| self.is_enabled && parent.join(FILE_NAME).exists()) {
+            None => Ok(()),
+            Some(parent) => Err(UnitError::LinkedUnit {
+                unit: path.to_owned(),
+                config: parent.join(FILE_NAME),
+            }
+            .into()),
+        }
     }
 
     /// The configurations in and above a source directory, nearest first. An unusable configuration

@@ -156,6 +156,7 @@ impl Site {
             next_backend: None,
             variables: StateVariables::default(),
         };
+        lookup.check_copy(working, site.source())?;
         let mut inputs = lookup.environment.inputs();
         if let Some(variables) = &caller.init_variables {
             let variables = variables

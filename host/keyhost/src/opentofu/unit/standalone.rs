@@ -3,6 +3,7 @@
 use std::path::{self, Path, PathBuf};
 
 use keyhost_config::inputs::Inputs;
+use keyhost_config::module::own_file;
 use keyhost_config::reference::Address;
 use keyhost_config::{Config, Context, lookup};
 
@@ -16,6 +17,7 @@ use super::lookup::{Lookup, Origin, refuse_copy};
 use super::resolver::Resolver;
 use super::site::Site;
 use crate::error::Result;
+use crate::opentofu::defaults;
 
 /// Finds the nearest configuration for the module or Terragrunt unit in `directory`. If
 /// `directory` is Terragrunt's copy of a unit, the search starts at the original.
@@ -52,6 +54,14 @@ pub fn find_config_for_tofu(
     address: &Address,
     inputs: &Inputs,
 ) -> Result<Option<PathBuf>> {
+    if let Some((exported, config)) = exported.zip(defaults::named_config()) {
+        let file = |path: &Path| identity(&own_file(path).unwrap_or_else(|_| path.to_owned()));
+        let exported = exported.to_owned();
+        return match file(&exported) == file(&config) {
+            true => Ok(Some(exported)),
+            false => Err(UnitError::ExportedElsewhere { exported, config }.into()),
+        };
+    }
     let start = match exported {
         Some(path) => path.to_owned(),
         None => match find_config(Path::new(""))? {
