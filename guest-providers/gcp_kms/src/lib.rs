@@ -1,7 +1,8 @@
-//! Google Cloud KMS, with the attributes and metadata of OpenTofu's `gcp_kms`.
+//! Google Cloud KMS, with the attributes and metadata of OpenTofu's `gcp_kms`. The metadata
+//! also records the key version, which OpenTofu ignores.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use keyhost_guest::kms::{Ciphertext, KmsProvider, Service, UnwrapRequest, segment};
+use keyhost_guest::kms::{KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, Descriptor, Plugin};
 
 const AAD_FIELD: &str = "additionalAuthenticatedData";
@@ -14,6 +15,21 @@ struct GcpKms {
     kms_encryption_key: String,
     #[serde(default)]
     additional_authenticated_data: String,
+}
+
+#[derive(serde::Deserialize)]
+struct Response {
+    ciphertext: String,
+    /// The resource name of the key version that encrypted.
+    name: Option<String>,
+}
+
+#[derive(serde::Deserialize, serde::Serialize)]
+struct Metadata {
+    ciphertext: String,
+    /// Only for `keyhost status`: Google finds the version in the ciphertext.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    key_version: Option<String>,
 }
 
 impl Plugin for GcpKms {
@@ -65,8 +81,8 @@ impl Plugin for GcpKms {
 
 impl KmsProvider for GcpKms {
     const AUTHENTICATION: &str = "google";
-    type Response = Ciphertext;
-    type Metadata = Ciphertext;
+    type Response = Response;
+    type Metadata = Metadata;
 
     fn service(block: Self) -> Result<Service, String> {
         let key = &block.kms_encryption_key;
@@ -77,11 +93,16 @@ impl KmsProvider for GcpKms {
         Ok(service.with_field(AAD_FIELD, block.additional_authenticated_data))
     }
 
-    fn metadata(_: Self, response: Ciphertext) -> Result<Ciphertext, String> {
-        Ok(response)
+    fn metadata(_: Self, response: Response) -> Result<Metadata, String> {
+        let name = response.name.unwrap_or_default();
+        let version = name.split_once("/cryptoKeyVersions/");
+        Ok(Metadata {
+            ciphertext: response.ciphertext,
+            key_version: version.map(|(_, version)| version.to_owned()),
+        })
     }
 
-    fn unwrap(block: Self, metadata: Ciphertext) -> Result<UnwrapRequest, String> {
+    fn unwrap(block: Self, metadata: Metadata) -> Result<UnwrapRequest, String> {
         let decoded = BASE64_STANDARD.decode(&metadata.ciphertext);
         decoded.map_err(|_| "the ciphertext is not valid base64")?;
         let request = UnwrapRequest::new("ciphertext", metadata.ciphertext)?;

@@ -1,10 +1,10 @@
 //! A key provider for Oracle Cloud Infrastructure Key Management.
 //!
 //! The key, its version and the algorithm all come from the block, so stored metadata controls only
-//! the ciphertext. The version is not stored: it has its own OCID, so a forged one could select
-//! another key, and Oracle need not return a `keyId` with which the host could detect that.
+//! the ciphertext. The stored version is never sent: it has its own OCID, so a forged one could
+//! select another key, and Oracle need not return a `keyId` with which the host could detect that.
 
-use keyhost_guest::kms::v2::{Authentication, Ciphertext, KmsProvider, Service, UnwrapRequest};
+use keyhost_guest::kms::v2::{Authentication, KmsProvider, Service, UnwrapRequest};
 use keyhost_guest::{Attribute, Descriptor, Plugin};
 
 const AES: &str = "AES_256_GCM";
@@ -16,6 +16,21 @@ struct OciKms {
     key_id: String,
     encryption_algorithm: String,
     key_version_id: Option<String>,
+}
+
+#[derive(serde::Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Response {
+    ciphertext: String,
+    key_version_id: Option<String>,
+}
+
+#[derive(serde::Deserialize, serde::Serialize)]
+struct Metadata {
+    ciphertext: String,
+    /// Only for `keyhost status`.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    key_version: Option<String>,
 }
 
 impl Plugin for OciKms {
@@ -72,8 +87,8 @@ fn check_ocid(attribute: &str, value: &str, prefix: &str) -> Result<(), String> 
 
 impl KmsProvider for OciKms {
     const AUTHENTICATION: &[Authentication] = &[Authentication::Oci];
-    type Response = Ciphertext;
-    type Metadata = Ciphertext;
+    type Response = Response;
+    type Metadata = Metadata;
 
     fn service(block: Self) -> Result<Service, String> {
         let endpoint = block.crypto_endpoint.trim_end_matches('/');
@@ -89,11 +104,14 @@ impl KmsProvider for OciKms {
         })
     }
 
-    fn metadata(_: Self, response: Ciphertext) -> Result<Ciphertext, String> {
-        Ok(response)
+    fn metadata(_: Self, response: Response) -> Result<Metadata, String> {
+        Ok(Metadata {
+            ciphertext: response.ciphertext,
+            key_version: response.key_version_id,
+        })
     }
 
-    fn unwrap(_: Self, metadata: Ciphertext) -> Result<UnwrapRequest, String> {
+    fn unwrap(_: Self, metadata: Metadata) -> Result<UnwrapRequest, String> {
         UnwrapRequest::new("ciphertext", metadata.ciphertext)
     }
 }
