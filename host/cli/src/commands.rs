@@ -12,6 +12,7 @@ mod exec;
 mod external;
 mod init;
 mod inspect;
+mod key_versions;
 mod man;
 mod new;
 #[cfg(feature = "oci")]

@@ -236,6 +236,10 @@ impl KeyProvider for OpenBao {
         self.server.warnings.clone()
     }
 
+    fn may_prompt(&self) -> bool {
+        false
+    }
+
     fn service(&self) -> String {
         format!("{} {}/{}", self.server, self.mount, self.key_name)
     }

@@ -110,6 +110,12 @@ pub trait KeyProvider: Send + Sync {
         Vec::new()
     }
 
+    /// Whether creating a key may prompt the user, for example through a program that it starts.
+    #[doc(hidden)]
+    fn may_prompt(&self) -> bool {
+        true
+    }
+
     /// Why some configured recipients get no copy of new keys.
     #[doc(hidden)]
     fn skipped_recipients(&self) -> Vec<String> {

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
+use super::key_versions::KeyVersions;
 use crate::cli::{Global, Rekey};
 use crate::modules::{self, Place};
 use crate::{error, files, stderr};
@@ -13,6 +14,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let (mut rekeyed, mut errors) = (0, Vec::new());
     let (mut backups, mut guards) = (BTreeSet::new(), BTreeSet::new());
     let (mut needs_retire, mut has_fallback) = (false, false);
+    let mut key_versions = KeyVersions::default();
     let migration = command.migrate_to.clone().map(Migration::To);
     let migration = migration.unwrap_or_else(|| command.modules.migration());
     let rekey = |module: &Module<'_>, workspace: &str| {
@@ -42,6 +44,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             Ok(None) => progress("no state"),
             Ok(Some(result)) => {
                 rekeyed += 1;
+                key_versions.add(&result.member_versions);
                 needs_retire |= result.needs_retire;
                 has_fallback |= result.has_forgeable_fallback;
                 progress(&format!("{would}{}", outcome(&result)));
@@ -100,6 +103,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             "To stop accepting {what}, run `{} team retire{option}`.",
             global.keyhost()
         ));
+    }
+    key_versions.note_unchecked(global);
+    if let Some(message) = key_versions.outdated(global) {
+        stderr::warning(&message);
     }
     error::fail_if_any(&errors)
 }

@@ -1,10 +1,11 @@
 use std::collections::BTreeSet;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use keyhost::tofu;
 use keyhost_secrets::{shown_text, terminal};
 use serde_json::{Value, json};
 
+use super::key_versions::KeyVersions;
 use crate::cli::{Format, Global, Status};
 use crate::error;
 use crate::modules::{self, Place};
@@ -17,6 +18,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     let is_drill = global.recovery_identity.is_some();
     let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
     let (mut unretired, mut has_fallback) = (BTreeSet::new(), false);
+    let mut key_versions = KeyVersions::default();
     let status = |module: &tofu::Module<'_>, workspace: &str| {
         let status = module.status(workspace)?;
         // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
@@ -45,7 +47,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
                     let team = status.team.iter().filter(|it| !it.accepted.is_empty());
                     unretired.extend(team.map(|it| it.file.clone()));
                     has_fallback |= status.fallback_problems > 0;
-                    if status.problems.len() > status.fallback_problems {
+                    if let Some(team) = &status.team {
+                        key_versions.add(&team.member_versions);
+                    }
+                    if status.needs_rekey() {
                         outdated.push(status);
                     }
                 }
@@ -66,6 +71,13 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{} team retire` for it",
             global.keyhost()
         ));
+    }
+    key_versions.note_unchecked(global);
+    // This advice precedes that for outdated states, because it includes their `rekey`.
+    match key_versions.outdated(global) {
+        Some(message) if command.check && errors.is_empty() => bail!(message),
+        Some(message) => stderr::warning(&message),
+        None => {}
     }
     error::fail_if_any(&errors)?;
     ensure!(
@@ -118,9 +130,10 @@ fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
         row("location", &status.location);
     }
     for provider in &status.providers {
-        match status.key_versions.get(provider) {
-            Some(version) => row("provider", &format!("{provider}, key version {version}")),
-            None => row("provider", provider),
+        let version = status.key_versions.get(provider);
+        match version.is_some() || status.unrecorded_versions.contains(provider) {
+            true => row("provider", &with_version(provider, version)),
+            false => row("provider", provider),
         }
     }
     if let Some(team) = &status.team {
@@ -129,7 +142,17 @@ fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
             &format!("{}, generation {}", team.file, team.generation),
         );
         for provider in &team.providers {
-            row("member", provider);
+            let versions = team
+                .member_versions
+                .iter()
+                .filter(|it| it.member == *provider);
+            let lines: Vec<_> = versions
+                .map(|it| with_version(&it.subject(), it.version.as_ref()))
+                .collect();
+            match lines.is_empty() {
+                true => row("member", provider),
+                false => row("member", &lines.join("\n")),
+            }
         }
     } else if !status.providers.is_empty() && status.readers.recipients.is_empty() {
         row(
@@ -148,6 +171,11 @@ fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
         row("problem", problem);
     }
     text
+}
+
+fn with_version(provider: &str, version: Option<&String>) -> String {
+    let version = version.map_or("not recorded", String::as_str);
+    format!("{provider}, key version {version}")
 }
 
 fn json(place: &Place<'_>, result: &anyhow::Result<tofu::Status>) -> Value {

@@ -9,6 +9,7 @@ pub(crate) mod confirm;
 pub(crate) mod derived;
 pub(crate) mod external;
 pub(crate) mod graph;
+pub(crate) mod key_version;
 pub(crate) mod prefetch;
 pub(crate) mod provider;
 pub(crate) mod registry;

@@ -9,7 +9,7 @@ use keyhost_secrets::secret::Secret;
 
 use super::attributes;
 use super::component::KmsComponent;
-use super::credentials::Credentials;
+use super::credentials::{Credentials, Source};
 use super::error::{Error, Rule};
 use super::grants::BlockGrants;
 use super::http::HttpTransport;
@@ -205,6 +205,13 @@ impl KeyProvider for KmsProvider {
 
     fn warnings(&self) -> Vec<String> {
         self.transport.credentials.warnings()
+    }
+
+    fn may_prompt(&self) -> bool {
+        matches!(
+            self.transport.credentials,
+            Credentials::Renewable(Source::Command(..), _)
+        )
     }
 
     fn has_public_keys(&self) -> bool {

@@ -19,6 +19,7 @@ use keyhost_config::Context;
 use keyhost_config::inputs::Inputs;
 
 use crate::error::{Error, Result};
+use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::opentofu::agent::{Agent, Options, Server};
 use crate::opentofu::tofu::runner::{Launch, Runner};
 use crate::opentofu::tofu::{Encryption, Migration, Module};
@@ -44,6 +45,7 @@ pub struct Inventory<'a> {
     /// The agents' servers. Modules whose commands start from the same keyhost configuration
     /// share one, so that each secret is read once.
     servers: Vec<Server>,
+    key_versions: CurrentVersions,
 }
 
 type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
@@ -107,6 +109,7 @@ impl<'a> Inventory<'a> {
             context: Context::default(),
             options: Box::new(options),
             servers: Vec::new(),
+            key_versions: CurrentVersions::default(),
         }
     }
 
@@ -152,6 +155,7 @@ impl<'a> Inventory<'a> {
             encryption: self.encryption.clone(),
             migration: self.migration.clone(),
             program: self.program.clone(),
+            key_versions: self.key_versions.clone(),
         }
     }
 

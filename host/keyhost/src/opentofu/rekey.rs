@@ -24,6 +24,7 @@ use super::tofu::spare_copy::SpareCopy;
 use super::tofu::{Module, OtherMethod, TofuError};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::team::Team;
+use crate::keys::key_provider::team::versions::MemberVersion;
 use crate::keys::readers::Readers;
 use crate::keys::state::fallbacks;
 
@@ -52,6 +53,9 @@ pub struct Rekeyed {
     /// Whether the state has a team key, and the configuration has a fallback that accepts data
     /// from outside the team.
     pub has_forgeable_fallback: bool,
+    /// The KMS key versions that the team's key file needs, which a rekey does not change.
+    #[doc(hidden)]
+    pub member_versions: Vec<MemberVersion>,
 }
 
 impl Module<'_> {
@@ -181,7 +185,10 @@ impl Module<'_> {
         let team = team
             .map(|address| Team::load(providers, &address))
             .transpose()?;
+        let versions =
+            |team: &Arc<Team>| team.member_versions(providers, &self.runner.key_versions);
         Ok(Rekeyed {
+            member_versions: team.as_ref().map(versions).unwrap_or_default(),
             has_forgeable_fallback: team.is_some()
                 && fallbacks::forgeable(providers).is_ok_and(|found| !found.is_empty()),
             needs_retire: team.is_some_and(|it| it.file.contents.accepted().next().is_some()),

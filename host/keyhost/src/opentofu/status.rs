@@ -2,16 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
-use serde_json::Value;
 
 use crate::error::Result;
-use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::key_version::KeyVersion;
 use crate::keys::key_provider::team::Team;
+use crate::keys::key_provider::team::versions::MemberVersion;
 use crate::keys::readers::{RECOVERY_KEY, Readers};
 use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
@@ -42,6 +40,10 @@ pub struct Status {
     pub location: String,
     /// The version of each key provider's KMS key, if the metadata names one.
     pub key_versions: BTreeMap<String, String>,
+    /// The key providers whose metadata has a KMS ciphertext, but no version.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub unrecorded_versions: Vec<String>,
     /// The team key, if the state was encrypted with a generation that the configured key file
     /// contains.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,6 +72,10 @@ pub struct TeamStatus {
     pub accepted: Vec<u32>,
     /// The members that are key providers.
     pub providers: Vec<String>,
+    /// The KMS key versions that those members' entries in the key file need.
+    #[doc(hidden)]
+    #[serde(rename = "key_versions")]
+    pub member_versions: Vec<MemberVersion>,
 }
 
 impl Module<'_> {
@@ -84,15 +90,26 @@ impl Module<'_> {
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
+        let address = providers.decide(&TargetName::State)?.team;
         // The secret may have been unlocked for another environment, earlier in this command.
-        if let (Some(team), Some(_)) = (providers.decide(&TargetName::State)?.team, &status.team)
+        if let (Some(team), Some(_)) = (&address, &status.team)
             && status.method.is_some()
             && !providers.has_recovery_identity()
         {
-            let access = providers.require_own_access(&team);
+            let access = providers.require_own_access(team);
             status
                 .problems
                 .extend(access.err().map(|error| error.to_string()));
+        }
+        // This comes after the unlock, which may have obtained a KMS's credentials.
+        if let (Some(address), Some(team)) = (&address, &mut status.team) {
+            team.member_versions = Team::load(providers, address)?
+                .member_versions(providers, &self.runner.key_versions);
+            let problems = team
+                .member_versions
+                .iter()
+                .filter_map(MemberVersion::problem);
+            status.problems.extend(problems);
         }
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
         // plant one there.
@@ -169,7 +186,7 @@ impl Module<'_> {
             return Err(read.error("tofu failed to read the state").into());
         }
         let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);
-        let status = Status {
+        let mut status = Status {
             exists: true,
             encrypted: read.method.is_some() || read.failure.is_some(),
             method: read.method.clone().map(|(method, _)| method),
@@ -177,10 +194,18 @@ impl Module<'_> {
             readers: Readers::of(&read.stored),
             problems: Vec::from_iter(read.failure.clone()),
             location,
-            key_versions: key_versions(&read.stored),
             has_other_key: matches!(read.method, Some((_, false))),
             ..Status::default()
         };
+        for (name, metadata) in &read.stored {
+            match KeyVersion::of(metadata) {
+                KeyVersion::Recorded(version) => {
+                    status.key_versions.insert(sanitize(name), version);
+                }
+                KeyVersion::Unrecorded => status.unrecorded_versions.push(sanitize(name)),
+                KeyVersion::Absent => {}
+            }
+        }
         Ok((status, read))
     }
 }
@@ -192,6 +217,15 @@ impl Status {
     #[doc(hidden)]
     pub fn is_only_undecryptable(&self) -> bool {
         self.encrypted && self.method.is_none() && self.problems.len() == 1
+    }
+
+    /// Whether some of `problems` are the state's own, rather than those of its key file's entries
+    /// or of fallback settings.
+    #[doc(hidden)]
+    pub fn needs_rekey(&self) -> bool {
+        let versions = self.team.iter().flat_map(|team| &team.member_versions);
+        let outdated_entries = versions.filter_map(MemberVersion::problem).count();
+        self.problems.len() > self.fallback_problems + outdated_entries
     }
 
     fn add_team(&mut self, team: &Team) {
@@ -211,33 +245,7 @@ impl Status {
             current: contents.current().reference.number,
             accepted: contents.accepted().map(|it| it.reference.number).collect(),
             providers: (contents.providers().map(|it| it.address.to_string())).collect(),
+            member_versions: Vec::new(),
         });
     }
-}
-
-/// Returns the KMS key version of each metadata entry that reveals one. Azure stores the version in
-/// a field, and OpenBao and Vault in the ciphertext's prefix. AWS and Google keep it inside an
-/// opaque ciphertext, so their entries are omitted.
-fn key_versions(metadata: &StoredMetadata) -> BTreeMap<String, String> {
-    let version = |text: &str| {
-        let entry: Value = serde_json::from_str(text).ok()?;
-        match entry.get("key_version").or(entry.get("version")) {
-            Some(Value::String(version)) if !version.is_empty() => return Some(sanitize(version)),
-            Some(Value::Number(version)) => return Some(version.to_string()),
-            _ => {}
-        }
-        let ciphertext = entry["ciphertext"].as_str()?;
-        let decoded = STANDARD
-            .decode(ciphertext)
-            .unwrap_or_else(|_| ciphertext.into());
-        let (version, _) = str::from_utf8(&decoded)
-            .ok()?
-            .strip_prefix("vault:v")?
-            .split_once(':')?;
-        Some(sanitize(version))
-    };
-    let entries = metadata.iter();
-    entries
-        .filter_map(|(key, text)| Some((sanitize(key), version(text)?)))
-        .collect()
 }

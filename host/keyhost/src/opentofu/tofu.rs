@@ -51,6 +51,8 @@ pub use invocation::{Invocation, Mode};
 pub use module::Module;
 pub use standalone::{Form, standalone};
 
+#[doc(hidden)]
+pub use crate::keys::key_provider::team::versions::MemberVersion;
 pub use crate::keys::migration::{Migration, OtherMethod};
 pub use crate::opentofu::compat::names;
 pub use crate::opentofu::rekey::{RekeyError, Rekeyed};

@@ -1,5 +1,7 @@
 //! A key provider that runs in the host and returns the bytes of its key.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use keyhost_config::reference::Address;
 use keyhost_native::KeyProvider;
 use keyhost_secrets::secret::Secret;
@@ -13,6 +15,8 @@ pub(super) struct NativeProvider {
     pub(super) address: Address,
     pub(super) metadata_key: String,
     pub(super) inner: Box<dyn KeyProvider>,
+    /// Whether it has recovered a key, which shows that this user can reach its service.
+    pub(super) has_answered: AtomicBool,
 }
 
 impl Provider for NativeProvider {
@@ -33,6 +37,7 @@ impl Provider for NativeProvider {
         let text = metadata::require(&self.metadata_key, all).map_err(invalid)?;
         metadata::check_native(&self.metadata_key, text).map_err(invalid)?;
         let key = self.inner.stored_key(text).map_err(failed)?;
+        self.has_answered.store(true, Ordering::Relaxed);
         Ok(self.response(key, Some(text.to_owned())))
     }
 

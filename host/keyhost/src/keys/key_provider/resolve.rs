@@ -185,6 +185,11 @@ impl<'a> ProviderBlocks<'a> {
         })
     }
 
+    /// The provider of a native block, if [`ProviderBlocks::node`] has configured it.
+    pub(super) fn configured_native(&self, address: &Address) -> Option<Arc<NativeProvider>> {
+        self.natives.get_or_try_insert(address, || Err(())).ok()
+    }
+
     /// The attributes that a block's type declares.
     pub(crate) fn descriptor(&self, address: &Address) -> Result<Descriptor> {
         Ok(match self.provider_type(address)? {
@@ -231,6 +236,7 @@ impl<'a> ProviderBlocks<'a> {
             address: address.clone(),
             metadata_key: metadata_key.to_owned(),
             inner,
+            has_answered: false.into(),
         }))
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod metadata;
 pub(crate) mod recovery;
 pub(crate) mod secrets;
 pub(crate) mod unlock;
+pub(crate) mod versions;
 
 mod parse;
 mod provider;

@@ -5,6 +5,7 @@ use std::path::Path;
 use keyhost_config::inputs::Inputs;
 
 use crate::error::Result;
+use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::opentofu::agent::Server;
 use crate::opentofu::tofu::dependency::Outputs;
 use crate::opentofu::tofu::runner::{Launch, Runner};
@@ -83,6 +84,7 @@ impl<'a> Module<'a> {
             encryption,
             migration,
             program: None,
+            key_versions: CurrentVersions::default(),
         };
         let (resolver, source) = (&server.agent().resolver, canonical(directory));
         let candidate = Candidate {

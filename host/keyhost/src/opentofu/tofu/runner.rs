@@ -9,6 +9,7 @@ use keyhost_config::inputs::TF_ENCRYPTION;
 use super::encryption::Encryption;
 use super::program;
 use crate::error::Result;
+use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
 use crate::opentofu::agent::{Agent, Server};
 use crate::opentofu::unit::command_line::CommandLine;
@@ -23,6 +24,7 @@ pub(crate) struct Runner<'a> {
     pub(crate) migration: Migration,
     /// The `tofu` program, if the caller chose one.
     pub(crate) program: Option<OsString>,
+    pub(crate) key_versions: CurrentVersions,
 }
 
 /// How `tofu` is started for a module.

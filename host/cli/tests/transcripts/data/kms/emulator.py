@@ -8,6 +8,7 @@ this process. Files in DIRECTORY:
   server.pem, server.key, ca.pem   TLS; a client certificate replaces OVHcloud's token
   token      the only valid token
   faults     one line is consumed per request: "ok", a status, or a name in `respond`
+  enabled    the key versions that Google decrypts with, "1" by default; it and Azure encrypt with the last
   requests   written: one line per request that has a body
   keys       written: each data key that was wrapped, in base64
 """
@@ -39,7 +40,7 @@ SERVICES = {
     ),
     "scaleway": (r"/key-manager/v1alpha1/regions/[^/]+/keys/([^/]+)/(..crypt)", "associated_data"),
     "ovh": (r"/api/[^/]+/v1/servicekey/([^/]+)/(..crypt)", "context"),
-    "azure": (rf"/keys/([^/]+)/+(?:{VERSION}/|(?=en))(..crypt)\?api-version=7\.[56]", None),
+    "azure": (rf"/keys/([^/]+)/+(?:{VERSION}/|0{{31}}\d/|(?=en))(..crypt)\?api-version=7\.[56]", None),
     "sample": (r"/keys/([^/]+)/(..crypt)", None),
     "named": (r"/crypto/versions/(\d+)/(..crypt)", None),
 }
@@ -56,6 +57,11 @@ def next_fault():
         faults = path.read_text().split() if path.exists() else []
         path.write_text("\n".join(faults[1:]))
     return faults[0] if faults else "ok"
+
+
+def enabled_versions():
+    path = DIRECTORY / "enabled"
+    return path.read_text().split() if path.exists() else ["1"]
 
 
 def cipher(name):
@@ -84,9 +90,18 @@ def common(service, name, verb, body):
     response = {target: base64.b64encode(operation(name, data, aad)).decode()}
     if service == "scaleway":
         response["key_id"] = name
-    if service == "google" and verb == "encrypt":
-        response["name"] = f"{name}/cryptoKeyVersions/1"
     return response
+
+
+def google(name, verb, body):
+    """Each version is a key of its own, and the ciphertext selects it."""
+    for version in reversed(enabled_versions()):
+        try:
+            response = common("google", name if version == "1" else f"{name}/{version}", verb, dict(body))
+        except InvalidTag:
+            continue
+        return {**response, "name": f"{name}/cryptoKeyVersions/{version}"} if verb == "encrypt" else response
+    raise InvalidTag
 
 
 def named(version, verb, body):
@@ -115,7 +130,8 @@ def azure(host, name, verb, body):
     else:
         fields = {"value": seal(name, data, algorithm)}
     fields = {f: base64.urlsafe_b64encode(v).decode().rstrip("=") for f, v in fields.items()}
-    return {"kid": f"https://{host}/keys/{name}/{VERSION}", **fields}
+    latest = enabled_versions()[-1]
+    return {"kid": f"https://{host}/keys/{name}/{VERSION if latest == '1' else latest.zfill(32)}", **fields}
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -181,6 +197,8 @@ class Handler(BaseHTTPRequestHandler):
         try:
             if service == "azure":
                 response = azure(self.headers["Host"], name, verb, json.loads(body))
+            elif service == "google":
+                response = google(name, verb, json.loads(body))
             elif service == "named":
                 response = named(name, verb, json.loads(body))
             else:

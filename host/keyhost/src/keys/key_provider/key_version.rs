@@ -1,0 +1,161 @@
+//! The version of a KMS key: the one that stored metadata needs, and the one that encrypts now.
+//!
+//! Both are read from metadata, the second from that of a new key. So a provider only has to record
+//! its version, and the user needs no permission beyond encrypting.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use keyhost_config::reference::Address;
+use serde_json::Value;
+
+use super::cache::Cache;
+use super::native::NativeProvider;
+use super::providers::KeyProviders;
+use crate::error::Error;
+
+#[cfg(test)]
+mod tests;
+
+/// The longest version that is shown, in bytes. Oracle's, which are OCIDs, have over 100.
+const MAXIMUM_LENGTH: usize = 255;
+
+/// How long to wait for a KMS that has not answered this user yet. They may have no route to it.
+const DEADLINE: Duration = Duration::from_secs(5);
+
+/// What one provider's metadata says about a KMS key. The metadata is untrusted.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum KeyVersion {
+    /// It needs this version, which is safe to show.
+    Recorded(String),
+    /// It has a ciphertext, but no usable version.
+    Unrecorded,
+    /// It shows no sign of a KMS.
+    Absent,
+}
+
+impl KeyVersion {
+    /// KMS components store the version in a field, and OpenBao and Vault in the ciphertext's prefix.
+    pub(crate) fn of(metadata: &str) -> Self {
+        let entry: Value = serde_json::from_str(metadata).unwrap_or_default();
+        let version = match entry.get("key_version").or(entry.get("version")) {
+            Some(Value::String(version)) if !version.is_empty() => Some(version.clone()),
+            Some(Value::Number(version)) => Some(version.to_string()),
+            _ => entry["ciphertext"].as_str().and_then(transit_version),
+        };
+        let is_showable = |text: &str| {
+            (1..=MAXIMUM_LENGTH).contains(&text.len())
+                && text.bytes().all(|byte| byte.is_ascii_graphic())
+        };
+        let has_ciphertext =
+            entry["ciphertext"].is_string() || entry["ciphertext_blob"].is_string();
+        match version {
+            Some(version) if is_showable(&version) => Self::Recorded(version),
+            None if !has_ciphertext => Self::Absent,
+            _ => Self::Unrecorded,
+        }
+    }
+
+    pub(crate) fn recorded(self) -> Option<String> {
+        match self {
+            Self::Recorded(version) => Some(version),
+            Self::Unrecorded | Self::Absent => None,
+        }
+    }
+}
+
+fn transit_version(ciphertext: &str) -> Option<String> {
+    let decoded = (STANDARD.decode(ciphertext)).unwrap_or_else(|_| ciphertext.into());
+    let rest = str::from_utf8(&decoded).ok()?.strip_prefix("vault:v")?;
+    Some(rest.split_once(':')?.0.to_owned())
+}
+
+/// Why a stored version was not compared with the current one.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum Unchecked {
+    #[error("it does not record its key version")]
+    Unrecorded,
+    #[error("this configuration does not have the block")]
+    Undeclared,
+    #[error("the block now has another address or key")]
+    Changed,
+    #[error("its credentials come from a command, which may prompt")]
+    MayPrompt,
+    #[error("the KMS did not answer within {} seconds", DEADLINE.as_secs())]
+    TimedOut,
+    #[error("the KMS did not name its key version")]
+    Unnamed,
+    /// The first line of the error.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl Unchecked {
+    fn failed(error: &dyn std::error::Error) -> Self {
+        let message = error.to_string();
+        Self::Failed(message.lines().next().unwrap_or_default().to_owned())
+    }
+}
+
+impl From<Error> for Unchecked {
+    fn from(error: Error) -> Self {
+        Self::failed(&error)
+    }
+}
+
+/// What each KMS key has answered during one operation, such as `status`. Clones share the answers,
+/// and failures are kept too, so that a key gets one request however many configurations use it.
+#[derive(Clone, Default)]
+pub(crate) struct CurrentVersions(Arc<Cache<String, Result<String, Unchecked>>>);
+
+impl CurrentVersions {
+    pub(super) fn get(&self, provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
+        let service = provider.inner.service();
+        (self.0).get_or_try_insert(&service, || Ok::<_, Unchecked>(ask(provider)))?
+    }
+}
+
+impl KeyProviders<'_> {
+    /// The provider of a KMS block, unless using it could prompt the user.
+    pub(super) fn silent_provider(
+        &self,
+        address: &Address,
+    ) -> Result<Arc<NativeProvider>, Unchecked> {
+        let configured = || self.blocks.configured_native(address);
+        if let Some(provider) = configured().filter(|it| it.has_answered.load(Ordering::Relaxed)) {
+            return Ok(provider);
+        }
+        if self.config.runs_command(address) {
+            return Err(Unchecked::MayPrompt);
+        }
+        self.node(address)?;
+        let provider = configured().filter(|provider| !provider.inner.may_prompt());
+        provider.ok_or(Unchecked::MayPrompt)
+    }
+}
+
+fn ask(provider: Arc<NativeProvider>) -> Result<String, Unchecked> {
+    if provider.has_answered.load(Ordering::Relaxed) {
+        return version_of_new_key(&provider);
+    }
+    // A request cannot be cancelled, so it gets a thread that can be left behind.
+    let (sender, receiver) = mpsc::channel();
+    let request = move || {
+        let version = version_of_new_key(&provider);
+        // The last owner revokes the login's token, and the process would not wait for this thread.
+        drop(provider);
+        let _ = sender.send(version);
+    };
+    (thread::Builder::new().spawn(request)).map_err(|error| Unchecked::failed(&error))?;
+    (receiver.recv_timeout(DEADLINE)).unwrap_or(Err(Unchecked::TimedOut))
+}
+
+/// The key is discarded, so it needs no round-trip check.
+fn version_of_new_key(provider: &NativeProvider) -> Result<String, Unchecked> {
+    let new = (provider.inner.new_key()).map_err(|error| Unchecked::failed(&error))?;
+    (KeyVersion::of(&new.metadata).recorded()).ok_or(Unchecked::Unnamed)
+}
