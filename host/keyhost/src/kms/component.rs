@@ -13,6 +13,13 @@ use super::response::MAX_KEY;
 use super::scheme::Scheme;
 use super::{attributes, description};
 
+/// The digests of bundled components that have been rebuilt since a release, so that a copy of the
+/// released file keeps working: `gcp_kms` and `oci_kms` of 0.2.0.
+const EARLIER_RELEASES: [&str; 2] = [
+    "7e73bf76287fcb1401a5eebc3691aaae08c1440b0f3c3ab9a116664ba4de735b",
+    "943d735f653d6694d59f09bc093ba7ff996273dded524335eb81174371220a6f",
+];
+
 /// A KMS component whose declarations have been validated.
 #[derive(Clone)]
 pub struct KmsComponent {
@@ -26,8 +33,10 @@ pub struct KmsComponent {
 impl KmsComponent {
     /// Validates a component's authentication schemes and attributes.
     pub fn new(component: &Component, declared: &Descriptor) -> Result<Self, Error> {
-        let is_bundled = keyhost_components::named(&declared.id)
-            .is_some_and(|bundled| Digest::of(bundled.bytes) == component.contents().digest);
+        let digest = component.contents().digest;
+        let is_bundled = keyhost_components::named(&declared.id).is_some_and(|bundled| {
+            Digest::of(bundled.bytes) == digest || EARLIER_RELEASES.contains(&&*digest.to_string())
+        });
         let interface = Interface::of(component);
         let mut schemes = Vec::new();
         for name in interface::scheme_names(component)? {

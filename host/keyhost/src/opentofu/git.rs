@@ -12,10 +12,15 @@ use crate::opentofu::unit::caller::{canonical, directory_of};
 /// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs.
 pub(super) fn staged(file: &Path, stage: u8) -> Option<Vec<u8>> {
     let file = &file.canonicalize().ok()?;
+    indexed(&directory_of(file), file.file_name()?.as_ref(), stage)
+}
+
+/// Reads `path`, which is relative to `directory`, from the index. Stage 0 has no conflict.
+pub(super) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8>> {
     let mut object = OsString::from(format!(":{stage}:./"));
-    object.push(file.file_name()?);
+    object.push(path);
     let arguments = [OsStr::new("cat-file"), OsStr::new("blob"), &object];
-    run(&directory_of(file), &arguments)
+    run(directory, &arguments)
 }
 
 /// Whether a `git revert` is in progress in the file's repository.

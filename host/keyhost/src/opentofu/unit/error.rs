@@ -88,12 +88,12 @@ pub enum UnitError {
         shown(.0)
     )]
     UnknownConfiguration(PathBuf),
-    /// A configuration is above a directory, where the lookup does not reach it.
+    /// Outside Git, a configuration is above a directory, where the lookup does not reach it.
     #[error(
-        "cannot tell which keyhost.hcl applies to {}\n  {} is above it, but {}\nhelp: pass --config {1}",
+        "cannot tell which keyhost.hcl applies to {}\n  {} is above it, but parents are searched only inside a Git repository\n\
+         help: start keyhost in that file's directory, or run `git init` there",
         shown(directory),
-        shown(config),
-        if config.ends_with(FILE_NAME) { "parents are searched only inside a Git repository" } else { "is never looked up" }
+        shown(config)
     )]
     #[non_exhaustive]
     UnsearchedConfiguration {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::lookup::FILE_NAME;
 
 use super::caller::{directory_of, identity};
-use super::error::UnitError;
+use super::error::{UnitError, shown};
 use super::loader::Loaded;
 use super::lookup::{Lookup, Origin};
 use super::site::Site;
@@ -43,6 +43,9 @@ pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> 
         .into());
     }
     if let Some(config) = unsearched_config(source, own) {
+        if !config.ends_with(FILE_NAME) {
+            return Err(UnitError::JsonConfiguration(shown(&config)).into());
+        }
         return Err(UnitError::UnsearchedConfiguration {
             directory: source.to_owned(),
             config,

@@ -10,9 +10,9 @@ use super::caller::{Caller, canonical, directory_of, identity};
 use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
 use super::error::{UnitError, shown};
-use super::sparse::Omitted;
+use super::sparse::{self, Omitted};
 use super::tree::{STACK_DIRECTORY, Tree, repository};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keys::key_provider::cache::lock;
 
 /// The source of a working directory.
@@ -178,7 +178,11 @@ impl Lookup {
     /// Collects the declarations for a source directory from the `states` blocks in and above it.
     pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
         let mut declared = Declared::default();
-        for config in self.candidates(source).into_iter().flatten() {
+        let candidates = self.candidates(source);
+        if self.is_enabled {
+            self.check_unseen_declarations(source, &candidates)?;
+        }
+        for config in candidates.into_iter().flatten() {
             let Ok(path) = source.strip_prefix(directory_of(&config)) else {
                 continue;
             };
@@ -189,6 +193,29 @@ impl Lookup {
             declared.nearest.get_or_insert((config, path.to_owned()));
         }
         Ok(declared)
+    }
+
+    /// Refuses a module whose key may depend on the `var_files` in a parent's configuration that is
+    /// not among the `candidates`, or is not checked out.
+    fn check_unseen_declarations(&self, source: &Path, candidates: &[Result<PathBuf>]) -> Result<()> {
+        for error in candidates.iter().filter_map(|it| it.as_ref().err()) {
+            if let Error::Unit(error @ UnitError::OmittedConfiguration(path)) = error
+                && sparse::may_declare_variables(path)
+            {
+                return Err(error.clone().into());
+            }
+        }
+        let seen = Vec::from_iter(candidates.iter().flatten().map(|path| identity(path)));
+        let declares = |config: &PathBuf| {
+            let modules = States::read(config).unwrap_or_default().modules;
+            (modules.iter()).any(|it| !it.var_files.is_empty() && config.with_file_name(&it.directory) == source)
+        };
+        let parents = source.ancestors().take_while(|_| repository(source).is_none());
+        let mut unseen = parents.map(|it| it.join(FILE_NAME)).filter(|it| it.is_file() && !seen.contains(it));
+        match unseen.find(declares) {
+            None => Ok(()),
+            Some(config) => Err(UnitError::UnsearchedConfiguration { directory: source.to_owned(), config }.into()),
+        }
     }
 }
 

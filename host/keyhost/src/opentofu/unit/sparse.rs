@@ -54,6 +54,12 @@ impl Omitted {
     }
 }
 
+/// Whether an omitted configuration may declare `var_files`. A partial clone lacks its contents.
+pub(super) fn may_declare_variables(config: &Path) -> bool {
+    let text = repository(config).and_then(|top| git::indexed(top, config.strip_prefix(top).ok()?, 0));
+    text.is_none_or(|text| memchr::memmem::find(&text, b"var_files").is_some())
+}
+
 /// In a worktree or a submodule, `.git` is a file that names the directory.
 fn data_directory(top: &Path) -> PathBuf {
     let path = top.join(".git");

@@ -26,7 +26,7 @@ fn every_spelling_of_a_command_has_the_same_words_and_options() {
         ("workspace new in prod", "TF_CLI_ARGS", "-state"),
         ("env new", "TF_CLI_ARGS_env_new", "-state 'in' \"prod\""),
         ("workspace", "TF_CLI_ARGS_workspace", "new -state=in prod"),
-        ("", "TF_CLI_ARGS", "env new -state=in prod"),
+        ("-chdir=app", "TF_CLI_ARGS", "env new -state=in -- prod"),
         ("env new -state=in prod", "TF_CLI_ARGS_workspace_new", "dev"),
         (
             "workspace new -state=in prod",
