@@ -43,7 +43,7 @@ pub(crate) enum TeamCommand {
     Rotate,
     /// Check that every state is on the current generation, then stop accepting the earlier ones
     Retire(TeamRetire),
-    /// Merge two versions of the key file, and start a new generation
+    /// Merge two versions of the key file
     Merge {
         /// The other version; - is standard input [default: both sides of the conflict in Git]
         #[arg(value_name = "FILE")]

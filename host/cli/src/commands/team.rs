@@ -111,7 +111,8 @@ fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Resu
         return files::print(format!("{file} already has these keys; nothing changed\n"));
     }
     let keyhost = command_prefix(global, key);
-    let next = match outcome.needs_rekey {
+    let mut next = match outcome.needs_rekey {
+        false if outcome.retires_states => format!("Commit {file}.\n"),
         false => format!("Commit {file}. No state has to change.\n"),
         true => format!(
             "Commit {file}. Once that is merged, move the states to the new generation:
@@ -123,6 +124,14 @@ Then stop accepting the earlier ones:
             keyhost
         ),
     };
+    if outcome.retires_states {
+        next += &format!(
+            "A state that still uses a retired generation is refused, because a former member could have
+forged it. Review such a state, then move it, naming only its module:
+  {keyhost} rekey --allow-retired DIR
+"
+        );
+    }
     let others = match key.varies() {
         true => {
             "the configuration has key files for other workspaces or variables, which did not change\n"

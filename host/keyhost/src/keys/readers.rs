@@ -13,6 +13,7 @@ use crate::keys::envelope::Envelope;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::team::metadata::GenerationRef;
+use crate::keys::key_provider::team::trace::Trace;
 
 /// The name of the metadata entry that holds the data key, encrypted to the recovery recipients.
 pub const RECOVERY_KEY: &str = "keyhost.recovery";
@@ -35,6 +36,9 @@ pub struct Readers {
     /// The generation of a team key. The team's key file determines who else can read the data.
     #[serde(skip)]
     pub(crate) generation: Option<GenerationRef>,
+    /// The members of a team key that are key providers.
+    #[serde(skip)]
+    pub(crate) team_providers: Vec<Trace>,
     /// For each of `recipients`, the metadata key of its provider. A missing entry stands for a
     /// member of a team key.
     #[serde(skip)]
@@ -57,6 +61,8 @@ impl Readers {
     pub fn of(metadata: &StoredMetadata) -> Self {
         let mut readers = Self {
             generation: GenerationRef::of(metadata),
+            team_providers: (metadata.get(RECOVERY_KEY))
+                .map_or(Vec::new(), |it| Trace::of_entry(it)),
             ..Self::default()
         };
         let entries = metadata
@@ -105,6 +111,20 @@ impl Readers {
             part.extend(provider, [recipient.clone()]);
         }
         (team, others)
+    }
+
+    /// Describes the members and recovery keys of a team key that `listed` lacks, although it has
+    /// the same generation.
+    pub(crate) fn unlisted(&self, listed: &Self) -> Vec<String> {
+        if self.generation != listed.generation {
+            return Vec::new();
+        }
+        let mut labels = self.split_team().0.without(&listed.split_team().0).labels();
+        labels.extend(Trace::unlisted(
+            &self.team_providers,
+            &listed.team_providers,
+        ));
+        labels
     }
 
     /// Adds the recipients of the `age` providers in `other`.

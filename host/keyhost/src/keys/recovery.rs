@@ -23,6 +23,7 @@ use crate::keys::callbacks::{Callbacks, Unattended, prompter};
 use crate::keys::key_provider::cache::Cache;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
+use crate::keys::key_provider::team::trace::Trace;
 use crate::keys::readers::{RECOVERY_KEY, Recipient};
 
 /// The maximum size of the recovery entry in the metadata, in bytes. It fits a team of 500 RSA
@@ -73,6 +74,7 @@ impl RecoveryIdentity {
     ) -> std::result::Result<DecryptionKey, String> {
         let entry = stored
             .get(RECOVERY_KEY)
+            .filter(|entry| !Trace::lacks_key(entry))
             .ok_or("the data was encrypted without a recovery key")?;
         check_size(entry)?;
         self.keys.get_or_try_insert(entry, || {

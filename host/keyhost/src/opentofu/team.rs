@@ -5,6 +5,7 @@ mod changes;
 mod cleanup;
 mod draft;
 mod edit;
+mod history;
 mod merge;
 mod new_member;
 mod remove;

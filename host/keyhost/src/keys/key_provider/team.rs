@@ -7,8 +7,10 @@ pub(crate) mod file;
 pub(crate) mod keys;
 pub(crate) mod member;
 pub(crate) mod metadata;
+pub(crate) mod notes;
 pub(crate) mod recovery;
 pub(crate) mod secrets;
+pub(crate) mod trace;
 pub(crate) mod unlock;
 pub(crate) mod versions;
 

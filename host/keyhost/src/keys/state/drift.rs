@@ -108,8 +108,8 @@ impl Drift {
         // only members that are no longer configured matter.
         let extra = members.without(&configured_members).labels();
         if stored == current {
-            let unlisted = extra.into_iter().map(TeamError::UnlistedReader);
-            lines.extend(unlisted.map(|error| error.to_string()));
+            let unlisted = self.stored.unlisted(&self.configured).into_iter();
+            lines.extend(unlisted.map(|it| TeamError::UnlistedReader(it).to_string()));
         } else if stored.number < current.number {
             lines.push(format!(
                 "it uses generation {}, but the current one is {}",

@@ -74,13 +74,9 @@ impl Agent {
 /// added on another branch has the team's secret, so a new data key would only hide that member's
 /// access.
 fn check_rekey(stored: &StoredMetadata, new: &StoredMetadata) -> Result<()> {
-    let (stored, new) = (Readers::of(stored), Readers::of(new));
-    let dropped = stored.split_team().0.without(&new.split_team().0);
-    match dropped.labels().first() {
-        Some(reader) if stored.generation == new.generation => {
-            Err(TeamError::UnlistedReader(reader.clone()).into())
-        }
-        _ => Ok(()),
+    match Readers::of(stored).unlisted(&Readers::of(new)).first() {
+        Some(reader) => Err(TeamError::UnlistedReader(reader.clone()).into()),
+        None => Ok(()),
     }
 }
 

@@ -12,6 +12,9 @@ pub struct Outcome {
     pub changes: Vec<String>,
     /// Whether a new generation was started, so that states have to be re-encrypted with it.
     pub needs_rekey: bool,
+    /// Whether a merge has retired a generation that states of either version may use.
+    #[doc(hidden)]
+    pub retires_states: bool,
     /// Problems that did not prevent the write.
     pub warnings: Vec<Warning>,
 }
@@ -22,6 +25,7 @@ impl Outcome {
         Self {
             changes: describe(old, new),
             needs_rekey: current(old).is_some_and(|reference| Some(reference) != current(new)),
+            retires_states: false,
             warnings: Vec::new(),
         }
     }
@@ -29,26 +33,7 @@ impl Outcome {
 
 /// Returns one line for each change from `old` to `new`. For a new file, `old` is empty.
 pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
-    let mut lines = Vec::new();
-    let (before, after) = (entries(old), entries(new));
-    let has = |entries: &[Entry], key| entries.iter().any(|(other, _)| other == key);
-    for (verb, these, others) in [("added", &after, &before), ("removed", &before, &after)] {
-        let changed = these.iter().filter(|(key, _)| !has(others, key));
-        lines.extend(changed.map(|((role, _), holder)| format!("{verb} {role} {holder}")));
-    }
-    for (key, holder) in &after {
-        let earlier = before.iter().find(|(other, _)| other == key);
-        if let Some((_, earlier)) = earlier.filter(|(_, it)| it.name() != holder.name()) {
-            lines.push(format!("renamed {earlier} to {}", holder.name()));
-        }
-    }
-    for provider in new.providers() {
-        let (address, services) = (&provider.address, &provider.services);
-        if (old.providers()).any(|it| it.address == *address && it.services != *services) {
-            let services = services.join(", ");
-            lines.push(format!("member {address} now gets its key from {services}"));
-        }
-    }
+    let mut lines = of_access(old, new);
     for generation in new.generations.iter().filter(|_| !old.members.is_empty()) {
         let (reference, is_retired) = (generation.reference, generation.is_retired);
         let verb = match old.position(&reference).map(|it| &old.generations[it]) {
@@ -60,6 +45,57 @@ pub(super) fn describe(old: &Contents, new: &Contents) -> Vec<String> {
         lines.push(format!("{verb} generation {}", reference.number));
     }
     lines
+}
+
+/// The lines of [`describe`] that are about members and recovery keys.
+pub(super) fn of_access(old: &Contents, new: &Contents) -> Vec<String> {
+    let (before, after) = (entries(old), entries(new));
+    let find = |entries: &[Entry], key| entries.iter().position(|(other, _)| other == key);
+    let mut lines = Vec::new();
+    for ((role, id), holder) in after.iter().filter(|it| find(&before, &it.0).is_none()) {
+        lines.push(match last_removal(new, id) {
+            Some(number) => {
+                format!("added {role} {holder}, which was removed in generation {number}")
+            }
+            None => format!("added {role} {holder}"),
+        });
+    }
+    for ((role, _), holder) in before.iter().filter(|it| find(&after, &it.0).is_none()) {
+        lines.push(format!("removed {role} {holder}"));
+    }
+    let removals = new.removals_since(old);
+    for (key @ (role, id), holder) in &after {
+        let Some((_, earlier)) = find(&before, key).map(|it| &before[it]) else {
+            continue;
+        };
+        if earlier.name() != holder.name() {
+            lines.push(format!("renamed {earlier} to {}", holder.name()));
+        }
+        let removal = removals.iter().rfind(|(_, removal)| removal.id == *id);
+        lines.extend(match (earlier, holder, removal) {
+            (Holder::Provider(old), Holder::Provider(new), _) if old.services != new.services => {
+                Some(format!(
+                    "member {id} now gets its key from {}",
+                    new.services.join(", ")
+                ))
+            }
+            (_, _, None) => None,
+            (_, Holder::Provider(_), _) => {
+                Some(format!("replaced the passphrase or key of member {id}"))
+            }
+            (_, Holder::Key(_), Some((number, _))) => Some(format!(
+                "kept {role} {holder}, which was removed in generation {number} and added again"
+            )),
+        });
+    }
+    lines
+}
+
+/// The number of the last generation that removed the holder with this ID.
+pub(super) fn last_removal(contents: &Contents, id: &str) -> Option<u32> {
+    let mut generations = contents.generations.iter();
+    let found = generations.rfind(|it| it.removed.iter().any(|removal| removal.id == id));
+    found.map(|it| it.reference.number)
 }
 
 /// A member or recovery key, by its role and ID.

@@ -5,13 +5,11 @@ use std::io;
 
 use keyhost_secrets::secret::Secret;
 
-use super::TeamKey;
 use super::changes::Outcome;
+use super::{TeamKey, history};
 use crate::error::{Error, Result};
-use crate::keys::file::{self, Access, LockedFile};
-use crate::keys::key_provider::team::contents::{
-    Contents, Generation, Holder, Member, NamedKey, Removal,
-};
+use crate::keys::file::{self, Access, LockedFile, Warning};
+use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey, Removal};
 use crate::keys::key_provider::team::error::{TeamError, refused};
 use crate::keys::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
 use crate::keys::key_provider::team::member::describe_services;
@@ -79,27 +77,34 @@ impl TeamKey<'_> {
     pub(super) fn start_generation(&self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
         let (secret, last) = (secrets::generate()?, draft.contents.generations.last());
         let number = last.map_or(Some(1), |it| it.reference.number.checked_add(1));
-        draft.contents.generations.push(Generation {
-            reference: GenerationRef {
-                number: number.ok_or_else(|| refused("there is no higher generation number"))?,
-                id: secrets::id(&secret)?,
-            },
-            is_retired: false,
-            removed,
-        });
+        let reference = GenerationRef {
+            number: number.ok_or_else(|| refused("there is no higher generation number"))?,
+            id: secrets::id(&secret)?,
+        };
+        history::append(&mut draft.contents.generations, reference, removed);
         self.check_limits(&draft.contents)?;
         for member in &mut draft.contents.members {
-            *member = match &member.holder {
-                Holder::Key(key) => self.wrap_for_key(key.clone(), &secret)?,
-                Holder::Provider(key) => {
-                    self.check_unchanged(member, &draft.secrets)?;
-                    let wrapped = Member::for_provider(self.providers, &key.address, &secret);
-                    wrapped.map_err(|error| unusable(member, &error.to_string()))?
-                }
-            };
+            *member = self.rewrap(member, &draft.secrets, &secret)?;
         }
         draft.secrets.push(secret);
         Ok(())
+    }
+
+    /// Encrypts `secret` for a member whose entry has one of the `earlier` secrets.
+    pub(super) fn rewrap(
+        &self,
+        member: &Member,
+        earlier: &[Secret],
+        secret: &Secret,
+    ) -> Result<Member> {
+        match &member.holder {
+            Holder::Key(key) => self.wrap_for_key(key.clone(), secret),
+            Holder::Provider(key) => {
+                self.check_unchanged(member, earlier)?;
+                let wrapped = Member::for_provider(self.providers, &key.address, secret);
+                wrapped.map_err(|error| unusable(member, &error.to_string()))
+            }
+        }
     }
 
     pub(super) fn wrap_for_key(&self, key: NamedKey, secret: &Secret) -> Result<Member> {
@@ -115,20 +120,26 @@ impl TeamKey<'_> {
     /// the team's next secret to an attacker. A changed service no longer matches the description
     /// in the key file, and a changed passphrase fails to decrypt the member's copy of the secret.
     pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
+        (self.mismatch(member, secrets)).map_or(Ok(()), |cause| Err(unusable(member, &cause)))
+    }
+
+    /// Why a provider's entry does not work with this user's configuration, if it does not.
+    pub(super) fn mismatch(&self, member: &Member, secrets: &[Secret]) -> Option<String> {
         let Holder::Provider(key) = &member.holder else {
-            return Ok(());
+            return None;
         };
-        let failed = |error: Error| unusable(member, &error.to_string());
-        let services = describe_services(self.providers, &key.address).map_err(failed)?;
+        let services = match describe_services(self.providers, &key.address) {
+            Ok(services) => services,
+            Err(error) => return Some(error.to_string()),
+        };
         if services != key.services {
             let (old, new) = (key.services.join(", "), services.join(", "));
-            let cause = format!("it was added as {old}\n  it is now {new}");
-            return Err(unusable(member, &cause));
+            return Some(format!("it was added as {old}\n  it is now {new}"));
         }
-        let secret = key.unwrap_secret(self.providers, &member.secret);
-        match secrets.contains(&secret.map_err(failed)?) {
-            true => Ok(()),
-            false => Err(unusable(member, "it decrypts another secret")),
+        match key.unwrap_secret(self.providers, &member.secret) {
+            Ok(secret) if secrets.contains(&secret) => None,
+            Ok(_) => Some("it decrypts another secret".to_owned()),
+            Err(error) => Some(error.to_string()),
         }
     }
 
@@ -141,13 +152,17 @@ impl TeamKey<'_> {
         })
     }
 
-    /// Replaces the file, after checking that this user can unlock the new version. Writes nothing
-    /// if the draft has no changes.
+    /// Writes the draft, unless it has no changes.
     pub(super) fn commit(&self, lock: &Lock, old: &Contents, draft: &Draft) -> Result<Outcome> {
         let mut outcome = Outcome::new(old, &draft.contents);
-        if outcome.changes.is_empty() {
-            return Ok(outcome);
+        if !outcome.changes.is_empty() {
+            outcome.warnings = self.write(lock, draft)?;
         }
+        Ok(outcome)
+    }
+
+    /// Replaces the file, after checking that this user can unlock the new version.
+    pub(super) fn write(&self, lock: &Lock, draft: &Draft) -> Result<Vec<Warning>> {
         let (text, name) = (format(&draft.contents, &draft.secrets)?, self.block.name());
         let file = KeyFile::parse(text.as_bytes(), &format!("the new {name}"))?;
         // Every later state write needs a recovery entry, so check that one can be created.
@@ -170,8 +185,7 @@ impl TeamKey<'_> {
             Some(file) => file.replace(&content, Access::Kept(0o644)),
             None => file::replace(self.path(), &content, Access::Kept(0o644)),
         };
-        outcome.warnings = written.map_err(|error| self.io_error("write", &error))?;
-        Ok(outcome)
+        Ok(written.map_err(|error| self.io_error("write", &error))?)
     }
 
     fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {

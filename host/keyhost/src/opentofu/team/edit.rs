@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use keyhost_config::reference::Address;
 
 use super::TeamKey;
-use super::changes::Outcome;
+use super::changes::{self, Outcome};
 use super::draft::Draft;
 use super::new_member::{Candidate, NewMember};
 use crate::error::Result;
@@ -45,13 +45,17 @@ impl TeamKey<'_> {
         self.commit(&lock, &Contents::default(), &draft)
     }
 
-    /// Adds members. Adding a provider again after its key has changed starts a generation, because
-    /// the old key still unlocks earlier versions of the file.
+    /// Adds members. Adding a provider again after its key has changed removes the old key, in a new
+    /// generation, because that key still unlocks earlier versions of the file.
     ///
     /// # Errors
-    /// If the file cannot be unlocked or written, or a member is unusable.
+    /// If the file cannot be unlocked or written, a member is unusable, or a key that was removed
+    /// earlier comes with others and without a name.
     pub fn add(&self, members: &[NewMember]) -> Result<Outcome> {
-        self.edit(|draft| self.add_members(draft, members))
+        self.edit(|draft| {
+            refuse_removed_keys(&draft.contents, members)?;
+            self.add_members(draft, members)
+        })
     }
 
     /// Adds recovery keys, and starts a generation if any is new. An outdated checkout then lacks
@@ -62,6 +66,7 @@ impl TeamKey<'_> {
     /// As for [`TeamKey::add`] and [`TeamKey::rotate`].
     pub fn add_recovery(&self, keys: &[NewMember]) -> Result<Outcome> {
         self.edit(|draft| {
+            refuse_removed_keys(&draft.contents, keys)?;
             let count = draft.contents.recovery.len();
             self.add_recovery_keys(&mut draft.contents, keys)?;
             match draft.contents.recovery.len() == count {
@@ -90,7 +95,7 @@ impl TeamKey<'_> {
 
     fn add_members(&self, draft: &mut Draft, members: &[NewMember]) -> Result<()> {
         let (contents, secret) = (&mut draft.contents, &draft.secrets[draft.secrets.len() - 1]);
-        let mut has_replaced = false;
+        let mut replaced = Vec::new();
         for new in members {
             let id = new.id();
             if let Some(key) = contents.recovery.iter().find(|key| key.id() == id) {
@@ -112,7 +117,7 @@ impl TeamKey<'_> {
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
                     let member = Member::for_provider(self.providers, address, secret)?;
-                    has_replaced |= existing.is_some();
+                    replaced.extend(existing.map(|_| member.holder.removal()));
                     match existing {
                         Some(position) => contents.members[position] = member,
                         None => contents.members.push(member),
@@ -121,9 +126,9 @@ impl TeamKey<'_> {
             }
             self.check_limits(contents)?;
         }
-        match has_replaced {
-            true => self.start_generation(draft, Vec::new()),
-            false => Ok(()),
+        match replaced.is_empty() {
+            true => Ok(()),
+            false => self.start_generation(draft, replaced),
         }
     }
 
@@ -155,6 +160,29 @@ impl TeamKey<'_> {
             self.check_limits(contents)?;
         }
         Ok(())
+    }
+}
+
+/// Refuses a key that was removed earlier, unless it is added alone or the user has named its owner.
+/// Among other keys, it may be left over in an outdated list or directory.
+fn refuse_removed_keys(contents: &Contents, new: &[NewMember]) -> Result<()> {
+    if new.iter().all(|it| it.id() == new[0].id()) {
+        return Ok(());
+    }
+    let listed: BTreeSet<_> = contents.ids().collect();
+    let causes = new.iter().filter_map(|it| match &it.0 {
+        Candidate::Key(key) if !listed.contains(&key.id()) => {
+            let number = changes::last_removal(contents, &key.id())?;
+            Some(format!("{key} was removed in generation {number}"))
+        }
+        _ => None,
+    });
+    match Vec::from_iter(causes).join("\n  ") {
+        causes if causes.is_empty() => Ok(()),
+        causes => Err(refused(format!(
+            "cannot add a removed key together with other keys\n  {causes}\n\
+             help: leave it out; to give it access again, add it in a command of its own"
+        ))),
     }
 }
 

@@ -1,24 +1,32 @@
-//! Merges two versions of a key file.
+//! Merges two versions of a key file. `plan` decides the result, and this module carries it out
+//! with the user's credentials, or refuses.
 
-use keyhost_secrets::secret::Secret;
+mod generations;
+mod holders;
+pub(super) mod plan;
+mod report;
+
+use keyhost_secrets::message::without_help;
 
 use super::TeamKey;
-use super::changes::Outcome;
+use super::changes::{self, Outcome};
 use super::draft::Draft;
-use super::remove::Confirm;
+use super::remove::{Confirm, confirm_revoked};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::team::contents::{Contents, Holder, Member, Removal};
+use crate::keys::key_provider::team::contents::{Contents, Member};
 use crate::keys::key_provider::team::error::{TeamError, refused};
 use crate::keys::key_provider::team::file::KeyFile;
 use crate::opentofu::git;
+use plan::Plan;
 
 impl TeamKey<'_> {
-    /// Merges another version into the file, and starts a generation. `other` has that version's
-    /// contents and its name for messages. With `None`, both versions come from the conflict in
-    /// Git's index.
+    /// Merges another version into the file, and starts a generation if the result needs one.
+    /// `other` has that version's contents and its name for messages. With `None`, both versions
+    /// come from the conflict in Git's index.
     ///
     /// # Errors
-    /// If the versions are unrelated or cannot both be unlocked, and as for [`TeamKey::remove`].
+    /// If the versions are unrelated or cannot both be unlocked, if they may have different keys
+    /// for a provider and do not show which is newer, and as for [`TeamKey::remove`].
     pub fn merge(&self, other: Option<(&[u8], &str)>, confirm: Confirm<'_>) -> Result<Outcome> {
         let lock = self.lock()?;
         let (ours, theirs) = match other {
@@ -30,46 +38,96 @@ impl TeamKey<'_> {
         };
         let mut generations = theirs.contents.generations.iter();
         // Anyone can create a file that these members can unlock, so require a shared history.
-        if generations.all(|it| ours.contents.position(&it.reference).is_none()) {
+        if generations.all(|it| !ours.contents.has(&it.reference)) {
             return Err(refused(format!(
                 "{} and {} have no generation in common\nhelp: keep one; move the other's states to it with `keyhost rekey --recovery-identity`",
                 ours.name, theirs.name
             )));
         }
-        let (one, two) = self.unlock_both(&ours, &theirs)?;
-        let mut draft = merge_generations(&one, &two);
-        let (mut leaving, mut dropped, contents) = (Vec::new(), Vec::new(), &mut draft.contents);
-        let sides = [
-            (&one.contents, &two.contents),
-            (&two.contents, &one.contents),
-        ];
-        for (side, other) in sides {
-            for member in &side.members {
-                match is_removed(&member.holder, side, other) {
-                    true => leaving.push(member),
-                    false => self.keep_member(&mut contents.members, member, &draft.secrets),
-                }
+        let plan = Plan::new(&ours.contents, &theirs.contents);
+        let draft = self.carry_out(&plan, [&ours, &theirs], confirm)?;
+        let mut outcome = report::outcome(&ours, &theirs, &plan, &draft.contents);
+        let is_ours = changes::describe(&ours.contents, &draft.contents).is_empty()
+            && ours.contents.generations == draft.contents.generations;
+        if other.is_none() || !is_ours {
+            outcome.warnings = self.write(&lock, &draft)?;
+            if outcome.changes.is_empty() {
+                (outcome.changes).push("both versions have the same keys".to_owned());
+            }
+        } else if !outcome.changes.is_empty() {
+            (outcome.changes).insert(0, format!("{} needs no change", ours.name));
+        }
+        Ok(outcome)
+    }
+
+    fn carry_out(&self, plan: &Plan, sides: [&KeyFile; 2], confirm: Confirm<'_>) -> Result<Draft> {
+        let (one, two) = self.unlock_both(sides[0], sides[1])?;
+        let secrets = plan.contents.generations.iter().filter_map(|generation| {
+            let find = |side: &Draft| {
+                Some(side.secrets[side.contents.position(&generation.reference)?].clone())
+            };
+            find(&one).or_else(|| find(&two))
+        });
+        let mut draft = Draft {
+            secrets: secrets.collect(),
+            contents: plan.contents.clone(),
+        };
+        self.check_limits(&draft.contents)?;
+        for entry in &plan.undecided {
+            if let Some(cause) = self.mismatch(entry, &draft.secrets) {
+                let side = sides[usize::from(!has_entry(&sides[0].contents, entry))];
+                return Err(undecided(entry, &side.name, &cause));
             }
         }
-        for (side, other) in sides {
-            for key in &side.recovery {
-                let holder = Holder::Key(key.clone());
-                if is_removed(&holder, side, other) {
-                    dropped.push(holder.removal());
-                } else if contents.ids().all(|known| known != key.id()) {
-                    contents.recovery.push(key.clone());
-                }
+        let leaving = Vec::from_iter(&plan.leaving);
+        if let Some(removed) = &plan.new_generation {
+            self.check_departure(&leaving, &Vec::from_iter(&plan.contents.members), confirm)?;
+            self.check_replacements(&draft, sides)?;
+            self.start_generation(&mut draft, removed.clone())?;
+            return Ok(draft);
+        }
+        // The members that only an ancestor lists do not have the current secret yet.
+        let current = plan.contents.current().reference;
+        let lacks_secret = |member: &Member| {
+            let mut sides = sides.iter().map(|side| &side.contents);
+            !sides.any(|side| side.has(&current) && has_entry(side, member))
+        };
+        let joining: Vec<_> = plan
+            .contents
+            .members
+            .iter()
+            .filter(|it| lacks_secret(it))
+            .collect();
+        confirm_revoked(&leaving, &joining, confirm)?;
+        let secret = &draft.secrets[draft.secrets.len() - 1];
+        for member in draft
+            .contents
+            .members
+            .iter_mut()
+            .filter(|it| lacks_secret(it))
+        {
+            *member = self.rewrap(member, &draft.secrets, secret)?;
+        }
+        Ok(draft)
+    }
+
+    /// Refuses outdated credentials for a provider that one version has replaced. The usual advice
+    /// for a changed provider is to add it again, which would bring the old key back.
+    fn check_replacements(&self, draft: &Draft, sides: [&KeyFile; 2]) -> Result<()> {
+        let [one, two] = sides.map(|side| &side.contents);
+        let removals = [one.removals_since(two), two.removals_since(one)].concat();
+        let replaced = (removals.iter()).filter_map(|(_, it)| draft.contents.member(&it.id));
+        for member in replaced {
+            if let Some(cause) = self.mismatch(member, &draft.secrets) {
+                return Err(refused(format!(
+                    "cannot give the new secret to {}\n  {}\n\
+                     help: one version has replaced its passphrase or key; merge with the new one, and with that version's configuration",
+                    member.holder,
+                    without_help(&cause)
+                )));
             }
         }
-        // A key that one side removed and then added again is not leaving.
-        leaving.retain(|member| contents.ids().all(|id| id != member.holder.id()));
-        self.check_departure(&leaving, &Vec::from_iter(&contents.members), confirm)?;
-        dropped.extend(leaving.iter().map(|member| member.holder.removal()));
-        let recorded = contents.generations.iter().flat_map(|it| &it.removed);
-        let known: Vec<_> = (contents.ids().chain(recorded.map(|it| it.id.clone()))).collect();
-        dropped.retain(|removal| !known.contains(&removal.id));
-        self.start_generation(&mut draft, dropped)?;
-        self.commit(&lock, &ours.contents, &draft)
+        Ok(())
     }
 
     /// Unlocks both versions. If one is an ancestor of the other, the descendant already has its
@@ -97,17 +155,6 @@ impl TeamKey<'_> {
         })?;
         let two = open(theirs, &one)?;
         Ok((one, two))
-    }
-
-    /// Adds a member to the merged list. If both versions list the same provider, the first entry
-    /// stays unless it no longer matches the provider's block.
-    fn keep_member(&self, members: &mut Vec<Member>, member: &Member, secrets: &[Secret]) {
-        let id = member.holder.id();
-        match members.iter_mut().find(|known| known.holder.id() == id) {
-            None => members.push(member.clone()),
-            Some(known) if self.check_unchanged(known, secrets).is_err() => *known = member.clone(),
-            Some(_) => {}
-        }
     }
 
     /// One side of a conflict, from Git's index.
@@ -141,34 +188,15 @@ fn with_conflict_help(error: Error) -> Error {
     }
 }
 
-/// Combines both histories. A generation that either side has retired stays retired.
-fn merge_generations(one: &Draft, two: &Draft) -> Draft {
-    let pairs = |side: &Draft| {
-        let generations = side.contents.generations.clone().into_iter();
-        generations.zip(side.secrets.clone()).collect::<Vec<_>>()
-    };
-    let mut all = pairs(one);
-    for (generation, secret) in pairs(two) {
-        match all
-            .iter_mut()
-            .find(|(it, _)| it.reference == generation.reference)
-        {
-            Some((known, _)) => known.is_retired |= generation.is_retired,
-            None => all.push((generation, secret)),
-        }
-    }
-    all.sort_by_key(|(generation, _)| generation.reference.number);
-    let mut draft = Draft::default();
-    (draft.contents.generations, draft.secrets) = all.into_iter().unzip();
-    draft
+fn has_entry(side: &Contents, entry: &Member) -> bool {
+    side.members.iter().any(|it| it.secret == entry.secret)
 }
 
-/// Whether `other` has removed `holder`, or all keys with the holder's name, in a generation that
-/// `side` does not have.
-fn is_removed(holder: &Holder, side: &Contents, other: &Contents) -> bool {
-    let Removal { id, name } = holder.removal();
-    let has_name = other.holders().any(|it| it.name() == name);
-    let unseen = (other.generations.iter()).filter(|it| side.position(&it.reference).is_none());
-    let mut removals = unseen.flat_map(|generation| &generation.removed);
-    removals.any(|removal| removal.id == id || removal.name == name && !has_name)
+fn undecided(entry: &Member, side: &str, cause: &str) -> Error {
+    let address = &entry.holder;
+    refused(format!(
+        "cannot tell which version has the current key of {address}\n  its entry in {side} does not work\n  {}\n\
+         help: merge with access to the current passphrase or key; if you have it, run `keyhost team add {address}` on that version's branch, and merge again",
+        without_help(cause)
+    ))
 }

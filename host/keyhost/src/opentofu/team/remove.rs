@@ -78,16 +78,7 @@ impl TeamKey<'_> {
                  help: to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"
             )));
         }
-        let shared = (staying.iter()).filter(|it| matches!(it.holder, Holder::Provider(_)));
-        let shared: Vec<_> = shared.map(|member| member.holder.id()).collect();
-        if leaving.is_empty() || shared.is_empty() || confirm(&shared) {
-            return Ok(());
-        }
-        Err(refused(format!(
-            "anyone with access to {} would learn the new secret\n\
-             help: revoke that access for those who leave, then confirm it at the prompt or with --revoked",
-            shared.join(" or ")
-        )))
+        confirm_revoked(leaving, staying, confirm)
     }
 
     /// Refuses to remove a key that the `recovery` block lists, since every later write would fail.
@@ -103,6 +94,25 @@ impl TeamKey<'_> {
         }
         Ok(())
     }
+}
+
+/// Refuses to give a secret to the providers among `receiving` until the user confirms that those who
+/// leave have no access to them.
+pub(super) fn confirm_revoked(
+    leaving: &[&Member],
+    receiving: &[&Member],
+    confirm: Confirm<'_>,
+) -> Result<()> {
+    let shared = (receiving.iter()).filter(|it| matches!(it.holder, Holder::Provider(_)));
+    let shared: Vec<_> = shared.map(|member| member.holder.id()).collect();
+    if leaving.is_empty() || shared.is_empty() || confirm(&shared) {
+        return Ok(());
+    }
+    Err(refused(format!(
+        "anyone with access to {} would learn the new secret\n\
+             help: revoke that access for those who leave, then confirm it at the prompt or with --revoked",
+        shared.join(" or ")
+    )))
 }
 
 /// Resolves names, fingerprints and addresses to members and recovery keys.

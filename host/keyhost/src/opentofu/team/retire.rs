@@ -8,10 +8,10 @@ use keyhost_config::workspace;
 use keyhost_secrets::message;
 use keyhost_secrets::shown_text::sanitize;
 
-use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
 use super::users::Use;
+use super::{TeamKey, history};
 use crate::error::Result;
 use crate::keys::key_provider::team::TeamBlock;
 use crate::keys::key_provider::team::error::refused;
@@ -163,9 +163,7 @@ impl Retirement<'_> {
             ));
         }
         let old = self.draft.contents.clone();
-        for generation in self.draft.contents.generations.iter_mut().rev().skip(1) {
-            generation.is_retired = true;
-        }
+        history::retire(&mut self.draft.contents.generations);
         self.key.commit(&self.lock, &old, &self.draft)
     }
 

@@ -18,6 +18,7 @@ use super::{NewMember, TeamKey};
 use crate::keys::key_provider::team::contents::{Generation, MAXIMUM_GENERATIONS, Member};
 use crate::keys::key_provider::team::file::{KeyFile, format};
 use crate::keys::key_provider::team::metadata::GenerationRef;
+use crate::keys::key_provider::team::notes::Notes;
 use crate::keys::key_provider::team::secrets;
 use crate::{Cache, Config, Inputs, KeyProviders, NoLog};
 
@@ -138,6 +139,7 @@ fn a_file_is_limited_to_a_thousand_generations() {
                 reference: GenerationRef { number: 1, id },
                 is_retired: false,
                 removed: Vec::new(),
+                notes: Notes::default(),
             };
             draft.contents.generations.insert(1, generation);
             draft.secrets.insert(1, secret);

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{TeamKey, changes};
+use super::merge::plan::Plan;
+use super::{TeamKey, changes, history};
 use crate::error::Result;
 use crate::keys::key_provider::team::contents::{Contents, Holder};
 use crate::keys::key_provider::team::error::refused;
@@ -26,12 +27,17 @@ impl TeamKey<'_> {
             return Ok(Vec::new());
         };
         let mut causes = violations(&base.contents, &file.contents);
+        let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`";
+        if causes.is_empty() {
+            causes = exposures(&base.contents, &file.contents);
+            help = "pass the base to `keyhost team merge FILE`, which retires such generations";
+        }
         if causes.is_empty() {
             return Ok(changes::describe(&base.contents, &file.contents));
         }
         causes.truncate(MAXIMUM_CAUSES);
         Err(refused(format!(
-            "{} is not a successor of {}\n  {}\nhelp: merge the base branch, and resolve a conflict with `keyhost team merge`",
+            "{} is not a successor of {}\n  {}\nhelp: {help}",
             file.name,
             base.name,
             causes.join("\n  ")
@@ -39,7 +45,25 @@ impl TeamKey<'_> {
     }
 }
 
-fn violations(base: &Contents, file: &Contents) -> Vec<String> {
+/// The generations that a merge with the base would retire, and that the file gives no reason to
+/// accept. The file must have all of the base's generations.
+pub(super) fn exposures(base: &Contents, file: &Contents) -> Vec<String> {
+    let mut causes = Vec::new();
+    for it in Plan::new(base, file).exposures {
+        let (number, names) = (it.generation.number, it.names);
+        let cause = format!(
+            "it accepts generation {number}, which {names} may know, after that removal was retired"
+        );
+        if !causes.contains(&cause)
+            && !history::unknown_to(&file.generations, &it.removal).contains(&it.generation.id)
+        {
+            causes.push(cause);
+        }
+    }
+    causes
+}
+
+pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let mut causes = Vec::new();
     for old in &base.generations {
         let number = old.reference.number;
@@ -54,18 +78,25 @@ fn violations(base: &Contents, file: &Contents) -> Vec<String> {
             Some(new) if old.removed != new.removed => {
                 causes.push(format!("it changes the removals of generation {number}"));
             }
+            Some(new) if new.notes.is_pending && history::is_retired(&base.generations, old) => {
+                causes.push(format!(
+                    "it undoes the retirement of the removals of generation {number}"
+                ));
+            }
             Some(_) => {}
         }
     }
-    let newer = (file.generations.iter()).filter(|it| base.position(&it.reference).is_none());
-    let removals = newer.flat_map(|generation| &generation.removed);
-    let accounted: BTreeSet<_> = file.ids().chain(removals.map(|it| it.id.clone())).collect();
+    let removals = file.removals_since(base).into_iter();
+    let accounted: BTreeSet<_> = file
+        .ids()
+        .chain(removals.map(|it| it.1.id.clone()))
+        .collect();
     let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
     let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
     for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
         causes.push(format!("it lacks {label}, whom no new generation removes"));
     }
-    if base.position(&file.current().reference).is_some() {
+    if base.has(&file.current().reference) {
         for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
             let (id, mut members) = (old.holder.id(), file.members.iter());
             if members.any(|new| new.holder.id() == id && new.secret != old.secret) {

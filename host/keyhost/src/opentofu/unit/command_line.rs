@@ -162,8 +162,13 @@ impl CommandLine {
         let own = parse(&self.arguments);
         let last = own.subcommand().last();
         let position = last.and_then(|last| self.arguments.iter().position(|word| word == last));
-        let global = self.arguments.iter().take_while(|it| it.starts_with("-chdir="));
-        let (before, after) = self.arguments.split_at(position.map_or(global.count(), |it| it + 1));
+        let global = self
+            .arguments
+            .iter()
+            .take_while(|it| it.starts_with("-chdir="));
+        let (before, after) = self
+            .arguments
+            .split_at(position.map_or(global.count(), |it| it + 1));
         parse(before.iter().chain(&self.inherited).chain(after))
     }
 }

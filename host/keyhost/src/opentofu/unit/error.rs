@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_config::lookup::{FILE_NAME, relative};
+use keyhost_config::lookup::relative;
 use keyhost_secrets::shown_text::{self, sanitize};
 
 use crate::error::Blame;

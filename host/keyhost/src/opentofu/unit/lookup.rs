@@ -197,7 +197,11 @@ impl Lookup {
 
     /// Refuses a module whose key may depend on the `var_files` in a parent's configuration that is
     /// not among the `candidates`, or is not checked out.
-    fn check_unseen_declarations(&self, source: &Path, candidates: &[Result<PathBuf>]) -> Result<()> {
+    fn check_unseen_declarations(
+        &self,
+        source: &Path,
+        candidates: &[Result<PathBuf>],
+    ) -> Result<()> {
         for error in candidates.iter().filter_map(|it| it.as_ref().err()) {
             if let Error::Unit(error @ UnitError::OmittedConfiguration(path)) = error
                 && sparse::may_declare_variables(path)
@@ -208,13 +212,23 @@ impl Lookup {
         let seen = Vec::from_iter(candidates.iter().flatten().map(|path| identity(path)));
         let declares = |config: &PathBuf| {
             let modules = States::read(config).unwrap_or_default().modules;
-            (modules.iter()).any(|it| !it.var_files.is_empty() && config.with_file_name(&it.directory) == source)
+            (modules.iter()).any(|it| {
+                !it.var_files.is_empty() && config.with_file_name(&it.directory) == source
+            })
         };
-        let parents = source.ancestors().take_while(|_| repository(source).is_none());
-        let mut unseen = parents.map(|it| it.join(FILE_NAME)).filter(|it| it.is_file() && !seen.contains(it));
+        let parents = source
+            .ancestors()
+            .take_while(|_| repository(source).is_none());
+        let mut unseen = parents
+            .map(|it| it.join(FILE_NAME))
+            .filter(|it| it.is_file() && !seen.contains(it));
         match unseen.find(declares) {
             None => Ok(()),
-            Some(config) => Err(UnitError::UnsearchedConfiguration { directory: source.to_owned(), config }.into()),
+            Some(config) => Err(UnitError::UnsearchedConfiguration {
+                directory: source.to_owned(),
+                config,
+            }
+            .into()),
         }
     }
 }

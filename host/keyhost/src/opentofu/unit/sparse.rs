@@ -56,7 +56,8 @@ impl Omitted {
 
 /// Whether an omitted configuration may declare `var_files`. A partial clone lacks its contents.
 pub(super) fn may_declare_variables(config: &Path) -> bool {
-    let text = repository(config).and_then(|top| git::indexed(top, config.strip_prefix(top).ok()?, 0));
+    let text =
+        repository(config).and_then(|top| git::indexed(top, config.strip_prefix(top).ok()?, 0));
     text.is_none_or(|text| memchr::memmem::find(&text, b"var_files").is_some())
 }
 

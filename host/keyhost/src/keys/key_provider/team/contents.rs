@@ -1,7 +1,7 @@
 //! The contents of a team key file: generations, members and recovery keys.
 
-use std::fmt;
 use std::sync::Arc;
+use std::{fmt, iter};
 
 use keyhost_config::reference::Address;
 use keyhost_native::Prompter;
@@ -10,6 +10,8 @@ use keyhost_secrets::secret::Secret;
 use super::error::refused;
 use super::keys::Key;
 use super::metadata::GenerationRef;
+use super::notes::Notes;
+use super::trace::Trace;
 use crate::error::Result;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::readers::Readers;
@@ -37,10 +39,11 @@ pub(crate) struct Generation {
     pub(crate) is_retired: bool,
     /// The removals that started this generation.
     pub(crate) removed: Vec<Removal>,
+    pub(crate) notes: Notes,
 }
 
-/// The record that a member or recovery key was removed. It lets a merge distinguish a removal on
-/// one branch from an addition on the other.
+/// The record that a member or recovery key was removed, or a provider's key replaced. It lets a
+/// merge distinguish a removal on one branch from an addition on the other.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Removal {
     /// A key's fingerprint, or a provider's address.
@@ -85,6 +88,21 @@ impl Contents {
         self.generations
             .iter()
             .position(|it| it.reference == *reference)
+    }
+
+    pub(crate) fn has(&self, reference: &GenerationRef) -> bool {
+        self.position(reference).is_some()
+    }
+
+    /// The removals in the generations that `other` lacks, each with its generation's number.
+    pub(crate) fn removals_since(&self, other: &Self) -> Vec<(u32, &Removal)> {
+        let newer = (self.generations.iter()).filter(|it| !other.has(&it.reference));
+        let removals = newer.flat_map(|it| iter::repeat(it.reference.number).zip(&it.removed));
+        removals.collect()
+    }
+
+    pub(crate) fn member(&self, id: &str) -> Option<&Member> {
+        self.members.iter().find(|it| it.holder.id() == id)
     }
 
     /// The word for a generation's status in the file.
@@ -136,6 +154,7 @@ impl Contents {
             recipients: self.member_keys().map(describe).collect(),
             recovery: self.recovery.iter().map(describe).collect(),
             generation: Some(self.current().reference),
+            team_providers: Trace::of_members(self),
             ..Readers::default()
         }
     }

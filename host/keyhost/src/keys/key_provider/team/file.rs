@@ -83,6 +83,7 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
         for removal in &generation.removed {
             text += &format!("  removed {} {}\n", removal.id, removal.name);
         }
+        text += &generation.notes.format();
     }
     text.push('\n');
     for member in &contents.members {

@@ -17,6 +17,7 @@ use super::error::TeamError;
 use super::file::{HEADER, KeyFile, MAXIMUM_SIZE, authenticated, lines, trim};
 use super::keys::Key;
 use super::metadata::GenerationRef;
+use super::notes::{self, Notes};
 
 /// The maximum number of `service` lines of a member that is a key provider. There is one line for
 /// each `key_provider` block in that member's chain.
@@ -43,7 +44,8 @@ impl KeyFile {
                 .peekable(),
             number: 0,
         };
-        let (contents, history, mac) = parser.file().map_err(malformed)?;
+        let (mut contents, history, mac) = parser.file().map_err(malformed)?;
+        notes::read(text, &mut contents.generations);
         let mut covered = lines(text);
         // The MAC covers all lines but the last, which should be the `mac` line. If a comment
         // follows, the `mac` line is covered too, so authentication fails.
@@ -155,6 +157,7 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
             reference,
             is_retired: status == "retired",
             removed,
+            notes: Notes::default(),
         });
         Ok(!is_current)
     }

@@ -4,6 +4,7 @@ use keyhost_config::Config;
 
 use super::error::TeamError;
 use super::keys::Key;
+use super::trace::Trace;
 use super::{Team, TeamProvider};
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -40,7 +41,11 @@ pub(in crate::keys::key_provider) fn add_entry(
     // use the recovery entry to bypass the other secret.
     let include_members = chain.nodes().filter(|node| node.adds_secret()).count() == 1;
     let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
-    let Some(recovery) = contents.recovery_entry(key, include_members, &prompter)? else {
+    let mut recovery = contents.recovery_entry(key, include_members, &prompter)?;
+    if include_members {
+        recovery = Trace::record(&Trace::of_members(contents), recovery)?;
+    }
+    let Some(recovery) = recovery else {
         return Ok(());
     };
     let (entry, position) = provider.entry(&output.metadata)?;

@@ -22,7 +22,7 @@ fn with_field(metadata: &StoredMetadata, field: &str, value: Value) -> StoredMet
 }
 
 #[test]
-fn a_recovery_entry_needs_a_public_key_member_or_a_recovery_key() {
+fn a_copy_of_the_data_key_needs_a_public_key_member_or_a_recovery_key() {
     for (member, has_recovery_key, expected) in [
         ("alice", false, true),
         ("alice", true, true),
@@ -34,8 +34,8 @@ fn a_recovery_entry_needs_a_public_key_member_or_a_recovery_key() {
             let keys = [NewMember::key(BOB).expect("key")];
             checkout.run(|_, key| key.add_recovery(&keys).expect("added"));
         }
-        let has_entry = new_metadata(&checkout).contains_key(RECOVERY_KEY);
-        assert_eq!(has_entry, expected, "{member}, {has_recovery_key}");
+        let has_copy = new_metadata(&checkout)[RECOVERY_KEY].contains("encrypted_key");
+        assert_eq!(has_copy, expected, "{member}, {has_recovery_key}");
     }
 }
 

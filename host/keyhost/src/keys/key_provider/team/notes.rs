@@ -1,0 +1,43 @@
+//! What a key file records about a generation in comments.
+//!
+//! Release 0.2.0 ignores these comments, and drops them when it changes the file. So each note only
+//! rules out something that has to be assumed without it.
+
+use std::collections::BTreeSet;
+
+use super::contents::Generation;
+use super::file::lines;
+use super::metadata::Id;
+
+const UNKNOWN_TO: &str = "# unknown to those removed in ";
+const PENDING: &str = "# removal not retired";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Notes {
+    /// The generations whose removed holders never knew this one, where the numbers do not show it.
+    pub(crate) unknown_to: BTreeSet<Id>,
+    /// Whether this generation's removals are not retired, although its predecessor is.
+    pub(crate) is_pending: bool,
+}
+
+impl Notes {
+    pub(super) fn format(&self) -> String {
+        let unknown = (self.unknown_to.iter()).map(|id| format!("{UNKNOWN_TO}{}", hex::encode(id)));
+        let notes = unknown.chain(self.is_pending.then(|| PENDING.to_owned()));
+        notes.map(|note| format!("  {note}\n")).collect()
+    }
+}
+
+/// Gives each of the generations that were parsed from `text` the notes below its line.
+pub(super) fn read(text: &str, generations: &mut [Generation]) {
+    let (mut generations, mut last) = (generations.iter_mut(), None);
+    for line in lines(text) {
+        if line.starts_with("generation ") {
+            last = generations.next();
+        } else if let Some(Generation { notes, .. }) = &mut last {
+            let id = line.strip_prefix(UNKNOWN_TO).map(hex::decode);
+            (notes.unknown_to).extend(id.and_then(|id| Id::try_from(id.ok()?).ok()));
+            notes.is_pending |= line == PENDING;
+        }
+    }
+}
