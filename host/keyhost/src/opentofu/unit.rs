@@ -8,6 +8,7 @@ pub(crate) mod caller;
 pub(crate) mod command_check;
 pub(crate) mod command_line;
 pub(crate) mod data_sources;
+pub(crate) mod declared;
 pub(crate) mod discovery;
 pub(crate) mod download;
 pub(crate) mod enclosing;

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ancestors::ancestors;
 use super::environment::Environment;
-use crate::opentofu::tofu::program::is_named_tofu;
+use crate::opentofu::tofu::program::is_tofu;
 
 /// The most programs that may stand between `tofu` and keyhost, such as a shell or `op run`.
 const MAXIMUM_WRAPPERS: usize = 4;
@@ -72,13 +72,17 @@ impl CommandLine {
                 ..Self::default()
             };
         }
-        let tofu = ancestors.find(|(program, arguments)| {
-            // `tofu` can have any name. A wrapper has keyhost's own command among its arguments.
-            is_named_tofu(Path::new(program))
-                || !parse(arguments).subcommand().is_empty()
+        let mut ancestors = ancestors.enumerate();
+        let tofu = ancestors.find(|(distance, (program, arguments))| {
+            // The parent can be `tofu` under any name. A wrapper has keyhost's command instead.
+            is_tofu(program.as_ref(), environment)
+                || *distance == 0
+                    && !parse(arguments).subcommand().is_empty()
                     && arguments.iter().all(|word| word != "external")
         });
-        tofu.map_or_else(Self::default, |(_, words)| Self::new(words, environment))
+        tofu.map_or_else(Self::default, |(_, (_, words))| {
+            Self::new(words, environment)
+        })
     }
 
     pub(crate) fn arguments(&self) -> &[String] {

@@ -11,10 +11,11 @@ use memchr::memmem;
 
 use super::backend::Backend;
 use super::caller::{canonical, directory_of};
+use super::declared::Declared;
 use super::download::to_logical_path;
 use super::environment::Environment;
 use super::error::UnitError;
-use super::lookup::{Declared, Lookup};
+use super::lookup::Lookup;
 use super::tree::{Listing, UNIT_FILES};
 use crate::error::{Error, Result};
 

@@ -15,7 +15,7 @@ pub const SOCKET_VARIABLE: &str = "KEYHOST_RUN";
 /// The environment variable with an [`Enclosing`] as JSON.
 pub(crate) const INPUTS_VARIABLE: &str = "KEYHOST_RUN_INPUTS";
 
-const WITHHELD: &str = "it was given to `keyhost exec`, whose agent has stopped or has another version of the configuration\n\
+const WITHHELD: &str = "it was given to `keyhost exec`, whose agent has stopped, or does not serve this configuration as it is now\n\
      help: start the command again, or set the variable here too";
 
 /// The names of the agent's inputs, never their values. A process that has to work without the

@@ -11,9 +11,10 @@ use keyhost_secrets::message;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::backend::Backend;
+use super::declared::Declared;
 use super::environment::Environment;
 use super::error::{UnitError, module_name, shown};
-use super::lookup::{Declared, Origin};
+use super::lookup::Origin;
 use super::site::{Module, Site, StateVariables};
 use crate::error::Result;
 

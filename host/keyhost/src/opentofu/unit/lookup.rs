@@ -4,15 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use keyhost_config::lookup::{self, FILE_NAME};
-use keyhost_config::states::{Declaration, States};
 
 use super::caller::{Caller, canonical, directory_of, identity};
 use super::download::{Download, is_unnamed_dependency, to_logical_path};
 use super::environment::Environment;
 use super::error::{UnitError, shown};
-use super::sparse::{self, Omitted};
+use super::sparse::Omitted;
 use super::tree::{STACK_DIRECTORY, Tree, repository};
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 
 /// The source of a working directory.
@@ -174,63 +173,6 @@ impl Lookup {
         }
         found
     }
-
-    /// Collects the declarations for a source directory from the `states` blocks in and above it.
-    pub(crate) fn declared(&self, source: &Path) -> Result<Declared> {
-        let mut declared = Declared::default();
-        let candidates = self.candidates(source);
-        if self.is_enabled {
-            self.check_unseen_declarations(source, &candidates)?;
-        }
-        for config in candidates.into_iter().flatten() {
-            let Ok(path) = source.strip_prefix(directory_of(&config)) else {
-                continue;
-            };
-            let states = States::read(&config)?;
-            declared.is_excluded |= states.excludes(path);
-            let modules = states.modules.into_iter();
-            (declared.locations).extend(modules.filter(|module| module.directory == path));
-            declared.nearest.get_or_insert((config, path.to_owned()));
-        }
-        Ok(declared)
-    }
-
-    /// Refuses a module whose key may depend on the `var_files` in a parent's configuration that is
-    /// not among the `candidates`, or is not checked out.
-    fn check_unseen_declarations(
-        &self,
-        source: &Path,
-        candidates: &[Result<PathBuf>],
-    ) -> Result<()> {
-        for error in candidates.iter().filter_map(|it| it.as_ref().err()) {
-            if let Error::Unit(error @ UnitError::OmittedConfiguration(path)) = error
-                && sparse::may_declare_variables(path)
-            {
-                return Err(error.clone().into());
-            }
-        }
-        let seen = Vec::from_iter(candidates.iter().flatten().map(|path| identity(path)));
-        let declares = |config: &PathBuf| {
-            let modules = States::read(config).unwrap_or_default().modules;
-            (modules.iter()).any(|it| {
-                !it.var_files.is_empty() && config.with_file_name(&it.directory) == source
-            })
-        };
-        let parents = source
-            .ancestors()
-            .take_while(|_| repository(source).is_none());
-        let mut unseen = parents
-            .map(|it| it.join(FILE_NAME))
-            .filter(|it| it.is_file() && !seen.contains(it));
-        match unseen.find(declares) {
-            None => Ok(()),
-            Some(config) => Err(UnitError::UnsearchedConfiguration {
-                directory: source.to_owned(),
-                config,
-            }
-            .into()),
-        }
-    }
 }
 
 /// Refuses a configuration that a Terragrunt stack copied from a unit's source, which may be
@@ -242,13 +184,4 @@ pub(super) fn refuse_copy(config: PathBuf) -> Result<PathBuf> {
         true => Err(UnitError::CopiedConfiguration(absolute).into()),
         false => Ok(config),
     }
-}
-
-/// The result of [`Lookup::declared`].
-#[derive(Default)]
-pub(crate) struct Declared {
-    pub(crate) is_excluded: bool,
-    pub(crate) locations: Vec<Declaration>,
-    /// The nearest configuration, and the source directory relative to it.
-    pub(crate) nearest: Option<(PathBuf, PathBuf)>,
 }
