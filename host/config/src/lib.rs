@@ -66,3 +66,5 @@ mod watch;
 pub use config::Config;
 pub use context::Context;
 pub use secret_source::KeySecret;
+#[doc(hidden)]
+pub use secret_source::run_secret_command;

@@ -102,6 +102,18 @@ impl SecretSource {
     }
 }
 
+/// Runs a shell command line that prints a secret, as for a variable's `command`.
+///
+/// # Errors
+/// A predicate, such as "printed nothing". It contains neither the command nor the secret.
+#[doc(hidden)]
+pub fn run_secret_command(line: &str) -> Result<Secret, String> {
+    let words = Vec::from(["sh", "-c", line].map(str::to_owned));
+    let bytes = run(&words, Path::new(""))?;
+    let text = SecretSource::Command(words, PathBuf::new()).decode(&bytes)?;
+    Ok(text.into())
+}
+
 fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, String> {
     let failed = |error: io::Error| format!("cannot be read: {error}");
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;

@@ -55,7 +55,7 @@ fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "identity_file",
             String,
-            "A file or pipe with the private key; by default ~/.ssh/id_ed25519 and ~/.ssh/id_rsa.",
+            "A file or pipe with the private key; by default a matching key in ~/.ssh.",
         ),
         Attribute::optional(
             "refuse_reader_changes",

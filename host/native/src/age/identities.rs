@@ -3,30 +3,29 @@
 mod key_file;
 mod prompt;
 mod search;
+mod source;
+mod ssh_directory;
 mod ssh_key;
 mod unusable;
 
-use std::collections::BTreeMap;
-use std::io::{self, Read};
+use std::io::Read;
 use std::os::unix::ffi::OsStringExt;
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::{env, fs, iter, mem};
+use std::{env, iter};
 
 use age::DecryptError;
 use keyhost_secrets::env_path::home;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::{file, shown_text};
 
 use super::members::SECRET_PREFIX;
-use super::text::one_line;
 use super::wrapped_key::{WrappedKey, damaged};
 use crate::prompter::{Prompter, default_prompter};
 use crate::provider::{Error, Result};
 pub(super) use key_file::{KeyFile, PrivateKey, Prompt};
 pub use prompt::forget_failed_prompts;
 use search::Search;
+use source::Source;
 use unusable::Unusable;
 
 /// The environment variable that holds private keys.
@@ -35,8 +34,10 @@ const VARIABLE: &str = "KEYHOST_AGE_IDENTITY";
 /// The environment variable that names a file of private keys.
 const FILE_VARIABLE: &str = "KEYHOST_AGE_IDENTITY_FILE";
 
+/// The environment variable with a shell command that prints private keys.
+const COMMAND_VARIABLE: &str = "KEYHOST_AGE_IDENTITY_COMMAND";
+
 const DEFAULT_FILES: [&str; 2] = [".ssh/id_ed25519", ".ssh/id_rsa"];
-const MAXIMUM_FILE_SIZE: usize = 1 << 20;
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 
 /// Private keys. Each source is read only if the earlier ones cannot decrypt without a prompt.
@@ -45,16 +46,13 @@ pub struct Identities {
     sources: Mutex<Vec<(Source, Option<KeyFile>)>>,
     /// Appended to the error if no key matches.
     advice: &'static str,
+    /// Whether the user named no key, so that `~/.ssh` is searched.
+    is_default: bool,
 }
 
 /// The result of trying one private key. The outer error says why that key failed, and the search
 /// continues. The inner result ends the search.
 pub(super) type Attempt<T> = std::result::Result<Result<T>, DecryptError>;
-
-enum Source {
-    Value(&'static str, Secret),
-    File(PathBuf),
-}
 
 impl Identities {
     /// Uses only the keys in one file, which may be a pipe.
@@ -62,26 +60,27 @@ impl Identities {
         Self::new(vec![Source::File(path)], "")
     }
 
-    /// The keys from the environment and the configuration, or else the default SSH keys.
+    /// The keys from the environment and the configuration, or else those in `~/.ssh`.
     pub(super) fn of_user(value: Option<Secret>, file: Option<PathBuf>) -> Self {
         let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
         let explicit = [
             variable(VARIABLE).map(|keys| Source::Value(VARIABLE, Secret::new(keys.into_vec()))),
             variable(FILE_VARIABLE).map(|path| Source::File(path.into())),
+            variable(COMMAND_VARIABLE).map(|line| Source::Command(line.to_string_lossy().into())),
             value.map(|keys| Source::Value("the identity attribute", keys)),
             file.map(Source::File),
         ];
         let mut sources: Vec<_> = explicit.into_iter().flatten().collect();
-        if sources.is_empty()
-            && let Some(home) = home()
-        {
+        let is_default = sources.is_empty();
+        if is_default && let Some(home) = home() {
             let files = DEFAULT_FILES.iter().map(|file| home.join(file));
             sources.extend(files.filter(|file| file.exists()).map(Source::File));
         }
-        Self::new(
-            sources,
-            "\nhelp: ask a recipient to add your public key and run `keyhost rekey`",
-        )
+        let advice = "\nhelp: ask a recipient to add your public key and run `keyhost rekey`";
+        Self {
+            is_default,
+            ..Self::new(sources, advice)
+        }
     }
 
     fn new(sources: Vec<Source>, advice: &'static str) -> Self {
@@ -89,6 +88,7 @@ impl Identities {
         Self {
             sources: Mutex::new(sources.collect()),
             advice,
+            is_default: false,
         }
     }
 
@@ -130,7 +130,9 @@ impl Identities {
     #[doc(hidden)]
     pub fn unwrap_key_with(&self, metadata: &str, prompter: &Arc<dyn Prompter>) -> Result<Secret> {
         let wrapped = WrappedKey::parse(metadata)?;
-        let key = self.find(true, prompter, |key| decrypt(&wrapped, &*key.identity))?;
+        let key = self.find(&wrapped.ssh_tags(), true, prompter, |key| {
+            decrypt(&wrapped, &*key.identity)
+        })?;
         // An attacker could put a team member's age file into the metadata. keyhost must not return
         // the team's secret as a data key.
         match key.expose().starts_with(SECRET_PREFIX) {
@@ -144,27 +146,42 @@ impl Identities {
         Self { advice, ..self }
     }
 
-    /// Returns the result for the first key that `attempt` accepts. Keys that may prompt come
-    /// last. Without `may_prompt`, files that need a passphrase are left out.
+    /// Whether the user has the public half of an SSH key with one of `tags`, but no private one.
+    pub(super) fn lacks_private_key(&self, tags: &[String]) -> bool {
+        self.is_default && ssh_directory::missing_private_key(tags).is_some()
+    }
+
+    /// Returns the result for the first key that `attempt` accepts. `tags` identify the SSH keys
+    /// that it would accept. Sources that may prompt come last, or without `may_prompt` not at all.
     pub(super) fn find<T>(
         &self,
+        tags: &[String],
         may_prompt: bool,
         prompter: &Arc<dyn Prompter>,
         attempt: impl Fn(&PrivateKey) -> Attempt<T>,
     ) -> Result<T> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let found = self.is_default.then(|| ssh_directory::matching(tags));
+        for path in found.into_iter().flatten().filter(|path| path.exists()) {
+            if !(sources.iter()).any(|(it, _)| matches!(it, Source::File(known) if *known == path))
+            {
+                sources.push((Source::File(path), None));
+            }
+        }
         let mut search = Search::new(attempt, prompter);
         let mut deferred = Vec::new();
         for (source, loaded) in sources.iter_mut() {
             let name = source.name();
             if loaded.is_none() {
-                match source.read() {
-                    Ok(bytes) if KeyFile::is_encrypted(bytes.expose()) => {
-                        deferred.push((name, loaded, Some(bytes)));
+                match (!source.may_prompt()).then(|| source.read()) {
+                    Some(Ok(bytes)) if !KeyFile::is_encrypted(bytes.expose()) => {
+                        search.load(&name, || Ok(bytes), loaded);
+                    }
+                    Some(Err(reason)) => search.report(&name, reason.into()),
+                    _ => {
+                        deferred.push((source, loaded, true));
                         continue;
                     }
-                    Ok(bytes) => search.load(&name, &bytes, loaded),
-                    Err(reason) => search.report(&name, reason.into()),
                 }
             }
             let keys = loaded.iter().flat_map(|file| &file.keys);
@@ -173,16 +190,17 @@ impl Identities {
             {
                 return found;
             }
-            deferred.push((name, loaded, None));
+            deferred.push((source, loaded, false));
         }
-        for (name, loaded, encrypted) in deferred {
-            match &encrypted {
-                Some(bytes) if may_prompt => search.load(&name, bytes, loaded),
-                Some(_) => search.report(&name, Unusable::NeedsPrompt),
-                None => {}
+        for (source, loaded, is_locked) in deferred {
+            let name = source.name();
+            match is_locked {
+                true if may_prompt => search.load(&name, || source.read(), loaded),
+                true => search.report(&name, Unusable::NeedsPrompt),
+                false => {}
             }
             let Some(file) = loaded else { continue };
-            let is_untried = |key: &&PrivateKey| encrypted.is_some() || key.prompt != Prompt::Never;
+            let is_untried = |key: &&PrivateKey| is_locked || key.prompt != Prompt::Never;
             if let Some(found) = search.try_keys(&name, file.keys.iter().filter(is_untried)) {
                 return found;
             }
@@ -190,49 +208,11 @@ impl Identities {
                 search.report(&name, reason.clone().into());
             }
         }
+        if self.is_default && may_prompt {
+            search.explain_ssh_keys(tags);
+        }
         Err(search.into_error(self.advice))
     }
-}
-
-impl Source {
-    fn name(&self) -> String {
-        match self {
-            Self::Value(name, _) => (*name).to_owned(),
-            Self::File(path) => shown_text::path(path),
-        }
-    }
-
-    fn read(&self) -> std::result::Result<Secret, String> {
-        match self {
-            Self::Value(_, bytes) => Ok(bytes.clone()),
-            Self::File(path) => read(path).map_err(one_line),
-        }
-    }
-
-    fn load(&self, prompter: &Arc<dyn Prompter>) -> std::result::Result<KeyFile, String> {
-        let file = KeyFile::unlock(self.read()?.expose(), &self.name(), prompter);
-        file.map_err(|reason| reason.to_string())
-    }
-}
-
-fn read(path: &Path) -> io::Result<Secret> {
-    // A pipe can be read only once, but several providers and modules may name it. So its contents
-    // are cached, by device and inode.
-    static PIPES: Mutex<BTreeMap<(u64, u64), Secret>> = Mutex::new(BTreeMap::new());
-
-    let read = || {
-        file::read_stream(path, MAXIMUM_FILE_SIZE)
-            .map(|mut bytes| Secret::new(mem::take(&mut *bytes)))
-    };
-    let metadata = fs::metadata(path)?;
-    if !metadata.file_type().is_fifo() {
-        return read();
-    }
-    let mut pipes = PIPES.lock().unwrap_or_else(PoisonError::into_inner);
-    let id = (metadata.dev(), metadata.ino());
-    let bytes = pipes.get(&id).cloned().map_or_else(read, Ok)?;
-    pipes.insert(id, bytes.clone());
-    Ok(bytes)
 }
 
 /// Decrypts a wrapped key with one identity.

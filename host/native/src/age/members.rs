@@ -142,7 +142,7 @@ impl PrivateKeys {
         prompter: &Arc<dyn Prompter>,
     ) -> Result<Secret> {
         let files = Files::parse(files)?;
-        self.0.find(may_prompt, prompter, |key| {
+        self.0.find(&files.tags, may_prompt, prompter, |key| {
             match may_prompt || key.prompt == Prompt::Never {
                 true => files.decrypt(key),
                 false => Err(DecryptError::NoMatchingKeys),
@@ -154,14 +154,20 @@ impl PrivateKeys {
     /// that is known without a prompt.
     pub fn fit(&self, files: &[&[u8]]) -> bool {
         let fits = |files: Files| {
-            self.0
-                .find(false, &default_prompter(), |key| match &key.prompt {
+            self.0.find(&files.tags, false, &default_prompter(), |key| {
+                match &key.prompt {
                     Prompt::Never => Ok(files.decrypt(key)?.map(drop)),
-                    Prompt::ForTag(tag) if files.has_tag(tag) => Ok(Ok(())),
+                    Prompt::ForTag(tag) if files.tags.contains(tag) => Ok(Ok(())),
                     _ => Err(DecryptError::NoMatchingKeys),
-                })
+                }
+            })
         };
         Files::parse(files).and_then(fits).is_ok()
+    }
+
+    /// Like [`PrivateKeys::fit`], but the public half of an SSH key is enough.
+    pub fn belong_to_member(&self, files: &[&[u8]]) -> bool {
+        self.fit(files) || Files::parse(files).is_ok_and(|it| self.0.lacks_private_key(&it.tags))
     }
 }
 
@@ -170,6 +176,8 @@ impl PrivateKeys {
 struct Files {
     files: Vec<WrappedKey>,
     stanzas: Vec<Stanza>,
+    /// The tags of the SSH recipients.
+    tags: Vec<String>,
 }
 
 impl Files {
@@ -185,12 +193,12 @@ impl Files {
             files.push(file);
         }
         let stanzas = collector.0.into_inner();
-        Ok(Self { files, stanzas })
-    }
-
-    fn has_tag(&self, tag: &String) -> bool {
-        let mut stanzas = self.stanzas.iter();
-        stanzas.any(|stanza| stanza.tag.starts_with("ssh-") && stanza.args.first() == Some(tag))
+        let tags = files.iter().flat_map(WrappedKey::ssh_tags).collect();
+        Ok(Self {
+            files,
+            stanzas,
+            tags,
+        })
     }
 
     fn decrypt(&self, key: &PrivateKey) -> Attempt<Secret> {

@@ -152,6 +152,13 @@ impl WrappedKey {
         Decryptor::new_buffered(WholeHeader(header.chain(payload))).map_err(damaged)
     }
 
+    /// The tags that identify the SSH recipients.
+    pub(super) fn ssh_tags(&self) -> Vec<String> {
+        let stanzas = self.stanzas().filter(|it| it.starts_with(b"ssh-"));
+        let tags = stanzas.filter_map(|it| it.split(|byte| *byte == b' ').nth(1));
+        tags.map(|it| String::from_utf8_lossy(it).into()).collect()
+    }
+
     pub(super) fn stanzas(&self) -> impl Iterator<Item = &[u8]> {
         let lines = self.file[..self.header_length].split(|byte| *byte == b'\n');
         lines.filter_map(|line| line.strip_prefix(b"-> "))

@@ -63,7 +63,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         attribute(
             "identity_file",
             AttributeType::String,
-            "A file or pipe with the private key; by default ~/.ssh/id_ed25519 and ~/.ssh/id_rsa.",
+            "A file or pipe with the private key; by default a matching key in ~/.ssh.",
         ),
     ]
 }

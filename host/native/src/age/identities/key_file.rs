@@ -124,11 +124,27 @@ impl KeyFile {
             }
             file.skipped.truncate(MAXIMUM_REASONS);
         }
+        if file.keys.is_empty() {
+            let keys = flattened_keys(text).flat_map(|key| age_key(key, prompter));
+            file.keys.extend(keys.flatten());
+        }
         if file.keys.is_empty() && file.skipped.is_empty() {
             file.skipped.push("it contains no private key".to_owned());
         }
         file
     }
+}
+
+/// The keys in the output of `age-keygen`, if a CI system has turned its line breaks into spaces or
+/// a literal `\n`. The first comment then hides the key.
+fn flattened_keys(text: &str) -> impl Iterator<Item = &str> {
+    let lines = text
+        .lines()
+        .filter(|it| it.trim_start().starts_with("# created:"));
+    let words = lines
+        .flat_map(|it| it.split("\\n"))
+        .flat_map(str::split_whitespace);
+    words.filter(|word| word.starts_with("AGE-"))
 }
 
 fn age_key(line: &str, prompter: &Arc<dyn Prompter>) -> Result<Vec<PrivateKey>, String> {

@@ -52,6 +52,25 @@ impl<T: Clone> Decrypted<T> {
         Self(Mutex::new(BTreeMap::new()))
     }
 
+    pub(super) fn has(&self, id: Digest) -> bool {
+        let keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        keys.contains_key(&id)
+    }
+
+    /// Calls `fetch`, which may prompt, unless it has succeeded before or has just failed.
+    pub(super) fn once(
+        &self,
+        id: Digest,
+        fetch: impl FnOnce() -> Result<T, String>,
+    ) -> Result<T, String> {
+        let fetch = || {
+            let _one_prompt = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
+            fetch().map_err(Unusable::Other)
+        };
+        self.cached(id, fetch, |_| true)
+            .map_err(|it| it.to_string())
+    }
+
     /// Asks for the passphrase of the key called `name`, unless it was decrypted before. `decrypt`
     /// returns `None` for a wrong passphrase.
     pub(super) fn get(
@@ -61,21 +80,32 @@ impl<T: Clone> Decrypted<T> {
         prompter: &dyn Prompter,
         decrypt: impl Fn(SecretString) -> Result<Option<T>, String>,
     ) -> Result<T, Unusable> {
+        let is_final =
+            |it: &Unusable| matches!(it, Unusable::Cancelled | Unusable::WrongPassphrase);
+        self.cached(encrypted, || ask(name, prompter, decrypt), is_final)
+    }
+
+    fn cached(
+        &self,
+        id: Digest,
+        fetch: impl FnOnce() -> Result<T, Unusable>,
+        is_remembered: impl FnOnce(&Unusable) -> bool,
+    ) -> Result<T, Unusable> {
         let mut keys = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(key) = keys.get(&encrypted) {
+        if let Some(key) = keys.get(&id) {
             return Ok(key.clone());
         }
-        if let Some((time, reason)) = failures().get(&encrypted)
+        if let Some((time, reason)) = failures().get(&id)
             && time.elapsed() < FAILURE_LIFETIME
         {
             return Err(reason.clone());
         }
-        let key = ask(name, prompter, decrypt).inspect_err(|reason| {
-            if matches!(reason, Unusable::Cancelled | Unusable::WrongPassphrase) {
-                failures().insert(encrypted, (Instant::now(), reason.clone()));
+        let key = fetch().inspect_err(|reason| {
+            if is_remembered(reason) {
+                failures().insert(id, (Instant::now(), reason.clone()));
             }
         })?;
-        Ok(keys.entry(encrypted).or_insert(key).clone())
+        Ok(keys.entry(id).or_insert(key).clone())
     }
 }
 

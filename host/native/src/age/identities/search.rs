@@ -8,7 +8,7 @@ use keyhost_secrets::{message, terminal};
 
 use super::key_file::{KeyFile, PrivateKey};
 use super::unusable::Unusable;
-use super::{Attempt, FILE_VARIABLE, VARIABLE};
+use super::{Attempt, FILE_VARIABLE, VARIABLE, ssh_directory};
 use crate::age::wrapped_key::damaged;
 use crate::prompter::Prompter;
 use crate::provider::{Error, Result};
@@ -34,13 +34,19 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         }
     }
 
-    /// Parses the source called `name` into `loaded`. For an encrypted file, this prompts for the
+    /// Reads the source called `name` into `loaded`. For an encrypted file, this prompts for the
     /// passphrase.
-    pub(super) fn load(&mut self, name: &str, bytes: &Secret, loaded: &mut Option<KeyFile>) {
+    pub(super) fn load(
+        &mut self,
+        name: &str,
+        read: impl FnOnce() -> std::result::Result<Secret, String>,
+        loaded: &mut Option<KeyFile>,
+    ) {
         if self.is_cancelled {
             return;
         }
-        match KeyFile::unlock(bytes.expose(), name, self.prompter) {
+        let bytes = read().map_err(Unusable::from);
+        match bytes.and_then(|bytes| KeyFile::unlock(bytes.expose(), name, self.prompter)) {
             Ok(file) => *loaded = Some(file),
             Err(reason) => self.report(name, reason),
         }
@@ -80,6 +86,21 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         let needs_terminal = matches!(reason, Unusable::NeedsPrompt | Unusable::PinentryFailed(_));
         if needs_terminal && terminal::is_released() {
             self.problems.push(terminal::UNAVAILABLE.to_owned());
+        }
+    }
+
+    /// Adds what the public keys in `~/.ssh` and in ssh-agent say about a search that found nothing.
+    pub(super) fn explain_ssh_keys(&mut self, tags: &[String]) {
+        // A problem means that a key was found, which explains more.
+        if !self.problems.is_empty() {
+            return;
+        }
+        if let Some(problem) = ssh_directory::missing_private_key(tags) {
+            // The user is a recipient, so the advice on becoming one would mislead.
+            self.unmatched.clear();
+            self.problems.push(problem);
+        } else if self.unmatched.is_empty() {
+            self.problems.extend(ssh_directory::unsupported_key());
         }
     }
 

@@ -7,15 +7,16 @@ use age::DecryptError;
 use age::ssh::{EncryptedKey, Identity, ParseRecipientKeyError, Recipient, UnsupportedKey};
 use age_core::format::{FileKey, Stanza};
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
 use keyhost_secrets::sha256::Digest;
 use pkcs8::{ObjectIdentifier, PrivateKeyInfo};
 use zeroize::Zeroizing;
 
 use super::key_file::{PrivateKey, Prompt};
 use super::prompt::Decrypted;
+use super::ssh_directory;
 use super::unusable::Unusable;
-use crate::age::public_key::{unsupported_type, wire_format};
+use crate::age::public_key::unsupported_type;
 use crate::prompter::Prompter;
 
 /// `rsaEncryption`, from RFC 8017, appendix A.1.
@@ -134,5 +135,5 @@ fn stanza_tag(key: Identity) -> Result<String, &'static str> {
         ParseRecipientKeyError::RsaModulusTooLarge => "RSA keys must have 2048 to 4096 bits",
         _ => DAMAGED,
     })?;
-    Ok(STANDARD_NO_PAD.encode(&Digest::of(wire_format(&public)).as_bytes()[..4]))
+    Ok(ssh_directory::tag(&public))
 }

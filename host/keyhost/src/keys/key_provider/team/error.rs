@@ -46,13 +46,15 @@ pub enum TeamError {
     #[error("{0} is damaged or was edited by hand\nhelp: {RESTORE}")]
     Modified(String),
     /// This user cannot unlock the file as any of its members.
-    #[error("{}", locked(file, reasons))]
+    #[error("{}", locked(file, reasons, *is_member))]
     #[non_exhaustive]
     Locked {
         /// The key file.
         file: String,
         /// Why each attempt to unlock the file failed.
         reasons: Vec<String>,
+        /// Whether the user is known to have a member's key, which could not be used.
+        is_member: bool,
     },
     /// Data is from a generation that is newer than the file.
     #[error(
@@ -139,16 +141,17 @@ pub(crate) fn refused(message: impl AsRef<str>) -> crate::Error {
     TeamError::Refused(message::arrange(message.as_ref())).into()
 }
 
-fn locked(file: &str, reasons: &[String]) -> String {
+fn locked(file: &str, reasons: &[String], is_member: bool) -> String {
     let text = format!(
         "cannot unlock {file} as any of its members\n  {}",
         reasons.join("\n  ")
     );
     // A user who could not be prompted may still be a member, so the help on becoming one is left
     // out.
-    match terminal::UNAVAILABLE
-        .lines()
-        .all(|line| text.contains(line))
+    match is_member
+        || terminal::UNAVAILABLE
+            .lines()
+            .all(|line| text.contains(line))
     {
         true => message::arrange(&text),
         false => message::arrange(&format!(

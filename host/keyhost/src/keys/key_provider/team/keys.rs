@@ -80,5 +80,9 @@ mod unavailable {
         pub(crate) fn fit(&self, _: &[&[u8]]) -> bool {
             false
         }
+
+        pub(crate) fn belong_to_member(&self, _: &[&[u8]]) -> bool {
+            false
+        }
     }
 }

@@ -165,7 +165,12 @@ impl TeamBlock {
             }
         }
         let file = file.to_owned();
-        Err(TeamError::Locked { file, reasons })
+        let is_member = max_effort > Effort::Silent && private_keys(self).belong_to_member(&files);
+        Err(TeamError::Locked {
+            file,
+            reasons,
+            is_member,
+        })
     }
 }
 
