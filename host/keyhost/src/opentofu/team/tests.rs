@@ -2,6 +2,7 @@
 //! break. They write the file directly, because `keyhost team` refuses such changes.
 
 mod configuration;
+mod histories;
 mod membership;
 
 use std::path::Path;
