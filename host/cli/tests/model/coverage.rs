@@ -15,6 +15,8 @@ pub(crate) const TOUCH_WITH_INPUT: &str =
     "apply: touch during exec, readers depend on its variable";
 pub(crate) const CHANGE_REFUSED: &str = "apply: refused, change during exec";
 pub(crate) const PARENT_KEY_REFUSED: &str = "apply: refused, parent's key";
+pub(crate) const CHANGE_PARENT_KEY: &str =
+    "apply: refused, parent's key after a change during exec";
 pub(crate) const PLAIN: &str = "apply: committed block";
 pub(crate) const WORKSPACE_READERS: &str = "apply: readers of a second workspace";
 pub(crate) const UNKNOWN_BESIDE_UNIT: &str = "status: fails only for a state unknown beside a unit";
@@ -47,6 +49,7 @@ type Conditions = Vec<(&'static str, bool)>;
 fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
     match launch.refusal {
         Some(Refusal::ChangedConfiguration) => return vec![(CHANGE_REFUSED, true)],
+        Some(Refusal::ParentKeyAfterChange) => return vec![(CHANGE_PARENT_KEY, true)],
         Some(Refusal::ParentKey) => return vec![(PARENT_KEY_REFUSED, true)],
         _ => {}
     }
@@ -81,6 +84,10 @@ fn apply(before: &Model, model: &Model, launch: &Launch) -> Conditions {
         (
             "apply: change during exec takes effect",
             launch.edit == Some(Edit::Change),
+        ),
+        (
+            "apply: change during exec, dependency with other readers",
+            launch.edit == Some(Edit::Change) && upstream_zone.is_some_and(|other| other != zone),
         ),
         (
             "apply: in the module",

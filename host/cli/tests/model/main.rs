@@ -115,6 +115,7 @@ fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
         (4, coverage::TOUCH_WITH_INPUT),
         (7, coverage::CHANGE_REFUSED),
         (9, coverage::TOUCH_WITH_INPUT),
+        (615, coverage::CHANGE_PARENT_KEY),
     ]);
 }
 

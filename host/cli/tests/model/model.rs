@@ -40,6 +40,8 @@ pub(crate) enum Refusal {
     /// The configuration changed during `exec`. The new contents must not receive the variables
     /// that `exec` was started with.
     ChangedConfiguration,
+    /// The configuration changed during `exec`, and only the agent tries a parent's key.
+    ParentKeyAfterChange,
     /// An `enforced` configuration does not accept the key of its parent configuration.
     ParentKey,
     /// For `status`: a state has other readers than its configuration.
@@ -52,6 +54,7 @@ impl Cause for Refusal {
     fn phrases(self) -> &'static [&'static str] {
         match self {
             Self::ChangedConfiguration => &["changed after `keyhost exec` started"],
+            Self::ParentKeyAfterChange => &["missing metadata"],
             Self::ParentKey => &["the state is enforced, so no parent's key was tried"],
             Self::Stale => &[
                 "can read it, but is not configured",
@@ -179,6 +182,25 @@ impl Model {
         let dependency = self.repository.modules[module].dependency;
         states.any(|id| id.module == module && self.needs_migration(*id))
             || dependency.is_some_and(|unit| self.is_blocked(unit))
+    }
+
+    /// Why an apply fails if the state's configuration changes during `exec`. A `tofu` that needs
+    /// the file then works without the agent, as with a committed block: it has none of the agent's
+    /// variables, and reads only with the file's own methods.
+    pub(crate) fn refusal_after_change(&self, id: StateId) -> Option<Refusal> {
+        let repository = &self.repository;
+        if repository.takes_input(repository.zone_of(id.module)) {
+            return Some(Refusal::ChangedConfiguration);
+        }
+        let dependency = repository.modules[id.module].dependency;
+        let dependency =
+            dependency.filter(|unit| repository.zone_of(*unit) == repository.zone_of(id.module));
+        let mut read = self
+            .states
+            .keys()
+            .filter(|other| **other == id || Some(other.module) == dependency);
+        read.any(|id| self.has_parent_key(*id))
+            .then_some(Refusal::ParentKeyAfterChange)
     }
 
     /// The existing states that `status` and `rekey` must find.

@@ -39,12 +39,14 @@ impl Planner {
                 ..apply.clone()
             });
         }
+        // The refusal could come before or after a change, each time with another cause.
+        launch
+            .edit
+            .take_if(|edit| *edit == Edit::Change && launch.refusal.is_some());
         if launch.edit == Some(Edit::Change) {
             let zone = self.model.repository.zone_of(index);
             self.model.repository.configs[zone].auditor ^= true;
-            if self.model.repository.takes_input(zone) {
-                launch.refusal = Some(Refusal::ChangedConfiguration);
-            }
+            launch.refusal = self.model.refusal_after_change(launch.state);
         }
         self.model.applies += 1;
         if launch.refusal.is_some() {
@@ -110,18 +112,22 @@ impl Planner {
     fn terragrunt_launch(&mut self, index: usize, apply: &Apply) -> Launch {
         // In a shared download directory, keyhost may be unable to tell which unit a dependency is,
         // and then does not apply `enforced` to its outputs (see `docs/threat-model.md`). A
-        // dependency that must be refused therefore uses the default download directory.
+        // dependency that must be refused therefore uses the default download directory. So does
+        // one that is read after a change: an unidentified one needs the starting configuration
+        // too, and the model does not know which ones are identified.
         let dependency = self.model.repository.modules[index].dependency;
-        self.download = match dependency.is_some_and(|unit| self.model.is_blocked(unit)) {
+        let changes = apply.edit == Some(Edit::Change);
+
+        self.download = match dependency.is_some_and(|unit| changes || self.model.is_blocked(unit))
+        {
             true => Download::Unset,
             false => apply.download,
         };
         let model = &self.model;
         // Avoid `--all` if a unit may be refused, because the outcome for the other units would
         // depend on the order in which Terragrunt runs them.
-        let all = apply.all
-            && apply.edit != Some(Edit::Change)
-            && !(0..model.data.len()).any(|module| model.is_blocked(module));
+        let all =
+            apply.all && !changes && !(0..model.data.len()).any(|module| model.is_blocked(module));
         Launch {
             state: StateId {
                 module: index,
