@@ -16,7 +16,7 @@ pub(crate) const EXAMPLE: &str = "examples/basic";
 
 pub(crate) const IGNORED: &str =
     ".terraform\n.terragrunt-cache\n.terragrunt-stack\n.downloads\n*.backup\n";
-const EMPTY_BACKEND: &str = "terraform {\n  backend \"local\" {}\n}\n";
+pub(crate) const EMPTY_BACKEND: &str = "terraform {\n  backend \"local\" {}\n}\n";
 pub(crate) const MAIN: &str = r#"variable "revision" { default = "0" }
 resource "terraform_data" "main" { input = var.revision }
 output "revision" { value = var.revision }
@@ -102,17 +102,17 @@ fn config(repository: &Repository, zone: usize, identities: &Identities) -> Stri
     if config.auditor {
         recipients += &format!("\n    recipients = [\"{}\"]", identities.recipient(AUDITOR));
     }
-    let encryption = encryption(config.provider, &recipients, config.enforced);
+    let encryption = encryption("age", config.provider, &recipients, config.enforced);
     format!("{variable}{encryption}{}", declarations(repository, zone))
 }
 
-pub(crate) fn encryption(provider: &str, recipients: &str, enforced: bool) -> String {
+pub(crate) fn encryption(kind: &str, provider: &str, settings: &str, enforced: bool) -> String {
     format!(
         r#"encryption {{
-  key_provider "age" "{provider}" {{
-    {recipients}
+  key_provider "{kind}" "{provider}" {{
+    {settings}
   }}
-  method "aes_gcm" "main" {{ keys = key_provider.age.{provider} }}
+  method "aes_gcm" "main" {{ keys = key_provider.{kind}.{provider} }}
   state {{
     method   = method.aes_gcm.main
     enforced = {enforced}
@@ -241,7 +241,7 @@ fn add_terragrunt(files: &mut Files, repository: &Repository, backend: &Path, ke
         );
         files.insert(
             source.join("keyhost.hcl"),
-            encryption("team", &recipients, false),
+            encryption("age", "team", &recipients, false),
         );
     }
 }

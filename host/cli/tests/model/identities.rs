@@ -12,7 +12,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use crate::model::Readers;
+use crate::failure::{Checked, ensure};
+use crate::model::{OPERATOR, Readers};
 
 const NONCE_LENGTH: usize = 12;
 
@@ -70,6 +71,38 @@ impl Identities {
             }
         }
         Some(decrypted)
+    }
+
+    /// Checks that a state exists, is encrypted for exactly `readers`, and holds `revision`.
+    pub(crate) fn check_state(
+        &mut self,
+        name: &str,
+        file: Option<&[u8]>,
+        readers: &Readers,
+        revision: usize,
+    ) -> Checked {
+        ensure!(file.is_some(), Unreadable, "{name} is missing");
+        let actual = file.and_then(|contents| self.decrypt(contents));
+        ensure!(actual.is_some(), WrongReaders, "{name} is not encrypted");
+        let actual = actual.unwrap_or_default();
+        ensure!(
+            actual.readers.contains(OPERATOR),
+            Unreadable,
+            "the operator cannot read {name}"
+        );
+        ensure!(
+            actual.readers == *readers,
+            WrongReaders,
+            "{name} can be read by {:?}, instead of {readers:?}",
+            actual.readers
+        );
+        ensure!(
+            actual.revision == Some(revision),
+            Unreadable,
+            "{name} holds revision {:?}, instead of {revision}",
+            actual.revision
+        );
+        Ok(())
     }
 
     /// Returns the name of each identity that can decrypt an age file, with the plaintext.

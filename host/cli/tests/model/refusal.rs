@@ -27,11 +27,17 @@ impl Transcript {
     }
 
     pub(crate) fn check_cause(&self, cause: impl Cause) -> Checked {
-        let phrases = cause.phrases();
+        self.check_any_cause(&[cause])
+    }
+
+    /// Checks that the last command, which failed, had a reason to and named it.
+    pub(crate) fn check_any_cause(&self, causes: &[impl Cause]) -> Checked {
+        ensure!(!causes.is_empty(), UnexpectedFailure, "the command failed");
+        let phrases: Vec<_> = causes.iter().flat_map(|cause| cause.phrases()).collect();
         ensure!(
             phrases.iter().any(|phrase| self.says(phrase)),
             WrongCause,
-            "the cause must be {cause:?}, but the output has none of {phrases:?}"
+            "the cause must be among {causes:?}, but the output has none of {phrases:?}"
         );
         Ok(())
     }

@@ -57,5 +57,5 @@ pub(crate) fn age_configuration(
         .into_iter()
         .map(|name| identities.recipient(name))
         .collect();
-    encryption("main", &format!("recipients = {keys:?}"), false)
+    encryption("age", "main", &format!("recipients = {keys:?}"), false)
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use super::World;
 use crate::failure::{Checked, ensure};
-use crate::model::{Model, OPERATOR, StateId};
+use crate::model::{Model, StateId};
 use crate::{commands, describe, files};
 
 impl World {
@@ -49,29 +49,9 @@ impl World {
                 );
                 continue;
             };
-            ensure!(file.is_some(), Unreadable, "{name} is missing");
-            let actual = file.and_then(|contents| self.identities.decrypt(contents));
-            ensure!(actual.is_some(), WrongReaders, "{name} is not encrypted");
-            let actual = actual.unwrap_or_default();
-            ensure!(
-                actual.readers.contains(OPERATOR),
-                Unreadable,
-                "the operator cannot read {name}"
-            );
-            ensure!(
-                actual.readers == expected.readers,
-                WrongReaders,
-                "{name} can be read by {:?}, instead of {:?}",
-                actual.readers,
-                expected.readers
-            );
-            ensure!(
-                actual.revision == Some(expected.revision),
-                Unreadable,
-                "{name} holds revision {:?}, instead of {}",
-                actual.revision,
-                expected.revision
-            );
+            let file = file.map(Vec::as_slice);
+            self.identities
+                .check_state(&name, file, &expected.readers, expected.revision)?;
         }
         Ok(())
     }
