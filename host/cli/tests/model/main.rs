@@ -10,7 +10,8 @@
 //!
 //! A command may fail only where the model expects a refusal, and must then state the expected
 //! cause. [`age`] varies the layout of the repository, [`team`] adds checkouts, team keys and
-//! further invariants, and [`sources`] covers remote states and committed blocks.
+//! further invariants, [`sources`] covers remote states and committed blocks, and [`callers`] the
+//! ways of starting `tofu`.
 //!
 //! [`rewrite`] has no seeds. It injects faults into `rekey` and into the conversion to a team key.
 //!
@@ -22,6 +23,7 @@
 //! | `KEYHOST_PROGRAM` | The keyhost program to test |
 
 mod age;
+mod callers;
 mod case;
 mod commands;
 mod coverage;
@@ -44,6 +46,7 @@ mod world;
 use keyhost_secrets::threads::cores;
 
 use crate::age::Age;
+use crate::callers::Callers;
 use crate::runner::Suite;
 use crate::sources::Sources;
 use crate::team::Team;
@@ -98,6 +101,11 @@ fn a_conversion_can_be_completed_after_a_fault() {
 #[test]
 fn generated_sources_sequences_satisfy_the_invariants() {
     run_generated::<Sources>();
+}
+
+#[test]
+fn generated_callers_sequences_satisfy_the_invariants() {
+    run_generated::<Callers>();
 }
 
 #[test]
