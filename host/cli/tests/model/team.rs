@@ -9,11 +9,14 @@
 //!    forgery before `retire`, which only fails `status --check`.
 //! 7. `retire` succeeds if and only if every state of its key file is on the current generation
 //!    and lists no member who is missing from that file.
-//! 8. A merged key file has the secrets, removals and retirements of both sides.
+//! 8. A merged key file has the secrets, removals and retirements of both sides, and accepts no
+//!    generation that the holder of a retired removal may know.
+//!
+//! Each passphrase of the provider member counts as a person, so replacing one is a removal.
 
 pub(crate) mod case;
 pub(crate) mod commands;
-pub(crate) mod coverage;
+mod coverage;
 pub(crate) mod envelope;
 pub(crate) mod files;
 mod generate;
@@ -22,6 +25,7 @@ mod model;
 pub(crate) mod oracle;
 mod plan;
 mod refusal;
+mod seeds;
 mod world;
 
 use proptest::strategy::Strategy;

@@ -10,6 +10,10 @@ pub(crate) type Name = &'static str;
 /// The people who can be members. The operator is a member of every key file, and is never removed.
 pub(crate) const PEOPLE: [Name; 4] = [OPERATOR, "alice", "bob", "carol"];
 pub(crate) const RECOVERY_KEYS: [Name; 2] = ["safe", "vault"];
+/// The only provider member, and its passphrases. The model treats each passphrase as a member of
+/// its own, and uses it for only one `add`.
+pub(crate) const PROVIDER: &str = "key_provider.pbkdf2.ci";
+pub(crate) const PASSPHRASES: [Name; 6] = ["first", "second", "third", "fourth", "fifth", "sixth"];
 /// An attacker who has all public keys and can write to the backend, but is never a member.
 pub(crate) const OUTSIDER: Name = "mallory";
 
@@ -72,6 +76,11 @@ pub(crate) struct Step {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Operation {
     Apply(Apply),
+    /// An apply by a CI job that has only a passphrase: if `is_stale`, the last one that this
+    /// checkout has replaced or removed, and otherwise the current one.
+    Job {
+        is_stale: bool,
+    },
     Change(Change),
     Rekey,
     Retire,
@@ -115,6 +124,8 @@ pub(crate) enum Change {
     Rotate,
     Add(Name),
     AddRecovery(Name),
+    /// Adds the provider member, or replaces its passphrase.
+    SetPassphrase(Name),
     Remove(Name),
 }
 
@@ -141,6 +152,15 @@ pub(crate) enum Probe {
     None,
     Rekey,
     Retire,
+}
+
+pub(crate) fn is_passphrase(name: Name) -> bool {
+    PASSPHRASES.contains(&name)
+}
+
+/// The name under which a key file lists a holder. It does not tell passphrases apart.
+pub(crate) fn listed_name(name: Name) -> Name {
+    if is_passphrase(name) { PROVIDER } else { name }
 }
 
 impl Repository {

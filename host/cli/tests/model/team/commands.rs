@@ -2,8 +2,10 @@
 
 use keyhost_secrets::message::shell_word;
 
-use super::case::{Change, Kind, Name, Repository, Start};
-use super::files::KEY_FILE;
+use super::case::{
+    Change, Kind, Name, OUTSIDER, PROVIDER, Repository, Start, is_passphrase, listed_name,
+};
+use super::files::{self, KEY_FILE};
 use super::key_file::{Names, Version};
 use super::model::{Model, StateId};
 use super::plan::{Launch, Verb};
@@ -12,8 +14,19 @@ use crate::case::WORKSPACES;
 pub(crate) const GIT: &str = "git -c user.name=test -c user.email=test@example.com";
 const PLAN: &str = "$SANDBOX/saved.tfplan";
 
+/// Runs a command with only a person's private key, or only a passphrase.
 pub(crate) fn as_person(person: Name, command: &str) -> String {
+    if is_passphrase(person) {
+        return as_person(OUTSIDER, &with_passphrase(Some(person), command));
+    }
     format!("export KEYHOST_AGE_IDENTITY_FILE=$SANDBOX/identities/{person}; {command}")
+}
+
+pub(crate) fn with_passphrase(passphrase: Option<Name>, command: &str) -> String {
+    match passphrase.map(files::passphrase) {
+        Some(text) => format!("export KEYHOST_VAR_ci={text}; {command}"),
+        None => command.to_owned(),
+    }
 }
 
 /// The path of the test's copy of a key file version.
@@ -42,7 +55,8 @@ pub(crate) fn change_arguments(change: Change) -> String {
         Change::Rotate => "rotate".to_owned(),
         Change::Add(name) => format!("add {}", public_key(name)),
         Change::AddRecovery(name) => format!("add --recovery {}", public_key(name)),
-        Change::Remove(name) => format!("remove --revoked {name}"),
+        Change::SetPassphrase(_) => format!("add {PROVIDER}"),
+        Change::Remove(name) => format!("remove --revoked {}", listed_name(name)),
     }
 }
 

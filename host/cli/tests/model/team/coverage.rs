@@ -1,7 +1,9 @@
 //! Names the situations that a test plan covers. They are computed from the model, without running
 //! any program.
 
-use super::case::{Change, Forgery, Kind, Layout, Start};
+pub(crate) mod merge;
+
+use super::case::{Change, Forgery, Kind, Layout, Start, is_passphrase};
 use super::key_file::KeyFile;
 use super::model::Model;
 use super::plan::{Action, Launch, Stage, Verb};
@@ -35,9 +37,8 @@ pub(crate) const UNLISTED_READER: &str = "status: fails, member of another check
 pub(crate) const RETIRE: &str = "retire: succeeds";
 pub(crate) const RETIRE_EARLIER: &str = "retire: refused, earlier generation";
 pub(crate) const RETIRE_UNLISTED: &str = "retire: refused, member of another checkout";
-pub(crate) const MERGE_STATES: &str = "merge: both sides have written states";
-pub(crate) const MERGE_REMOVALS: &str = "merge: both sides have removed someone";
-pub(crate) const MERGE_RETIREMENT: &str = "merge: one side has retired a generation";
+pub(crate) const PASSPHRASE: &str = "apply: only a passphrase";
+pub(crate) const OLD_PASSPHRASE: &str = "apply: refused, replaced or removed passphrase";
 pub(crate) const VERIFY_REFUSED: &str = "verify: refused";
 
 pub(crate) fn situations(stages: &[Stage]) -> Situations {
@@ -65,17 +66,7 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
                 (VERIFY_REFUSED, refusal == Some(Refusal::Diverged)),
                 ("verify: passes", refusal.is_none()),
             ],
-            Action::Pull { .. } if refusal.is_some() => {
-                vec![("merge: refused, removed member", true)]
-            }
-            Action::Pull { from, conflicts } if !conflicts.is_empty() => {
-                let sides = [stage.actor.checkout, *from];
-                merge(
-                    before,
-                    sides.map(|checkout| before.file(checkout, conflicts[0])),
-                )
-            }
-            Action::Pull { .. } => vec![("merge: no conflict", true)],
+            Action::Pull { conflicts, .. } => merge::conditions(before, stage, conflicts),
             _ => Vec::new(),
         };
         found.extend(
@@ -109,6 +100,10 @@ fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
                 refusal == Refusal::Retired,
             ),
             (NOT_MEMBER, refusal == Refusal::NotMember),
+            (
+                OLD_PASSPHRASE,
+                refusal == Refusal::NotMember && is_passphrase(stage.actor.person),
+            ),
             (BLOCK_REFUSED, start == Start::Plain),
         ];
     }
@@ -123,6 +118,7 @@ fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
             before.repository.modules[id.module].kind == Kind::Unit,
         ),
         (WORKSPACE, id.workspace != 0),
+        (PASSPHRASE, is_passphrase(stage.actor.person)),
         (
             UPDATE_DURING_EXEC,
             outdated.is_some_and(|old| old.current != file.current),
@@ -188,6 +184,8 @@ fn change(change: Change, refusal: Option<Refusal>) -> &'static str {
         (None, Change::Rotate) => "change: rotate",
         (None, Change::Add(_)) => "change: add",
         (None, Change::AddRecovery(_)) => "change: add --recovery",
+        (None, Change::SetPassphrase(_)) => "change: add a provider, or replace its passphrase",
+        (None, Change::Remove(name)) if is_passphrase(name) => "change: remove a provider",
         (None, Change::Remove(_)) => "change: remove",
     }
 }
@@ -208,39 +206,5 @@ fn retire(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
             "retire: refused, newer or forked generation",
             matches!(refusal, Some(Refusal::Newer | Refusal::Forked)),
         ),
-    ]
-}
-
-fn merge(before: &Model, [ours, theirs]: [&KeyFile; 2]) -> Conditions {
-    let has_own_state = |side: &KeyFile, other: &KeyFile| {
-        let versions = before.states.values().filter_map(|state| state.version);
-        let own = &side.generations - &other.generations;
-        versions
-            .map(|version| before.versions[version].current)
-            .any(|generation| own.contains(&generation))
-    };
-    let (here, there) = (
-        &ours.removed_since(theirs) - &ours.members,
-        &theirs.removed_since(ours) - &theirs.members,
-    );
-    let has_returned = |side: &KeyFile| {
-        let mut removals = side.removals.iter();
-        removals.any(|(_, name)| side.members.contains(name))
-    };
-    vec![
-        (
-            MERGE_STATES,
-            has_own_state(ours, theirs) && has_own_state(theirs, ours),
-        ),
-        (
-            MERGE_REMOVALS,
-            !here.is_disjoint(&theirs.members) && !there.is_disjoint(&ours.members),
-        ),
-        (MERGE_RETIREMENT, ours.retired != theirs.retired),
-        (
-            "merge: someone was removed and added again",
-            has_returned(ours) || has_returned(theirs),
-        ),
-        ("merge: conflict", true),
     ]
 }

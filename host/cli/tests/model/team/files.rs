@@ -49,6 +49,23 @@ pub(crate) fn render(repository: &Repository, backend: &Path, identities: &Ident
     files
 }
 
+pub(crate) fn passphrase(name: Name) -> String {
+    format!("the-{name}-long-passphrase")
+}
+
+/// Adds the block of the provider member to a configuration from `team init`. It has the fewest
+/// iterations that keyhost allows.
+pub(crate) fn with_provider(configuration: &str) -> String {
+    let start = r#"variable "ci" { sensitive = true }
+encryption {
+  key_provider "pbkdf2" "ci" {
+    passphrase    = var.ci
+    iterations    = 200000
+    hash_function = "sha256"
+  }"#;
+    configuration.replacen("encryption {", start, 1)
+}
+
 pub(crate) fn age_configuration(
     readers: impl IntoIterator<Item = Name>,
     identities: &Identities,

@@ -1,28 +1,29 @@
 //! The proptest strategies. Changing one changes the case that every seed generates, so the fixed
 //! seeds in `main.rs` must then be chosen again.
-//!
-//! Independent random steps would rarely lead to a merge or a retirement, so a case consists of
-//! episodes: sequences of related steps, each of which may be omitted.
+
+mod episodes;
 
 use proptest::bool::weighted;
 use proptest::prelude::{BoxedStrategy, Just, Strategy, prop_oneof};
 use proptest::sample::select;
 
 use super::case::{
-    Actor, Apply, Case, Change, Forgery, Kind, Layout, Module, Name, Operation, PEOPLE, Probe,
-    RECOVERY_KEYS, Repository, Start, Step,
+    Actor, Apply, Case, Change, Forgery, Kind, Layout, Module, Name, Operation, PASSPHRASES,
+    PEOPLE, Probe, RECOVERY_KEYS, Repository, Start, Step,
 };
 use crate::generate::masked;
 
 const MODULES: [f64; 3] = [1.0, 0.9, 0.25];
 const EPISODES: [f64; 4] = [1.0, 1.0, 0.8, 0.4];
 const CHECKOUTS: usize = 3;
+/// The planner substitutes an unused passphrase.
+const SET_PASSPHRASE: Change = Change::SetPassphrase(PASSPHRASES[0]);
 
 pub(super) fn case() -> impl Strategy<Value = Case> {
     // proptest shrinks a tuple from left to right. The masks come first, because removing an
     // episode or module simplifies a case the most.
     let masks = (EPISODES.map(weighted), MODULES.map(weighted));
-    let episodes = EPISODES.map(|_| episode().boxed());
+    let episodes = EPISODES.map(|_| episodes::episode().boxed());
     let modules = [0, 1, 2].map(|slot| module(slot).boxed());
     let layout = prop_oneof![
         2 => Just(Layout::OneTeam),
@@ -65,76 +66,6 @@ fn module(slot: usize) -> impl Strategy<Value = Module> {
 /// The initial `apply` commands, so that most steps have a state to act on.
 fn setup() -> impl Strategy<Value = Vec<Step>> {
     steps([0, 1, 2].map(|slot| (0.85, step(0, Just(slot), apply()))))
-}
-
-fn episode() -> impl Strategy<Value = Vec<Step>> {
-    let places = || (0..CHECKOUTS, 1..CHECKOUTS, 0..MODULES.len());
-    prop_oneof![
-        3 => (0..CHECKOUTS).prop_flat_map(unrelated),
-        2 => (0..CHECKOUTS).prop_flat_map(|here| steps([(1.0, step(here, slot(), plant(forgery())))])),
-        3 => places().prop_flat_map(|(here, offset, slot)| departure(here, here + offset, slot)),
-        3 => places().prop_flat_map(|(here, offset, slot)| fork(here, here + offset, slot)),
-    ]
-}
-
-fn unrelated(here: usize) -> impl Strategy<Value = Vec<Step>> {
-    let operation = || {
-        prop_oneof![
-            3 => apply(),
-            3 => change().prop_map(Operation::Change),
-            1 => Just(Operation::Rekey),
-            2 => Just(Operation::Retire),
-            2 => (0..CHECKOUTS).prop_map(Operation::Pull),
-            1 => Just(Operation::Verify),
-            3 => (launch(), change()).prop_map(|(apply, change)| Operation::SavedPlan(apply, change)),
-        ]
-    };
-    steps([here, here, here + 1].map(|checkout| (0.8, step(checkout, slot(), operation()))))
-}
-
-/// An episode in which a member is removed in the checkout `here`, while the checkout `there` keeps
-/// using the old key file.
-fn departure(here: usize, there: usize, main_slot: usize) -> impl Strategy<Value = Vec<Step>> {
-    let remove = select(&PEOPLE[1..3]).prop_map(|name| Operation::Change(Change::Remove(name)));
-    let former = || plant(Just(Forgery::FormerMember));
-    steps([
-        (1.0, step(here, Just(main_slot), remove)),
-        (0.15, step(here, Just(main_slot), Just(Operation::Retire))),
-        (0.8, step(here, Just(main_slot), Just(Operation::Rekey))),
-        (0.25, step(here, Just(main_slot), former())),
-        (0.7, step(there, slot(), apply())),
-        (0.25, step(there, Just(main_slot), Just(Operation::Rekey))),
-        (0.7, step(here, Just(main_slot), Just(Operation::Retire))),
-        (0.4, step(here, Just(main_slot), former())),
-        (
-            0.5,
-            step(there, Just(main_slot), Just(Operation::Pull(here))),
-        ),
-        (0.4, step(there, slot(), apply())),
-    ])
-}
-
-/// An episode in which two checkouts change the same key file, write states, and then merge.
-fn fork(here: usize, there: usize, main_slot: usize) -> impl Strategy<Value = Vec<Step>> {
-    let change = || change().prop_map(Operation::Change);
-    steps([
-        (1.0, step(here, Just(main_slot), change())),
-        (0.7, step(here, Just(main_slot), apply())),
-        (1.0, step(there, Just(main_slot), change())),
-        (0.3, step(there, Just(main_slot), change())),
-        (0.7, step(there, Just(main_slot + 1), apply())),
-        (0.3, step(there, Just(main_slot), apply())),
-        (
-            0.9,
-            step(here, Just(main_slot), Just(Operation::Pull(there))),
-        ),
-        (0.4, step(here, Just(main_slot), Just(Operation::Rekey))),
-        (0.3, step(here, Just(main_slot), Just(Operation::Retire))),
-        (
-            0.4,
-            step(there, Just(main_slot), Just(Operation::Pull(here))),
-        ),
-    ])
 }
 
 /// Includes each step with its probability.
@@ -180,7 +111,13 @@ fn change() -> impl Strategy<Value = Change> {
         2 => select(&RECOVERY_KEYS[..]).prop_map(Change::AddRecovery),
         4 => select(&PEOPLE[1..]).prop_map(Change::Remove),
         1 => select(&RECOVERY_KEYS[..]).prop_map(Change::Remove),
+        3 => Just(SET_PASSPHRASE),
+        1 => Just(Change::Remove(PASSPHRASES[0])),
     ]
+}
+
+fn job() -> impl Strategy<Value = Operation> {
+    weighted(0.5).prop_map(|is_stale| Operation::Job { is_stale })
 }
 
 fn apply() -> impl Strategy<Value = Operation> {

@@ -1,8 +1,10 @@
 //! The model of one version of a team key file.
 
-use std::collections::BTreeSet;
+mod merge;
 
-use super::case::{Change, Name};
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::case::{Change, Name, is_passphrase, listed_name};
 
 pub(crate) type Names = BTreeSet<Name>;
 
@@ -12,17 +14,25 @@ pub(crate) type Version = usize;
 /// A generation is identified by the version that started it.
 pub(crate) type Generation = Version;
 
+/// A removed name or replaced passphrase, with the generation that this started.
+pub(crate) type Removal = (Generation, Name);
+
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct KeyFile {
     pub(crate) team: usize,
+    /// People, and at most one passphrase.
     pub(crate) members: Names,
     pub(crate) recovery: Names,
+    /// The version that encrypted the current secret for the provider member.
+    pub(crate) provider_entry: Option<Version>,
     pub(crate) current: Generation,
     /// All generations in the file, including the current one and the retired ones.
     pub(crate) generations: BTreeSet<Generation>,
     pub(crate) retired: BTreeSet<Generation>,
-    /// Each removed name, with the generation that its removal started.
-    pub(crate) removals: BTreeSet<(Generation, Name)>,
+    /// Each removal, with the generations that its holder may know.
+    pub(crate) removals: BTreeMap<Removal, BTreeSet<Generation>>,
+    /// The removals after which `retire` has run.
+    pub(crate) retired_removals: BTreeSet<Removal>,
     /// This version and its ancestors in Git.
     pub(crate) history: BTreeSet<Version>,
 }
@@ -33,23 +43,38 @@ impl KeyFile {
             team,
             members: members.iter().copied().collect(),
             recovery: Names::new(),
+            provider_entry: None,
             current: version,
             generations: [version].into(),
             retired: BTreeSet::new(),
-            removals: BTreeSet::new(),
+            removals: BTreeMap::new(),
+            retired_removals: BTreeSet::new(),
             history: [version].into(),
         }
     }
 
-    /// The members and the recovery keys, to which a state's recovery entry is encrypted.
+    /// The people and the recovery keys, to which a state's recovery entry is encrypted.
     pub(crate) fn names(&self) -> Names {
-        &self.members | &self.recovery
+        &self.people() | &self.recovery
+    }
+
+    pub(crate) fn passphrase(&self) -> Option<Name> {
+        self.members
+            .iter()
+            .copied()
+            .find(|name| is_passphrase(name))
     }
 
     pub(crate) fn changed(&self, version: Version, change: Change) -> Self {
         let mut file = self.successor(version);
+        if let Some(name) = self.removed_by(change) {
+            file.members.remove(name);
+            file.recovery.remove(name);
+            file.removals
+                .insert((version, name), self.generations.clone());
+        }
         match change {
-            Change::Rotate => {}
+            Change::Rotate | Change::Remove(_) => {}
             Change::Add(name) => {
                 file.members.insert(name);
                 return file;
@@ -57,44 +82,40 @@ impl KeyFile {
             Change::AddRecovery(name) => {
                 file.recovery.insert(name);
             }
-            Change::Remove(name) => {
-                file.members.remove(name);
-                file.recovery.remove(name);
-                file.removals.insert((version, name));
+            Change::SetPassphrase(name) => {
+                file.members.insert(name);
+                if file.provider_entry.replace(version).is_none() {
+                    return file;
+                }
             }
         }
         file.start_generation(version)
+    }
+
+    /// The holder that a change removes. Replacing a passphrase is a removal of the old one.
+    pub(crate) fn removed_by(&self, change: Change) -> Option<Name> {
+        match change {
+            Change::Remove(name) => Some(name),
+            Change::SetPassphrase(_) => self.passphrase(),
+            Change::Rotate | Change::Add(_) | Change::AddRecovery(_) => None,
+        }
     }
 
     /// Returns `None` if there is no generation to retire.
     pub(crate) fn after_retire(&self, version: Version) -> Option<Self> {
         let mut file = self.successor(version);
         file.retired = &self.generations - &[self.current].into();
+        file.retired_removals = self.removals.keys().copied().collect();
         (file.retired != self.retired).then_some(file)
     }
 
-    pub(crate) fn merged(&self, version: Version, other: &Self) -> Self {
-        // Each side's removals apply to the other side's entries. A removal that both sides have is
-        // ignored, because a name that is still listed was added again afterwards.
-        let kept = |ours: &Names, theirs: &Names| {
-            &(ours - &other.removed_since(self)) | &(theirs - &self.removed_since(other))
-        };
-        let file = Self {
-            members: kept(&self.members, &other.members),
-            recovery: kept(&self.recovery, &other.recovery),
-            generations: &self.generations | &other.generations,
-            retired: &self.retired | &other.retired,
-            removals: &self.removals | &other.removals,
-            history: &self.history | &other.history,
-            ..*self
-        };
-        file.successor(version).start_generation(version)
-    }
-
-    /// The names that were removed by a removal that this file has and `other` lacks.
+    /// The listed names of the removals that this file has and `other` lacks.
     pub(crate) fn removed_since(&self, other: &Self) -> Names {
-        let removals = self.removals.difference(&other.removals);
-        removals.map(|(_, name)| *name).collect()
+        let unseen = self
+            .removals
+            .keys()
+            .filter(|it| !other.removals.contains_key(it));
+        unseen.map(|(_, name)| listed_name(name)).collect()
     }
 
     /// Whether `team verify` accepts this file as a successor of `base`.
@@ -102,10 +123,29 @@ impl KeyFile {
         // Every name in `base` must still be listed or have been removed explicitly. A name that
         // was added in `base` but never reached this file was not removed, even if this file has a
         // new generation.
-        let accounted = &self.names() | &self.removed_since(base);
+        let accounted = &self.listed() | &self.removed_since(base);
         self.generations.is_superset(&base.generations)
             && self.retired.is_superset(&base.retired)
-            && accounted.is_superset(&base.names())
+            && self.retired_removals.is_superset(&base.retired_removals)
+            && accounted.is_superset(&base.listed())
+            && (self.current != base.current || self.lists_members_of(base))
+    }
+
+    /// Whether this file lists the members of another one with the same generation. Only an
+    /// identical entry shows that a provider has the same key.
+    pub(crate) fn lists_members_of(&self, other: &Self) -> bool {
+        other.members.is_subset(&self.members)
+            && (other.provider_entry.is_none() || other.provider_entry == self.provider_entry)
+    }
+
+    fn people(&self) -> Names {
+        let members = self.members.iter().copied();
+        members.filter(|name| !is_passphrase(name)).collect()
+    }
+
+    fn listed(&self) -> Names {
+        let holders = self.members.union(&self.recovery);
+        holders.map(|name| listed_name(name)).collect()
     }
 
     fn successor(&self, version: Version) -> Self {
@@ -117,6 +157,7 @@ impl KeyFile {
     fn start_generation(mut self, version: Version) -> Self {
         self.current = version;
         self.generations.insert(version);
+        self.provider_entry = self.passphrase().map(|_| version);
         self
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::{Actor, Forgery, Name, PEOPLE, Repository};
-use super::key_file::{Generation, KeyFile, Names, Version};
+use super::key_file::{KeyFile, Names, Removal, Version};
 use super::refusal::Refusal;
 use crate::case::WORKSPACES;
 
@@ -36,9 +36,8 @@ pub(crate) struct Model {
     /// The current version of each key file, indexed by checkout and then by team.
     pub(crate) checkouts: Vec<Vec<Version>>,
     pub(crate) states: BTreeMap<StateId, State>,
-    /// The members and recovery keys that were removed and not added again in any checkout,
-    /// each with the generation that its removal started.
-    pub(crate) departures: BTreeSet<(Generation, Name)>,
+    /// The removals of holders that were not added again in any checkout.
+    pub(crate) departures: BTreeSet<Removal>,
     pub(crate) time: usize,
 }
 
@@ -100,9 +99,11 @@ impl Model {
     /// `tofu` was started (invariant 1 in `main.rs`), so this takes no details of the command.
     pub(crate) fn write(&mut self, checkout: usize, id: StateId, revision: usize) {
         let version = self.checkouts[checkout][self.team_of(id)];
+        let removals = &self.versions[version].removals;
         let departures = self
             .departures
-            .intersection(&self.versions[version].removals);
+            .iter()
+            .filter(|it| removals.contains_key(it));
         let mut excluded: Names = departures.map(|(_, name)| *name).collect();
         excluded.extend(self.states.get(&id).iter().flat_map(|old| &old.excluded));
         let state = State {
@@ -150,9 +151,7 @@ impl Model {
     pub(crate) fn problem(&self, checkout: usize, id: StateId) -> Option<Refusal> {
         self.mismatch(checkout, id).or_else(|| {
             let writer = &self.versions[self.states.get(&id)?.version?];
-            let is_listed = writer
-                .members
-                .is_subset(&self.file(checkout, writer.team).members);
+            let is_listed = self.file(checkout, writer.team).lists_members_of(writer);
             (!is_listed).then_some(Refusal::UnlistedReader)
         })
     }

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use ring::{hkdf, hmac};
+use ring::{hkdf, hmac, pbkdf2};
 use serde_json::Value;
 
+use super::case::{Name, PROVIDER};
 use super::envelope::{self, Envelope, TEAM_ENTRY};
+use super::files;
 use crate::identities::{Decrypted, Identities, decrypt_aes_gcm};
 use crate::model::Readers;
 
@@ -18,6 +20,10 @@ const ID_LENGTH: usize = 16;
 
 pub(crate) struct Oracle {
     pub(crate) identities: Identities,
+    /// The passphrases to try on each provider member, including those that were replaced.
+    pub(crate) passphrases: BTreeSet<Name>,
+    /// Caches the key for each passphrase and `metadata` line, because PBKDF2 is slow.
+    derived: BTreeMap<(Name, String), Vec<u8>>,
     /// For each team secret, the people who could obtain it from any version of a key file. Old
     /// versions count, because people can keep copies.
     holders: BTreeMap<Vec<u8>, Readers>,
@@ -38,14 +44,18 @@ impl Oracle {
     pub(crate) fn new(identities: Identities) -> Self {
         Self {
             identities,
+            passphrases: BTreeSet::new(),
+            derived: BTreeMap::new(),
             holders: BTreeMap::new(),
         }
     }
 
-    /// Tries every identity on every `secret` of the file, and records the secrets obtained.
+    /// Tries every identity or passphrase on every `secret` of the file, and records the secrets
+    /// obtained.
     pub(crate) fn read_key_file(&mut self, text: &str) -> Contents {
         let mut contents = Contents::default();
-        let (mut ids, mut wrapped, mut history) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut ids, mut unwrapped, mut history) = (Vec::new(), Vec::new(), Vec::new());
+        let mut metadata = None;
         let (mut authenticated, mut mac) = (String::new(), Vec::new());
         let decode = |field| STANDARD.decode(field).unwrap_or_default();
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -56,9 +66,13 @@ impl Oracle {
                         .generations
                         .insert(id.to_owned(), status.to_owned());
                 }
-                ["member", name, ..] => contents.members.extend([name.to_owned()]),
+                ["member" | "provider", name, ..] => contents.members.extend([name.to_owned()]),
                 ["recovery", name, ..] => contents.recovery.extend([name.to_owned()]),
-                ["secret", data] => wrapped.push(decode(data)),
+                ["metadata", json] => metadata = Some(json),
+                ["secret", data] => unwrapped.extend(match metadata.take() {
+                    Some(metadata) => self.unwrap_for_provider(metadata, &decode(data)),
+                    None => self.unwrap_for_key(&decode(data)),
+                }),
                 ["history", data] => history = decode(data),
                 ["mac", data] => {
                     mac = decode(data);
@@ -68,26 +82,49 @@ impl Oracle {
             }
             authenticated += &format!("{line}\n");
         }
-        for wrapped in wrapped {
-            for (name, plaintext) in self.identities.unwrap(&wrapped) {
-                let current = plaintext.strip_prefix(SECRET_PREFIX).unwrap_or_default();
-                let earlier = decrypt_aes_gcm(&derive(current, &[], "history"), &history);
-                let secrets = [&earlier.unwrap_or_default(), current].concat();
-                let secrets = secrets.chunks(SECRET_LENGTH);
-                for secret in secrets.clone() {
-                    self.holders
-                        .entry(secret.to_owned())
-                        .or_default()
-                        .insert(name.clone());
-                }
-                let key = hmac::Key::new(hmac::HMAC_SHA256, &derive(current, &[], "file"));
-                let is_authentic = hmac::verify(&key, authenticated.as_bytes(), &mac).is_ok();
-                if is_authentic && secrets.map(generation_id).eq(ids.iter().cloned()) {
-                    contents.unlocked_by.insert(name.clone());
-                }
+        for (name, current) in &unwrapped {
+            let earlier = decrypt_aes_gcm(&derive(current, &[], "history"), &history);
+            let secrets = [&earlier.unwrap_or_default()[..], current].concat();
+            let secrets = secrets.chunks(SECRET_LENGTH);
+            for secret in secrets.clone() {
+                self.holders
+                    .entry(secret.to_owned())
+                    .or_default()
+                    .insert(name.clone());
+            }
+            let key = hmac::Key::new(hmac::HMAC_SHA256, &derive(current, &[], "file"));
+            let is_authentic = hmac::verify(&key, authenticated.as_bytes(), &mac).is_ok();
+            if is_authentic && secrets.map(generation_id).eq(ids.iter().cloned()) {
+                contents.unlocked_by.insert(name.clone());
             }
         }
         contents
+    }
+
+    fn unwrap_for_key(&mut self, wrapped: &[u8]) -> Vec<(String, Vec<u8>)> {
+        let secret = |(name, plaintext): &(String, Vec<u8>)| {
+            Some((
+                name.clone(),
+                plaintext.strip_prefix(SECRET_PREFIX)?.to_owned(),
+            ))
+        };
+        self.identities
+            .unwrap(wrapped)
+            .iter()
+            .filter_map(secret)
+            .collect()
+    }
+
+    fn unwrap_for_provider(&mut self, metadata: &str, wrapped: &[u8]) -> Vec<(String, Vec<u8>)> {
+        let secret = |name: &Name| {
+            let key = self.derived.entry((name, metadata.to_owned()));
+            let key = key.or_insert_with(|| provider_key(name, metadata).unwrap_or_default());
+            Some((
+                (*name).to_owned(),
+                decrypt_aes_gcm(&derive(key, &[], "member"), wrapped)?,
+            ))
+        };
+        self.passphrases.iter().filter_map(secret).collect()
     }
 
     /// Finds the readers of a state by trying its recovery entry and every known team secret,
@@ -114,6 +151,25 @@ impl Oracle {
         }
         (decrypted, generation)
     }
+}
+
+fn provider_key(passphrase: Name, metadata: &str) -> Option<Vec<u8>> {
+    let entries: Value = serde_json::from_str(metadata).ok()?;
+    let entry: Value = serde_json::from_str(entries[PROVIDER].as_str()?).ok()?;
+    let iterations = serde_json::from_value(entry["iterations"].clone()).ok()?;
+    let (salt, passphrase) = (
+        envelope::decode(&entry["salt"]),
+        files::passphrase(passphrase),
+    );
+    let mut key = vec![0; serde_json::from_value(entry["key_length"].clone()).ok()?];
+    pbkdf2::derive(
+        pbkdf2::PBKDF2_HMAC_SHA256,
+        iterations,
+        &salt,
+        passphrase.as_bytes(),
+        &mut key,
+    );
+    Some(key)
 }
 
 fn generation_id(secret: &[u8]) -> String {

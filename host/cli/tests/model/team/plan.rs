@@ -2,6 +2,7 @@
 
 mod apply;
 mod plant;
+mod pull;
 mod team;
 
 use super::case::{Actor, Case, Change, Operation, Step};
@@ -12,6 +13,7 @@ use crate::model::OPERATOR;
 
 pub(crate) use apply::{Launch, Verb};
 pub(crate) use plant::Plant;
+pub(crate) use pull::Conflict;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Stage {
@@ -38,10 +40,10 @@ pub(crate) enum Action {
         team: usize,
         base: Version,
     },
-    /// Runs `git merge`, and `team merge` for each team in `conflicts`.
+    /// Runs `git merge`, and `team merge` for each of `conflicts`.
     Pull {
         from: usize,
-        conflicts: Vec<usize>,
+        conflicts: Vec<Conflict>,
     },
     Plant(Plant),
     /// Puts back the state that the last forgery replaced.
@@ -100,6 +102,7 @@ impl Planner {
         actor.checkout %= checkouts;
         match operation {
             Operation::Apply(apply) => self.apply(actor, module, apply),
+            Operation::Job { is_stale } => self.job(actor.checkout, module, is_stale),
             Operation::Change(change) => self.change(actor, team, change),
             Operation::Rekey => self.rekey(actor),
             Operation::Retire => self.retire(actor, team),

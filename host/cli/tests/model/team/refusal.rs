@@ -24,6 +24,10 @@ pub(crate) enum Refusal {
     EarlierPlan,
     /// For `status`, `rekey` and `retire`: the state lists a member added only in another checkout.
     UnlistedReader,
+    /// A merge has to give a secret to the provider member, whose passphrase the person lacks.
+    StalePassphrase,
+    /// The sides of a merge may have different passphrases, and neither is known to be newer.
+    UndecidedProvider,
     /// `team verify` does not accept the key file as a successor of its `--base`.
     Diverged,
 }
@@ -53,6 +57,8 @@ impl Cause for Refusal {
             Self::Earlier => &["but the current one is"],
             Self::EarlierPlan => &["of the team key, which is no longer current"],
             Self::UnlistedReader => &[UNLISTED],
+            Self::StalePassphrase => &["cannot give the new secret to"],
+            Self::UndecidedProvider => &["cannot tell which version has the current key of"],
             Self::Diverged => &["is not a successor of"],
         }
     }

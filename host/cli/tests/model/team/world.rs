@@ -2,14 +2,15 @@
 
 mod forge;
 mod key_files;
+mod pull;
 mod states;
 
 use std::collections::BTreeMap;
 use std::fs;
 
-use super::case::{Actor, OUTSIDER, PEOPLE, RECOVERY_KEYS, Start};
+use super::case::{Actor, Change, OUTSIDER, PEOPLE, RECOVERY_KEYS, Start};
 use super::commands::{self, GIT};
-use super::files::{self, KEY_FILE};
+use super::files::{self, CONFIGURATION};
 use super::key_file::Generation;
 use super::model::{Model, StateId};
 use super::oracle::Oracle;
@@ -32,7 +33,10 @@ struct World {
 }
 
 pub(crate) fn run(stages: &[Stage]) -> Result<(), Counterexample<Stage>> {
-    let world = World::new();
+    let mut world = World::new();
+    for file in &stages[stages.len() - 1].model.versions {
+        world.oracle.passphrases.extend(file.passphrase());
+    }
     Counterexample::find(stages, world, World::perform, |world| world.transcript)
 }
 
@@ -69,10 +73,15 @@ impl World {
             Action::Rekey => self.expect(stage, "keyhost rekey")?,
             Action::Status => self.status(stage)?,
             Action::Change { team, change } => {
-                self.expect(
-                    stage,
-                    &team_command(team, &commands::change_arguments(*change)),
-                )?;
+                // Whoever starts a generation needs the passphrase that stays.
+                let passphrase = match change {
+                    Change::SetPassphrase(name) => Some(*name),
+                    Change::Add(_) => None,
+                    _ if stage.refusal.is_some() => None,
+                    _ => model.file(actor.checkout, *team).passphrase(),
+                };
+                let command = team_command(team, &commands::change_arguments(*change));
+                self.expect(stage, &commands::with_passphrase(passphrase, &command))?;
             }
             Action::Retire { team } => self.expect(stage, &team_command(team, "retire"))?,
             Action::Verify { team, base } => {
@@ -150,6 +159,11 @@ impl World {
             let output = self.transcript.run(&self.sandbox, &command);
             ensure!(output.succeeded, UnexpectedFailure, "the setup failed");
         }
+        for directory in repository.teams() {
+            let path = self.sandbox.checkout.join(directory).join(CONFIGURATION);
+            let text = fs::read_to_string(&path).expect("read a configuration");
+            fs::write(path, files::with_provider(&text)).expect("write a configuration");
+        }
         self.commit();
         // Copy instead of cloning, so that the modules stay initialized. A clone would need `init`
         // later, which would also read the state of the default workspace.
@@ -167,26 +181,6 @@ impl World {
             SideEffect,
             "the refusal came after a resource had changed"
         );
-        Ok(())
-    }
-
-    fn pull(&mut self, stage: &Stage, from: usize, conflicts: &[usize]) -> Checked {
-        let (repository, from) = (&stage.model.repository, files::checkout_name(from));
-        let merge = format!("git fetch -q ../{from} && {GIT} merge -q --no-edit FETCH_HEAD");
-        let is_clean = self.transcript.run(&self.sandbox, &merge).succeeded;
-        ensure!(
-            is_clean == conflicts.is_empty(),
-            WrongKeyFile,
-            "Git must report a conflict exactly if both sides changed a {KEY_FILE}"
-        );
-        let succeeded = conflicts.iter().all(|team| {
-            self.shell(stage.actor, &commands::team(repository, *team, "merge"))
-                .succeeded
-        });
-        self.transcript.check_outcome(succeeded, stage.refusal)?;
-        if !succeeded {
-            self.transcript.run(&self.sandbox, "git reset -q --hard");
-        }
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! Plans the commands that run `tofu`.
 
 use super::{Action, Planner};
-use crate::team::case::{Actor, Apply, Change, Kind, Layout, Start};
+use crate::team::case::{Actor, Apply, Change, Kind, Layout, Start, is_passphrase};
 use crate::team::key_file::Version;
 use crate::team::model::StateId;
 use crate::team::refusal::Refusal;
@@ -33,6 +33,22 @@ impl Planner {
                 .write(actor.checkout, launch.state, self.model.time);
         }
         self.push(actor, Action::Tofu(launch), refusal);
+    }
+
+    pub(super) fn job(&mut self, checkout: usize, module: usize, is_stale: bool) {
+        let file = self
+            .model
+            .file(checkout, self.model.repository.modules[module].team);
+        let mut removed = file.removals.keys().map(|(_, name)| *name);
+        let stale = removed.rfind(|name| is_stale && is_passphrase(name));
+        let apply = Apply {
+            workspace: 0,
+            start: Start::InModule,
+            runs_init: false,
+        };
+        if let Some(person) = stale.or(file.passphrase()) {
+            self.apply(Actor { person, checkout }, module, apply);
+        }
     }
 
     pub(super) fn saved_plan(&mut self, actor: Actor, module: usize, apply: Apply, change: Change) {

@@ -5,6 +5,7 @@ use std::fs;
 use super::World;
 use crate::failure::{Checked, ensure};
 use crate::model::Readers;
+use crate::team::case::listed_name;
 use crate::team::files::{self, KEY_FILE};
 use crate::team::key_file::{Generation, KeyFile, Names};
 use crate::team::model::Model;
@@ -56,7 +57,7 @@ impl World {
             (self.generation_ids[generation].clone(), status.to_owned())
         };
         let expected = Contents {
-            members: owned(&file.members),
+            members: owned(&file.members.iter().copied().map(listed_name).collect()),
             recovery: owned(&file.recovery),
             generations: file.generations.iter().map(generation).collect(),
             unlocked_by: owned(&file.members),

@@ -1,0 +1,88 @@
+//! The seeds that every test run includes.
+
+use super::{Team, coverage};
+use crate::run_fixed;
+
+#[test]
+fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
+    run_fixed::<Team>(&[
+        (692, coverage::NEWER_AFTER_REMOVAL),
+        (692, coverage::RETIRE),
+        (692, coverage::FORMER_RETIRED),
+        (692, coverage::OWN_TEAM),
+        (692, coverage::UPDATE_DURING_EXEC),
+        (1954, coverage::SWAPPED_RECOVERY),
+        (1954, coverage::REKEY_RECOVERY),
+    ]);
+}
+
+#[test]
+fn a_merge_keeps_retirements_of_a_nested_team() {
+    run_fixed::<Team>(&[
+        (1397, coverage::FORKED),
+        (1397, coverage::merge::RETIREMENT),
+        (1397, coverage::NOT_MEMBER),
+        (2744, coverage::TEAM_PARENT),
+        (2744, coverage::UNIT),
+        (2744, coverage::VERIFY_REFUSED),
+    ]);
+}
+
+#[test]
+fn a_merge_keeps_the_states_of_both_sides() {
+    run_fixed::<Team>(&[
+        (1093, coverage::merge::STATES),
+        (1093, coverage::BLOCK),
+        (1093, coverage::BLOCK_REFUSED),
+        (2888, coverage::STALE_CREATION),
+        (2888, coverage::PLAINTEXT),
+        (2888, coverage::PUBLIC_KEYS),
+    ]);
+}
+
+#[test]
+fn a_merge_keeps_the_removals_of_both_sides() {
+    run_fixed::<Team>(&[
+        (2847, coverage::merge::REMOVALS),
+        (2847, coverage::STALE_REKEY),
+        (2847, coverage::RETIRE_EARLIER),
+        (2847, coverage::FORMER_ACCEPTED),
+        (2847, coverage::AGE_PARENT),
+    ]);
+}
+
+#[test]
+fn plans_of_earlier_generations_and_copied_metadata_are_refused() {
+    run_fixed::<Team>(&[
+        (2762, coverage::OLD_PLAN),
+        (2762, coverage::COPIED_METADATA),
+        (2762, coverage::WORKSPACE),
+    ]);
+}
+
+#[test]
+fn a_reader_added_only_in_another_checkout_is_reported() {
+    run_fixed::<Team>(&[
+        (224, coverage::UNLISTED_READER),
+        (224, coverage::RETIRE_UNLISTED),
+        (224, coverage::REKEY_UNLISTED),
+    ]);
+}
+
+#[test]
+fn a_merge_never_brings_back_a_replaced_passphrase() {
+    run_fixed::<Team>(&[
+        (1709, coverage::merge::STALE_REFUSED),
+        (1709, coverage::merge::KNOWN_TO_PASSPHRASE),
+        (1709, coverage::PASSPHRASE),
+        (2087, coverage::merge::SAME_GENERATION),
+        (2087, coverage::merge::UNDECIDED),
+        (2087, coverage::merge::STALE_ACCEPTED),
+        (2087, coverage::OLD_PASSPHRASE),
+    ]);
+}
+
+#[test]
+fn an_old_branch_does_not_undo_a_retired_removal() {
+    run_fixed::<Team>(&[(122, coverage::merge::KNOWN_TO_MEMBER)]);
+}
