@@ -14,6 +14,8 @@ pub(crate) enum Refusal {
     WithoutGit,
     /// The exported settings belong to another configuration than the module's.
     Exported,
+    /// The agent gives its variables to a nested `exec` only in the repository that it started in.
+    OutsideAgent,
     /// A saved plan belongs to another location than the initialized one.
     MovedPlan,
     /// The state has the key of another configuration.
@@ -30,6 +32,7 @@ impl Cause for Refusal {
             Self::Boundary => &["is another repository"],
             Self::WithoutGit => &["cannot tell which keyhost.hcl applies"],
             Self::Exported => &["TF_ENCRYPTION was generated from"],
+            Self::OutsideAgent => &["it was given to `keyhost exec`"],
             Self::MovedPlan => &["cannot confirm that the plan belongs to the location"],
             Self::OtherKey => &["missing metadata", "keyhost.team does not have"],
             Self::Stale => &["can read it, but is not configured"],

@@ -1,6 +1,6 @@
 //! Says where keyhost must refuse a caller, and where it may. Every other caller has to work.
 
-use super::case::{Caller, Repository, Route, Start, Tree};
+use super::case::{Caller, Key, Repository, Route, Start, Tree};
 use super::refusal::Refusal;
 use crate::case::ROOT;
 
@@ -48,7 +48,15 @@ pub(crate) fn outcome(repository: &Repository, module: usize, caller: &Caller) -
         && (start == ROOT || start == zone && declared_in != Some(ROOT));
     let lacks_git = repository.tree == Tree::WithoutGit;
     let is_lost = repository.is_cut_off(start) && (needs_start || repository.is_cut_off(zone));
+    let leaves_repository =
+        repository.is_own_repository(start) && zone != start || lacks_git && !is_reached;
+    let needs_variable =
+        repository.nearest(zone).1.key == Key::Variable && !caller.sources.is_empty();
     let allowed = [
+        (
+            Refusal::OutsideAgent,
+            caller.route == Route::Nested && leaves_repository && needs_variable,
+        ),
         (
             Refusal::Sparse,
             is_omitted_above(zone) || needs_start && is_omitted_above(start),
