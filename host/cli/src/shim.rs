@@ -69,7 +69,7 @@ pub(crate) fn run_terraform(arguments: &[OsString]) -> anyhow::Result<()> {
         command.env("PATH", terraform::original_path());
         command
     };
-    terraform::refuse(&Invocation::new(arguments), terraform())?;
+    terraform::refuse_in_wrapper(&Invocation::new(arguments), terraform())?;
     let (program, cause) = (
         terraform::NAME.to_owned(),
         terraform().args(&arguments[1..]).exec(),

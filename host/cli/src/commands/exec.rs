@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use keyhost::agent::Server;
-use keyhost::tofu::{Migration, Mode, bypass, terraform};
+use keyhost::tofu::{Mode, bypass, terraform};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::process::is_output_closed;
@@ -95,9 +95,8 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let path = encrypting
         .filter(|_| setup.invocation.mode == Mode::Wrapper)
         .and_then(terraform::intercepting_path);
-    let bypass = encrypting
-        .filter(|_| setup.migration == Migration::None)
-        .and_then(|server| bypass::Check::before(server, &command.command));
+    let bypass =
+        encrypting.and_then(|it| bypass::Check::before(it, &command.command, &setup.migration));
     let configure_environment = |child: &mut Command| {
         child.envs(path.iter().map(|path| ("PATH", path)));
         if !setup.keeps_environment {

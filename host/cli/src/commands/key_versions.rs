@@ -43,7 +43,8 @@ impl KeyVersions {
         (!lines.is_empty()).then(|| {
             format!(
                 "retiring an earlier KMS key version would lock out a member{lines}\n\
-                 help: run `{keyhost} team rotate` for that file and commit it, then `{keyhost} rekey` and `{keyhost} team retire`"
+                 help: run `{keyhost} team rotate` for that file and commit it, then `{keyhost} rekey` and `{keyhost} team retire`\n\
+                 help: if that version is retired already, run `{keyhost} team add` with the member's address instead of `team rotate`"
             )
         })
     }

@@ -1,5 +1,6 @@
 //! Describes how two versions of a key file differ.
 
+use std::collections::BTreeSet;
 use std::iter;
 
 use crate::keys::file::Warning;
@@ -64,6 +65,16 @@ pub(super) fn of_access(old: &Contents, new: &Contents) -> Vec<String> {
         lines.push(format!("removed {role} {holder}"));
     }
     let removals = new.removals_since(old);
+    let listed: BTreeSet<_> = old.ids().chain(new.ids()).collect();
+    for (number, removal) in removals.iter().filter(|(_, it)| !listed.contains(&it.id)) {
+        // If the old version has removed the key too, it knows that the key had access.
+        if last_removal(old, &removal.id).is_none() {
+            lines.push(format!(
+                "{} was added and then removed in generation {number}, and may know earlier secrets",
+                removal.name
+            ));
+        }
+    }
     for (key @ (role, id), holder) in &after {
         let Some((_, earlier)) = find(&before, key).map(|it| &before[it]) else {
             continue;

@@ -3,7 +3,7 @@
 //! found out afterwards.
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
@@ -13,6 +13,7 @@ use super::invocation::{Invocation, Mode};
 use super::{diagnosis, guard, plaintext};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
+use crate::keys::migration::Migration;
 use crate::opentofu::agent::{Agent, Server};
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::caller::canonical;
@@ -32,17 +33,31 @@ const BACKEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// A command that is about to run.
 pub struct Check {
     invocation: Invocation,
-    names_write: bool,
+    /// Whether the command may ask for a state to be written, as far as its words show.
+    may_write: bool,
+    downloads: Option<PathBuf>,
+    is_migration: bool,
     start: SystemTime,
 }
 
 impl Check {
     /// Starts the check, unless the command cannot write a state unnoticed.
-    pub fn before(server: &Server, command: &[OsString]) -> Option<Self> {
+    pub fn before(server: &Server, command: &[OsString], migration: &Migration) -> Option<Self> {
         let invocation = Invocation::new(command);
-        matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper).then_some(Self {
+        let is_checked = matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
+            && !matches!(migration, Migration::To(_));
+        let words = Vec::from_iter(command.iter().map(|word| word.to_string_lossy()));
+        let is_script = !invocation.is_tofu() && !words.first()?.ends_with("terragrunt");
+        let option = words.iter().enumerate().find_map(|(position, word)| {
+            let value = word.strip_prefix("--download-dir")?.strip_prefix('=');
+            value.or(words.get(position + 1).map(|next| &**next))
+        });
+        let variable = server.agent().environment().get("TG_DOWNLOAD_DIR");
+        is_checked.then_some(Self {
+            may_write: is_script || words.iter().any(|word| WRITING_WORDS.contains(&&**word)),
+            downloads: option.map(OsStr::new).or(variable).map(PathBuf::from),
+            is_migration: *migration != Migration::None,
             invocation,
-            names_write: (command.iter()).any(|word| WRITING_WORDS.iter().any(|it| word == it)),
             // Files get their times from a clock that lags the system's.
             start: server.socket().metadata().ok()?.modified().ok()?,
         })
@@ -86,8 +101,7 @@ impl Check {
                 (!agent.was_used()).then(|| canonical(&self.invocation.directory)),
             );
         }
-        let downloads = agent.environment().get("TG_DOWNLOAD_DIR");
-        let downloads = downloads.map(|it| canonical(it.as_ref()));
+        let downloads = self.downloads.as_deref().map(canonical);
         let tops = iter::once(agent.resolver.lookup.top()).chain(downloads);
         let listings = tops.flat_map(|top| Tree::read(&top).listings);
         listings
@@ -102,17 +116,20 @@ impl Check {
         let (backend, is_required) = (Backend::current(environment, directory), || {
             !diagnosis::reads_unencrypted(agent, directory)
         });
+        let was_served = || lock(&agent.activity).keys().any(|(it, _)| it == directory);
         if backend.is_local() {
             let workspaces = backend.local_workspaces().into_iter();
             let mut states = workspaces.filter_map(|name| backend.state_path(&name));
+            // During a migration, Terragrunt copies a unit's unencrypted state for `tofu` to read.
             return states.any(|it| self.is_new(&it) && is_file_encrypted(&it) == Some(false))
+                && !(self.is_migration && was_served())
                 && is_required();
         }
         // Reading a remote state takes a run of `tofu`, so it needs a sign that the module was used.
+        let is_only_target =
+            || !agent.was_used() && directory == canonical(&self.invocation.directory);
         let was_used = self.is_new(&environment.data_directory(directory).join(STATE_FILE))
-            || self.names_write
-                && (self.invocation.is_tofu() || self.is_new(&directory.join(MANIFEST)));
-        let was_served = || lock(&agent.activity).keys().any(|(it, _)| it == directory);
+            || self.may_write && (self.is_new(&directory.join(MANIFEST)) || is_only_target());
         let workspace = environment.workspace(directory);
         was_used
             && !was_served()

@@ -90,6 +90,15 @@ impl Invocation {
         self.mode == Mode::Terraform && tofu_mode(&self.command) == Mode::ReadWrite
     }
 
+    /// Whether the command is known to put data into a state or plan, unlike `init` or `test`.
+    pub(super) fn stores_data(&self) -> bool {
+        match self.command.words()[..] {
+            ["test" | "force-unlock", ..] => false,
+            ["workspace", "new", ..] => self.command.has("state"),
+            _ => self.saves_plan || !self.command.only_reads_state(),
+        }
+    }
+
     /// The unit that the command works on. The arguments count only if the command is `tofu`
     /// itself.
     pub(super) fn unit(&self, agent: &Agent) -> Result<Unit> {

@@ -29,11 +29,19 @@ pub fn refuse_terraform(invocation: &Invocation, program: &OsStr) -> Result<()> 
     refuse(invocation, Command::new(program))
 }
 
-/// Like [`refuse_terraform`], with a `command` that starts the program and has no arguments yet.
+/// Like [`refuse_terraform`], for a wrapper's call. Linters and test scripts need `init` and `plan`,
+/// so those pass. `command` starts the program, and has no arguments yet.
 ///
 /// # Errors
 /// As for [`refuse_terraform`].
-pub fn refuse(invocation: &Invocation, mut command: Command) -> Result<()> {
+pub fn refuse_in_wrapper(invocation: &Invocation, command: Command) -> Result<()> {
+    match invocation.stores_data() {
+        true => refuse(invocation, command),
+        false => Ok(()),
+    }
+}
+
+fn refuse(invocation: &Invocation, mut command: Command) -> Result<()> {
     let path = invocation.directory.join(guard::FILE_NAME);
     if !invocation.writes_with_terraform() || !path.exists() {
         return Ok(());
@@ -43,7 +51,12 @@ pub fn refuse(invocation: &Invocation, mut command: Command) -> Result<()> {
         command.arg("version").env("CHECKPOINT_DISABLE", "1"),
         Stdio::piped(),
     );
-    match version.map(|it| messages::version(&String::from_utf8_lossy(&it.stdout), "OpenTofu ")) {
+    // A script that starts `tofu` may print lines of its own first.
+    let of_tofu = |text: &str| {
+        text.lines()
+            .find_map(|it| messages::version(it, "OpenTofu "))
+    };
+    match version.map(|it| of_tofu(&String::from_utf8_lossy(&it.stdout))) {
         Ok(None) => Err(TofuError::Terraform(shown(&path)).into()),
         Ok(Some(_)) | Err(_) => Ok(()),
     }

@@ -82,9 +82,9 @@ pub enum UnitError {
         "the module has states in several locations\nhelp: use `keyhost::inventory::Inventory`"
     )]
     SeveralLocations,
-    /// No configuration is found for a directory, and there are several that it might use.
+    /// No configuration is found for a directory, and the repository has several.
     #[error(
-        "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and there are several nearby\nhelp: run tofu inside the repository, or name the configuration with --config",
+        "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and the repository has several\nhelp: run tofu inside the repository, or name the configuration with --config",
         shown(.0)
     )]
     UnknownConfiguration(PathBuf),
@@ -101,6 +101,19 @@ pub enum UnitError {
         directory: PathBuf,
         /// The configuration above it.
         config: PathBuf,
+    },
+    /// Outside Git, no configuration is above a directory, and the starting one has a neighbour.
+    #[error(
+        "cannot tell which keyhost.hcl applies to {}\n  no parent directory has one, and {} could apply as well\nhelp: name the configuration with --config",
+        shown(directory),
+        shown(other)
+    )]
+    #[non_exhaustive]
+    NeighbouringConfiguration {
+        /// The module's directory.
+        directory: PathBuf,
+        /// Another configuration than the starting one.
+        other: PathBuf,
     },
     /// A module is in a submodule or nested repository that has no configuration for it.
     #[error(
@@ -320,6 +333,7 @@ impl UnitError {
             | Self::UnknownConfiguration(_)
             | Self::UnsearchedConfiguration { .. }
             | Self::OtherRepository { .. }
+            | Self::NeighbouringConfiguration { .. }
             | Self::LinkedUnit { .. }
             | Self::OmittedConfiguration(_)
             | Self::UnlistedCheckout(_)

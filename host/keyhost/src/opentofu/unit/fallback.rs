@@ -1,10 +1,12 @@
 //! Decides whether the starting configuration applies to a directory that has none above it.
 
+use std::env;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::FILE_NAME;
+use keyhost_secrets::env_path;
 
-use super::caller::{directory_of, identity};
+use super::caller::{canonical, identity};
 use super::error::{UnitError, shown};
 use super::loader::Loaded;
 use super::lookup::{Lookup, Origin};
@@ -20,14 +22,21 @@ pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> 
         return Ok(());
     }
     let (source, top) = (site.source(), lookup.top());
-    let is_only_one = |tree: &Tree| {
+    let require_only_one = |tree: &Tree| {
         let omitted = lookup.omitted.configs(&tree.top);
         let mut configs = tree.configs.iter().chain(omitted.iter().flatten());
-        let is_start = |path: &PathBuf| identity(path) == start.variant.identity;
-        tree.is_complete && omitted.is_ok() && configs.all(is_start)
+        let other = configs.find(|path| identity(path) != start.variant.identity);
+        match other.filter(|_| repository(&tree.top).is_none()) {
+            Some(other) => Err(UnitError::NeighbouringConfiguration {
+                directory: source.to_owned(),
+                other: other.clone(),
+            }),
+            None if other.is_none() && tree.is_complete && omitted.is_ok() => Ok(()),
+            None => Err(UnitError::UnknownConfiguration(source.to_owned())),
+        }
     };
     if site.origin == Origin::UnknownUnit {
-        return match !start.has_targets() && is_only_one(&lookup.tree()) {
+        return match !start.has_targets() && require_only_one(&lookup.tree()).is_ok() {
             true => Ok(()),
             false => Err(UnitError::UnknownUnit(source.to_owned()).into()),
         };
@@ -52,17 +61,20 @@ pub(super) fn check(lookup: &Lookup, start: &Loaded, site: &Site) -> Result<()> 
         }
         .into());
     }
-    // Outside Git, nothing marks where a project ends, so examine all that the two have in common.
-    let area = own.or_else(|| {
-        let mut parents = source.ancestors().filter(|it| it.parent().is_some());
-        let common = parents.find(|parent| directory_of(&start.path).starts_with(parent));
-        common.filter(|_| repository(&top).is_none())
-    });
+    require_only_one(&lookup.tree())?;
+    let area = own.or_else(|| common_project(source, &top));
     let area = area.filter(|area| *area != top);
-    match is_only_one(&lookup.tree()) && area.is_none_or(|area| is_only_one(&Tree::read(area))) {
-        true => Ok(()),
-        false => Err(UnitError::UnknownConfiguration(source.to_owned()).into()),
-    }
+    Ok(area.map_or(Ok(()), |area| require_only_one(&Tree::read(area)))?)
+}
+
+/// Outside Git, nothing marks where a project ends, so it is taken to be the nearest directory that
+/// contains both, unless that is one which holds unrelated projects.
+fn common_project<'a>(source: &'a Path, top: &Path) -> Option<&'a Path> {
+    let common = source.ancestors().find(|parent| top.starts_with(parent))?;
+    let mut general = [env::temp_dir(), "/tmp".into(), "/".into()]
+        .into_iter()
+        .chain(env_path::home());
+    (repository(top).is_none() && general.all(|it| canonical(&it) != common)).then_some(common)
 }
 
 /// A configuration above `source` that the lookup does not return: one in a parent outside Git, or

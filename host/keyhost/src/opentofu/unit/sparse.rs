@@ -28,7 +28,10 @@ impl Omitted {
     /// The omitted configurations of the repository at `top`. Runs Git only in a sparse checkout.
     pub(super) fn configs(&self, top: &Path) -> Listed {
         let data = data_directory(top);
-        if !data.join("info/sparse-checkout").exists() {
+        // `git sparse-checkout disable` leaves the patterns behind.
+        if !data.join("info/sparse-checkout").exists()
+            || setting(top, "sparsecheckout") == Some(false)
+        {
             return Ok(Vec::new());
         }
         let written = fs::metadata(data.join("index")).and_then(|index| index.modified());
@@ -48,7 +51,7 @@ impl Omitted {
         match self.configs(top) {
             Ok(paths) => (paths.contains(&path)).then_some(UnitError::OmittedConfiguration(path)),
             // In cone mode, the files of every parent of a directory are checked out with it.
-            Err(git::Unavailable) if is_cone(top) => None,
+            Err(git::Unavailable) if setting(top, "sparsecheckoutcone") == Some(true) => None,
             Err(git::Unavailable) => Some(UnitError::UnlistedCheckout(top.to_owned())),
         }
     }
@@ -69,13 +72,15 @@ fn data_directory(top: &Path) -> PathBuf {
     named.map_or(path, |named| top.join(named.trim_end()))
 }
 
-fn is_cone(top: &Path) -> bool {
-    let mut texts = ["config.worktree", "config"].iter().map(|name| {
-        let text = text_of(&data_directory(top).join(name)).to_lowercase();
-        let mut lines = text.lines().map(|line| line.replace([' ', '\t'], ""));
-        lines.rfind(|line| line.starts_with("sparsecheckoutcone="))
-    });
-    texts.find_map(|line| line).as_deref() == Some("sparsecheckoutcone=true")
+/// A Boolean that `git sparse-checkout` wrote to the repository's configuration. It is read without
+/// Git, which may be missing or refuse another user's checkout. `name` is in lower case.
+fn setting(top: &Path, name: &str) -> Option<bool> {
+    ["config.worktree", "config"].iter().find_map(|file| {
+        let text = text_of(&data_directory(top).join(file)).to_lowercase();
+        let mut pairs = text.lines().filter_map(|line| line.split_once('='));
+        let (_, value) = pairs.rfind(|(other, _)| other.trim() == name)?;
+        value.trim().parse().ok()
+    })
 }
 
 fn text_of(path: &Path) -> String {
