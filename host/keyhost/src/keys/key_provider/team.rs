@@ -9,6 +9,7 @@ pub(crate) mod member;
 pub(crate) mod metadata;
 pub(crate) mod notes;
 pub(crate) mod recovery;
+pub(crate) mod replaced;
 pub(crate) mod secrets;
 pub(crate) mod trace;
 pub(crate) mod unlock;

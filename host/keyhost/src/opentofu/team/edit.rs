@@ -1,8 +1,10 @@
 //! Creates a key file, adds members and rotates the secret.
 
 use std::collections::BTreeSet;
+use std::mem;
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::secret::Secret;
 
 use super::TeamKey;
 use super::changes::{self, Outcome};
@@ -11,7 +13,7 @@ use super::new_member::{Candidate, NewMember};
 use crate::error::Result;
 use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey};
 use crate::keys::key_provider::team::error::refused;
-use crate::keys::key_provider::team::recovery;
+use crate::keys::key_provider::team::{recovery, replaced};
 
 impl TeamKey<'_> {
     /// Creates the file. The keys of the `recovery` block become recovery keys too. An existing
@@ -116,10 +118,12 @@ impl TeamKey<'_> {
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
+                    if existing.is_some() {
+                        self.refuse_replaced_key(address, contents, &draft.secrets)?;
+                    }
                     let member = Member::for_provider(self.providers, address, secret)?;
-                    replaced.extend(existing.map(|_| member.holder.removal()));
                     match existing {
-                        Some(position) => contents.members[position] = member,
+                        Some(it) => replaced.push(mem::replace(&mut contents.members[it], member)),
                         None => contents.members.push(member),
                     }
                 }
@@ -128,7 +132,33 @@ impl TeamKey<'_> {
         }
         match replaced.is_empty() {
             true => Ok(()),
-            false => self.start_generation(draft, replaced),
+            false => self.remove_entries(draft, &replaced),
+        }
+    }
+
+    /// Starts the generation that removes the `old` entries of providers with a new key.
+    fn remove_entries(&self, draft: &mut Draft, old: &[Member]) -> Result<()> {
+        self.start_generation(draft, old.iter().map(|it| it.holder.removal()).collect())?;
+        let last = draft.secrets.len() - 1;
+        for entry in old {
+            let notes = &mut draft.contents.generations[last].notes;
+            (notes.replaced).extend(replaced::note(entry, &draft.secrets[last])?);
+        }
+        Ok(())
+    }
+
+    fn refuse_replaced_key(
+        &self,
+        address: &Address,
+        contents: &Contents,
+        secrets: &[Secret],
+    ) -> Result<()> {
+        match replaced::generation_of(self.providers, address, contents, secrets) {
+            None => Ok(()),
+            Some(number) => Err(refused(format!(
+                "your passphrase or key for {address} was replaced in generation {number}\n  former members may know it\n\
+                 help: get the current one from a member, or choose a new one and add that"
+            ))),
         }
     }
 

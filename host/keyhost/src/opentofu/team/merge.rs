@@ -82,7 +82,7 @@ impl TeamKey<'_> {
         let leaving = Vec::from_iter(&plan.leaving);
         if let Some(removed) = &plan.new_generation {
             self.check_departure(&leaving, &Vec::from_iter(&plan.contents.members), confirm)?;
-            self.check_replacements(&draft, sides)?;
+            self.check_receivers(plan.contents.members.iter(), &draft, sides)?;
             self.start_generation(&mut draft, removed.clone())?;
             return Ok(draft);
         }
@@ -99,6 +99,7 @@ impl TeamKey<'_> {
             .filter(|it| lacks_secret(it))
             .collect();
         confirm_revoked(&leaving, &joining, confirm)?;
+        self.check_receivers(joining.into_iter(), &draft, sides)?;
         let secret = &draft.secrets[draft.secrets.len() - 1];
         for member in draft
             .contents
@@ -111,23 +112,34 @@ impl TeamKey<'_> {
         Ok(draft)
     }
 
-    /// Refuses outdated credentials for a provider that one version has replaced. The usual advice
-    /// for a changed provider is to add it again, which would bring the old key back.
-    fn check_replacements(&self, draft: &Draft, sides: [&KeyFile; 2]) -> Result<()> {
-        let [one, two] = sides.map(|side| &side.contents);
+    /// Refuses if the user's credentials do not fit a provider that gets a new secret. The usual
+    /// advice is to add it again, which cannot be done in a conflict, and may restore an old key.
+    fn check_receivers<'a>(
+        &self,
+        mut members: impl Iterator<Item = &'a Member>,
+        draft: &Draft,
+        [one, two]: [&KeyFile; 2],
+    ) -> Result<()> {
+        let Some((member, cause)) =
+            members.find_map(|it| Some((it, self.mismatch(it, &draft.secrets)?)))
+        else {
+            return Ok(());
+        };
+        let (one, two) = (&one.contents, &two.contents);
         let removals = [one.removals_since(two), two.removals_since(one)].concat();
-        let replaced = (removals.iter()).filter_map(|(_, it)| draft.contents.member(&it.id));
-        for member in replaced {
-            if let Some(cause) = self.mismatch(member, &draft.secrets) {
-                return Err(refused(format!(
-                    "cannot give the new secret to {}\n  {}\n\
-                     help: one version has replaced its passphrase or key; merge with the new one, and with that version's configuration",
-                    member.holder,
-                    without_help(&cause)
-                )));
+        let help = match removals.iter().any(|(_, it)| it.id == member.holder.id()) {
+            true => {
+                "one version has replaced its passphrase or key; merge with the new one, and with that version's configuration"
             }
-        }
-        Ok(())
+            false => {
+                "merge with its current passphrase or credentials; if it has changed or is gone, first add or remove it on each branch that lists it"
+            }
+        };
+        Err(refused(format!(
+            "cannot give the new secret to {}\n  {}\nhelp: {help}",
+            member.holder,
+            without_help(&cause)
+        )))
     }
 
     /// Unlocks both versions. If one is an ancestor of the other, the descendant already has its

@@ -8,6 +8,10 @@ use std::iter;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
+use keyhost_config::workspace;
+use keyhost_secrets::file;
+use serde_json::Value;
+
 use super::error::TofuError;
 use super::invocation::{Invocation, Mode};
 use super::{diagnosis, guard, plaintext};
@@ -17,12 +21,10 @@ use crate::keys::migration::Migration;
 use crate::opentofu::agent::{Agent, Server};
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::caller::canonical;
+use crate::opentofu::unit::download::{MARKER, directory_option};
 use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::local_state::is_file_encrypted;
 use crate::opentofu::unit::tree::{Listing, Tree};
-
-/// Terragrunt writes this file into its copy of a unit on every run.
-const MANIFEST: &str = ".terragrunt-module-manifest";
 
 /// The words with which a command asks Terragrunt or `tofu` to write a state.
 const WRITING_WORDS: [&str; 5] = ["apply", "destroy", "import", "push", "refresh"];
@@ -46,15 +48,19 @@ impl Check {
         let invocation = Invocation::new(command);
         let is_checked = matches!(invocation.mode, Mode::ReadWrite | Mode::Wrapper)
             && !matches!(migration, Migration::To(_));
-        let words = Vec::from_iter(command.iter().map(|word| word.to_string_lossy()));
+        let words = Vec::from_iter(
+            command
+                .iter()
+                .map(|word| word.to_string_lossy().into_owned()),
+        );
         let is_script = !invocation.is_tofu() && !words.first()?.ends_with("terragrunt");
-        let option = words.iter().enumerate().find_map(|(position, word)| {
-            let value = word.strip_prefix("--download-dir")?.strip_prefix('=');
-            value.or(words.get(position + 1).map(|next| &**next))
-        });
+        let option = directory_option(&words);
         let variable = server.agent().environment().get("TG_DOWNLOAD_DIR");
         is_checked.then_some(Self {
-            may_write: is_script || words.iter().any(|word| WRITING_WORDS.contains(&&**word)),
+            may_write: is_script
+                || words
+                    .iter()
+                    .any(|word| WRITING_WORDS.contains(&word.as_str())),
             downloads: option.map(OsStr::new).or(variable).map(PathBuf::from),
             is_migration: *migration != Migration::None,
             invocation,
@@ -112,10 +118,10 @@ impl Check {
 
     /// Whether the command used the module, and left it with a state that should be encrypted.
     fn has_plaintext(&self, agent: &Agent, directory: &Path, deadline: Instant) -> bool {
-        let environment = agent.environment();
-        let (backend, is_required) = (Backend::current(environment, directory), || {
-            !diagnosis::reads_unencrypted(agent, directory)
-        });
+        let data = self.data_directory(agent, directory);
+        let backend =
+            Backend::saved(directory, &data).unwrap_or_else(|| Backend::implicit(directory));
+        let is_required = || !diagnosis::reads_unencrypted(agent, directory);
         let was_served = || lock(&agent.activity).keys().any(|(it, _)| it == directory);
         if backend.is_local() {
             let workspaces = backend.local_workspaces().into_iter();
@@ -126,19 +132,48 @@ impl Check {
                 && is_required();
         }
         // Reading a remote state takes a run of `tofu`, so it needs a sign that the module was used.
-        let is_only_target =
-            || !agent.was_used() && directory == canonical(&self.invocation.directory);
-        let was_used = self.is_new(&environment.data_directory(directory).join(STATE_FILE))
-            || self.may_write && (self.is_new(&directory.join(MANIFEST)) || is_only_target());
-        let workspace = environment.workspace(directory);
+        // A command that requested no key at all may have left none.
+        let is_suspect = || {
+            directory == canonical(&self.invocation.directory)
+                || directory.join(guard::FILE_NAME).exists() && is_from_terraform(&data)
+        };
+        let was_used = self.is_new(&data.join(STATE_FILE))
+            || self.may_write
+                && (self.is_refreshed_copy(directory) || !agent.was_used() && is_suspect());
+        let workspace = workspace::selected(agent.environment().get("TF_WORKSPACE"), &data);
         was_used
             && !was_served()
             && is_required()
-            && plaintext::is_in_backend(agent, directory, &workspace, deadline)
+            && plaintext::is_in(agent, directory, backend, &workspace, deadline)
+    }
+
+    /// The directory in which the command saved the module's backend, or else the usual one. A script
+    /// can choose it with `TF_DATA_DIR`.
+    fn data_directory(&self, agent: &Agent, module: &Path) -> PathBuf {
+        let mut children = Listing::read(module)
+            .unwrap_or_default()
+            .directories
+            .into_iter();
+        let chosen = children
+            .find(|it| self.is_new(&it.join(STATE_FILE)) && Backend::saved(module, it).is_some());
+        chosen.unwrap_or_else(|| agent.environment().data_directory(module))
+    }
+
+    /// Terragrunt regenerates files in its copy of a unit, or creates a temporary one, on each run.
+    fn is_refreshed_copy(&self, directory: &Path) -> bool {
+        let files = || Listing::read(directory).unwrap_or_default().files;
+        directory.ancestors().any(|it| it.join(MARKER).exists())
+            && (self.is_new(directory) || files().iter().any(|it| self.is_new(&directory.join(it))))
     }
 
     fn is_new(&self, path: &Path) -> bool {
         let written = path.metadata().and_then(|file| file.modified());
         written.is_ok_and(|time| time > self.start)
     }
+}
+
+/// Terraform 1.11 records its version with the saved backend, which OpenTofu 1.11 does not.
+fn is_from_terraform(data_directory: &Path) -> bool {
+    let bytes = file::read(&data_directory.join(STATE_FILE), 4 << 20).unwrap_or_default();
+    serde_json::from_slice::<Value>(&bytes).is_ok_and(|it| it["terraform_version"].is_string())
 }

@@ -11,7 +11,6 @@ use super::runner::{Launch, Runner};
 use crate::error::Result;
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::unit::caller::Caller;
-use crate::opentofu::unit::download::is_in_shared_download;
 use crate::opentofu::unit::location::Location;
 use crate::opentofu::unit::site::{self, Site, StateVariables};
 
@@ -28,10 +27,7 @@ impl Outputs {
         launch: Launch,
     ) -> Result<Payload> {
         let lookup = &runner.agent().resolver.lookup;
-        let mut caller =
-            Caller::new(&call.environment, &call.directory).running(call.command.clone());
-        caller.is_in_shared_download =
-            is_in_shared_download(caller.directory(), &call.environment, || true);
+        let caller = Caller::new(&call.environment, &call.directory).running(call.command.clone());
         let mut site = Site::of(lookup, &caller)?;
         // keyhost's stand-in for `tofu` intercepted Terragrunt's `init` call, so no backend was
         // saved. Evaluate the backend from that call's arguments instead.

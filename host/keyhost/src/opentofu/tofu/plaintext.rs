@@ -34,17 +34,29 @@ pub(super) fn is_in_backend(
     workspace: &str,
     deadline: Instant,
 ) -> bool {
-    run_init(agent, directory, workspace, deadline)
+    let backend = Backend::current(agent.environment(), directory);
+    is_in(agent, directory, backend, workspace, deadline)
+}
+
+/// Like [`is_in_backend`], for any `backend` of the module.
+pub(super) fn is_in(
+    agent: &Agent,
+    directory: &Path,
+    backend: Backend,
+    workspace: &str,
+    deadline: Instant,
+) -> bool {
+    run_init(agent, directory, backend, workspace, deadline)
         .is_some_and(|init| init.failed_with(UNENCRYPTED))
 }
 
 fn run_init(
     agent: &Agent,
     directory: &Path,
+    backend: Backend,
     workspace: &str,
     deadline: Instant,
 ) -> Option<Finished> {
-    let backend = Backend::current(agent.environment(), directory);
     if backend.is_local() || backend.receives_plaintext() || Instant::now() >= deadline {
         return None;
     }

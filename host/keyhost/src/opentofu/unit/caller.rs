@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::command_line::CommandLine;
-use super::download::{has_terragrunt_ancestor, is_in_shared_download};
+use super::download::is_in_shared_download;
 use super::environment::Environment;
 
 /// A process that needs a key. The default value represents a process that works on no module.
@@ -30,7 +30,7 @@ pub(crate) struct Caller {
     pub(super) init_variables: Option<Vec<(String, Zeroizing<String>)>>,
     /// See [`is_in_shared_download`].
     #[serde(default)]
-    pub(crate) is_in_shared_download: bool,
+    pub(super) is_in_shared_download: bool,
 }
 
 impl Caller {
@@ -44,11 +44,7 @@ impl Caller {
                 .map(|(name, value)| (name, value.into()))
                 .collect(),
             data_directory: environment.data_directory(&directory).into(),
-            is_in_shared_download: is_in_shared_download(
-                &directory,
-                environment,
-                has_terragrunt_ancestor,
-            ),
+            is_in_shared_download: is_in_shared_download(&directory, environment),
             directory: directory.into(),
             ..Self::default()
         }

@@ -34,9 +34,8 @@ pub(crate) fn check_command(config: &Config, site: &Site, caller: &Caller) -> Re
 /// The option with which the command writes another file than the site's own local state.
 fn other_file_option(site: &Site, caller: &Caller) -> Option<&'static str> {
     let command = &caller.command;
-    let edits_files = matches!(command.words()[..], ["state", ..]);
-    // Apart from `tofu state`, commands ignore these options unless the backend is local.
-    if command.only_reads_state() || !site.backend.is_local() && !edits_files {
+    // With another backend, such a file is only a working copy, and no configured state.
+    if command.only_reads_state() || !site.backend.is_local() {
         return None;
     }
     let own = site.backend.state_path(caller.workspace());

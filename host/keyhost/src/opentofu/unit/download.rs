@@ -5,7 +5,7 @@
 //! dependency, it runs `tofu` in `DOWNLOAD/NUMBER`.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -19,7 +19,7 @@ use super::environment::Environment;
 use super::tree::{Listing, UNIT_FILES};
 
 /// The file that Terragrunt writes into the top directory of its copy of a unit.
-pub(super) const MARKER: &str = ".terragrunt-source-version";
+pub(crate) const MARKER: &str = ".terragrunt-source-version";
 
 /// The name of Terragrunt's default download directory, which is inside the unit.
 const CACHE: &str = ".terragrunt-cache";
@@ -103,32 +103,47 @@ pub(super) fn is_unnamed_dependency(caller: &Caller) -> bool {
 }
 
 /// Whether `directory` can be one that Terragrunt created, outside any unit, to read a dependency.
-/// Its name is not enough: it has to be inside `TG_DOWNLOAD_DIR`, or be used by a process for which
-/// `is_under_terragrunt` holds, since an option or a unit can choose the download directory too.
-pub(crate) fn is_in_shared_download(
-    directory: &Path,
-    environment: &Environment,
-    is_under_terragrunt: impl FnOnce() -> bool,
-) -> bool {
+/// Its name is not enough: it has to be in the download directory that this process's environment,
+/// or the command line of a process above it, names.
+pub(super) fn is_in_shared_download(directory: &Path, environment: &Environment) -> bool {
     let name = directory.file_name().unwrap_or_default().as_encoded_bytes();
     let is_number = name.iter().all(u8::is_ascii_digit);
     let Some(parent) = directory.parent().filter(|_| is_number) else {
         return false;
     };
+    // A relative path starts where Terragrunt started, which `PWD` names only if a shell started it.
     let started_in = Path::new(environment.get("PWD").unwrap_or_default());
-    match environment.get("TG_DOWNLOAD_DIR") {
-        Some(named) if canonical(&started_in.join(named)) == parent => true,
-        None if parent.ends_with(CACHE) => false,
-        _ => is_under_terragrunt(),
-    }
+    let is_parent = |named: &Path| {
+        let names = named
+            .components()
+            .filter(|it| matches!(it, Component::Normal(_)));
+        let end = PathBuf::from_iter(names);
+        canonical(&started_in.join(named)) == parent
+            || named.is_relative() && !end.as_os_str().is_empty() && parent.ends_with(end)
+    };
+    let mut variables = ["TG_DOWNLOAD_DIR", "TERRAGRUNT_DOWNLOAD"].iter();
+    variables.any(|name| {
+        environment
+            .get(name)
+            .is_some_and(|it| is_parent(it.as_ref()))
+    }) || ancestors()
+        .take(MAXIMUM_ANCESTORS)
+        .any(|(_, arguments)| directory_option(&arguments).is_some_and(|it| is_parent(it.as_ref())))
 }
 
-/// Whether Terragrunt started this process, directly or not.
-pub(super) fn has_terragrunt_ancestor() -> bool {
-    ancestors().take(MAXIMUM_ANCESTORS).any(|(program, _)| {
-        let name = Path::new(&program).file_name().unwrap_or_default();
-        name.as_encoded_bytes().starts_with(b"terragrunt")
-    })
+/// The value of Terragrunt's option `--download-dir`.
+pub(crate) fn directory_option(arguments: &[String]) -> Option<&str> {
+    arguments
+        .iter()
+        .enumerate()
+        .rev()
+        .find_map(|(position, word)| {
+            let name = word.strip_prefix('-')?.trim_start_matches('-');
+            match name.strip_prefix("download-dir")? {
+                "" => arguments.get(position + 1).map(String::as_str),
+                rest => rest.strip_prefix('='),
+            }
+        })
 }
 
 fn hash(unit: &Path) -> String {

@@ -1,9 +1,12 @@
 //! What a key file records about a generation in comments.
 //!
-//! Release 0.2.0 ignores these comments, and drops them when it changes the file. So each note only
-//! rules out something that has to be assumed without it.
+//! Release 0.2.0 ignores these comments, and drops them when it changes the file. So no note is
+//! needed to read the file, and those about generations only rule out what is assumed without them.
 
 use std::collections::BTreeSet;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 
 use super::contents::Generation;
 use super::file::lines;
@@ -11,6 +14,7 @@ use super::metadata::Id;
 
 const UNKNOWN_TO: &str = "# unknown to those removed in ";
 const PENDING: &str = "# removal not retired";
+const REPLACED: &str = "# replaced entry ";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Notes {
@@ -18,13 +22,20 @@ pub(crate) struct Notes {
     pub(crate) unknown_to: BTreeSet<Id>,
     /// Whether this generation's removals are not retired, although its predecessor is.
     pub(crate) is_pending: bool,
+    /// The [encrypted entries](super::replaced) of the providers whose key this generation replaced.
+    pub(crate) replaced: BTreeSet<Vec<u8>>,
 }
 
 impl Notes {
     pub(super) fn format(&self) -> String {
         let unknown = (self.unknown_to.iter()).map(|id| format!("{UNKNOWN_TO}{}", hex::encode(id)));
         let notes = unknown.chain(self.is_pending.then(|| PENDING.to_owned()));
-        notes.map(|note| format!("  {note}\n")).collect()
+        let replaced =
+            (self.replaced.iter()).map(|it| format!("{REPLACED}{}", STANDARD.encode(it)));
+        notes
+            .chain(replaced)
+            .map(|note| format!("  {note}\n"))
+            .collect()
     }
 }
 
@@ -38,6 +49,8 @@ pub(super) fn read(text: &str, generations: &mut [Generation]) {
             let id = line.strip_prefix(UNKNOWN_TO).map(hex::decode);
             (notes.unknown_to).extend(id.and_then(|id| Id::try_from(id.ok()?).ok()));
             notes.is_pending |= line == PENDING;
+            let entry = line.strip_prefix(REPLACED);
+            (notes.replaced).extend(entry.and_then(|it| STANDARD.decode(it).ok()));
         }
     }
 }

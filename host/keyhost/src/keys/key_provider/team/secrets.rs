@@ -23,6 +23,7 @@ pub(super) enum Label {
     Member,
     Metadata,
     DataKey,
+    Replaced,
 }
 
 impl Label {
@@ -34,6 +35,7 @@ impl Label {
             Self::Member => "member",
             Self::Metadata => "metadata",
             Self::DataKey => "data key",
+            Self::Replaced => "replaced",
         };
         format!("keyhost team v1 {label}").into_bytes()
     }

@@ -38,8 +38,17 @@ pub(super) fn merge(
         if removal.removed.is_empty() {
             continue;
         }
-        // A key that is a member again has every secret anyway.
-        let gone = (removal.removed.iter()).filter(|it| !members.contains(&it.id));
+        // A key that is a member again has every secret anyway, but its old name may drop another.
+        let drops_other = |it: &Removal| {
+            (0..2).any(|side| {
+                let mut others =
+                    (dropped[side].iter()).filter(|holder| !members.contains(&holder.id));
+                !sides[side].contents.has(&removal.reference)
+                    && others.any(|holder| covers(it, sides[1 - side].contents, holder))
+            })
+        };
+        let gone =
+            (removal.removed.iter()).filter(|it| !members.contains(&it.id) || drops_other(it));
         let gone: Vec<_> = gone.collect();
         let views = [0, 1].map(|side| sides[side].view(&removal, &gone, sides[1 - side].contents));
         let (id, mut unknown) = (removal.reference.id, BTreeSet::new());
@@ -73,7 +82,7 @@ pub(super) fn merge(
     (all, exposures)
 }
 
-/// The generations of both versions, without notes, in an order that depends only on themselves.
+/// The generations of both versions, without the notes on who knows them, in an order that depends only on themselves.
 fn union(sides: &[Side<'_>; 2]) -> Vec<Generation> {
     let mut all = BTreeMap::new();
     for generation in sides.iter().flat_map(|side| &side.contents.generations) {
@@ -82,6 +91,7 @@ fn union(sides: &[Side<'_>; 2]) -> Vec<Generation> {
             ..generation.clone()
         });
         merged.is_retired |= generation.is_retired;
+        (merged.notes.replaced).extend(generation.notes.replaced.iter().cloned());
     }
     let mut all: Vec<_> = all.into_values().collect();
     all.sort_by_cached_key(|it| {

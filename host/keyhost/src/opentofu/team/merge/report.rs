@@ -16,7 +16,7 @@ pub(super) fn outcome(ours: &KeyFile, theirs: &KeyFile, plan: &Plan, result: &Co
         lines.extend(other.iter().map(|line| format!("  {line}")));
     }
     for id in &plan.superseded {
-        lines.push(format!("kept the newer entry of member {id}"));
+        lines.push(format!("kept the newer entry of member {id}; if the older one has another key, that loses access"));
     }
     for exposure in &plan.exposures {
         let (number, names) = (exposure.generation.number, &exposure.names);

@@ -154,6 +154,13 @@ fn the_decisions_of_a_merge_keep_removed_holders_out_and_states_readable() {
     });
 }
 
+/// A name is removed and retired, its key comes back under another name, and an old branch has a
+/// second key with the first name.
+#[test]
+fn a_retired_name_stays_out_although_its_key_is_back() {
+    run::history(&mut decisions::Decisions::new(true), 11_622, true);
+}
+
 /// Without notes, a merge may retire more than it has to, and may keep a generation that both sides
 /// accept. It must still not accept one again.
 #[test]

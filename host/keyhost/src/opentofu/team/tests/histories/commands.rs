@@ -136,7 +136,13 @@ impl Layer for Commands {
             Change::Rotate => team.rotate(),
             Change::Retire => team.retire(None)?.finish(),
         });
-        outcome.expect("changed");
+        // A replaced passphrase does not come back, so the file stays as it is.
+        if let Err(error) = outcome {
+            assert!(
+                error.to_string().contains("was replaced in generation"),
+                "{error}"
+            );
+        }
         self.read()
     }
 

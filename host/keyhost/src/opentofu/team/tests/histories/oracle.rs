@@ -181,10 +181,11 @@ impl Oracle {
         let is_member = |who: Who| {
             (file.holders.keys()).any(|it| matches!(it, Who::Member(_)) && has_same_id(*it, who))
         };
-        let mut retired = (self.removals.values()).filter(|it| it.is_retired && !is_member(it.who));
+        let mut retired = self.removals.values().filter(|it| it.is_retired);
         retired.any(|removal| {
-            let mut listed = self.listed.iter().filter(|it| it.1.contains(generation));
-            listed.any(|((who, name), _)| has_same_id(*who, removal.who) || *name == removal.name)
+            let listed = self.listed.iter().filter(|it| it.1.contains(generation));
+            let mut gone = listed.map(|it| it.0).filter(|(who, _)| !is_member(*who));
+            gone.any(|(who, name)| has_same_id(*who, removal.who) || *name == removal.name)
         })
     }
 }

@@ -181,7 +181,10 @@ impl<L: Layer> History<'_, L> {
                     let mut own = credentials(&ours.file);
                     own.passphrases[provider] = user.passphrases[provider];
                     self.change(name, ours, &Change::AddProvider(provider), own);
-                    return self.merge(name, ours, theirs);
+                    if ours.file.passphrase(provider) == Some(own.passphrases[provider]) {
+                        self.merge(name, ours, theirs);
+                    }
+                    return;
                 }
             }
         }

@@ -1,0 +1,66 @@
+//! Recognizes a passphrase that a member had before it was replaced.
+//!
+//! Whoever still has the old passphrase set would otherwise bring it back by adding the member
+//! again. So the generation that replaces it keeps the old entry in a note, encrypted with its own
+//! secret, which the old passphrase does not unlock.
+
+use keyhost_config::reference::Address;
+use keyhost_secrets::secret::Secret;
+use serde::{Deserialize, Serialize};
+
+use super::contents::{Contents, Holder, Member, ProviderKey};
+use super::secrets::Label;
+use crate::error::{Result, failure};
+use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::metadata::StoredMetadata;
+
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    address: String,
+    metadata: StoredMetadata,
+    secret: String,
+}
+
+/// The note for a member's replaced entry, in the generation that has `secret`.
+pub(crate) fn note(old: &Member, secret: &Secret) -> Result<Option<Vec<u8>>> {
+    let Holder::Provider(key) = &old.holder else {
+        return Ok(None);
+    };
+    let entry = Entry {
+        address: key.address.to_string(),
+        metadata: key.metadata.clone(),
+        secret: hex::encode(&old.secret),
+    };
+    let json = serde_json::to_vec(&entry).map_err(failure)?;
+    Label::Replaced.seal(secret, &json).map(Some)
+}
+
+/// The number of the generation that replaced the key which the provider at `address` has now, if
+/// any. A KMS is not asked, because its users are chosen by its permissions and not by its key.
+pub(crate) fn generation_of(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    contents: &Contents,
+    secrets: &[Secret],
+) -> Option<u32> {
+    let chain = providers.config.providers_behind(address);
+    if !chain.iter().all(|it| providers.blocks.is_offline(it)) {
+        return None;
+    }
+    let opens = |note: &[u8], secret: &Secret| {
+        let json = Label::Replaced.open(secret, note).ok()??;
+        let entry: Entry = serde_json::from_slice(json.expose()).ok()?;
+        let key = (entry.address == address.to_string()).then(|| ProviderKey {
+            address: address.clone(),
+            services: Vec::new(),
+            metadata: entry.metadata,
+        })?;
+        let sealed = hex::decode(entry.secret).ok()?;
+        key.unwrap_secret(providers, &sealed).ok()
+    };
+    let mut generations = contents.generations.iter().zip(secrets);
+    let (found, _) = generations.find(|(generation, secret)| {
+        (generation.notes.replaced.iter()).any(|note| opens(note, secret).is_some())
+    })?;
+    Some(found.reference.number)
+}
