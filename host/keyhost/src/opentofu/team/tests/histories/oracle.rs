@@ -137,7 +137,7 @@ impl Oracle {
                 let by_name: Vec<_> = by_name.collect();
                 if by_name.is_empty() && !has_id(result) {
                     return Err(format!("{who:?} is lost, though nobody removed it"));
-                } else if by_name.is_empty() || has_id(other_file) {
+                } else if by_name.is_empty() || has_id(other_file) && has_id(result) {
                     continue;
                 }
                 merged.remove(step, who, name);
@@ -145,7 +145,8 @@ impl Oracle {
                 let listed = merged.listed.entry((who, name.clone())).or_default();
                 listed.extend(other_file.generations(None));
                 if by_name.iter().any(|it| it.is_retired)
-                    && !own.knows[&who].is_disjoint(&result.generations(Some(false)))
+                    && !own.knows[&who]
+                        .is_disjoint(&(&result.generations(Some(false)) - &merged.excused))
                 {
                     return Err(format!(
                         "{who:?} knows an accepted generation, but its name is retired"
@@ -177,15 +178,25 @@ impl Oracle {
     }
 
     /// Whether a retired removal names a holder, by ID or name, that was listed with the generation.
+    /// The file does not tell apart the holders that one command removed, so any of them counts.
     pub(super) fn justifies_retiring(&self, generation: &Id, file: &Version) -> bool {
         let is_member = |who: Who| {
             (file.holders.keys()).any(|it| matches!(it, Who::Member(_)) && has_same_id(*it, who))
         };
-        let mut retired = self.removals.values().filter(|it| it.is_retired);
-        retired.any(|removal| {
-            let listed = self.listed.iter().filter(|it| it.1.contains(generation));
-            let mut gone = listed.map(|it| it.0).filter(|(who, _)| !is_member(*who));
-            gone.any(|(who, name)| has_same_id(*who, removal.who) || *name == removal.name)
+        let is_named = |(who, name): &(Who, String)| {
+            let mut retired = self.removals.values().filter(|it| it.is_retired);
+            !is_member(*who) && retired.any(|it| has_same_id(*who, it.who) || *name == it.name)
+        };
+        let named = Vec::from_iter(self.listed.keys().filter(|it| is_named(it)).map(|it| it.0));
+        let is_suspect = |who: Who| named.iter().any(|it| has_same_id(*it, who));
+        let steps = self.removals.keys().filter(|it| is_suspect(it.1));
+        let steps = Vec::from_iter(steps.map(|it| it.0));
+        let mut listed = self.listed.iter().filter(|it| it.1.contains(generation));
+        listed.any(|((who, _), _)| {
+            is_suspect(*who)
+                || steps
+                    .iter()
+                    .any(|it| self.removals.contains_key(&(*it, *who)))
         })
     }
 }
