@@ -65,7 +65,9 @@ pub(crate) fn outcome(repository: &Repository, module: usize, caller: &Caller) -
         (Refusal::WithoutGit, lacks_git && !is_reached),
         (
             Refusal::NoConfiguration,
-            is_lost || lacks_git && !is_reached,
+            is_lost
+                || lacks_git && !is_reached
+                || repository.is_cut_off(zone) && caller.omitted == Some(starting),
         ),
         (
             Refusal::Exported,

@@ -135,9 +135,13 @@ impl Oracle {
                     .since(own)
                     .filter(|it| it.name == *name && is_name_gone);
                 let by_name: Vec<_> = by_name.collect();
+                // A member who is left with a recovery key has still been removed.
+                let is_demoted =
+                    matches!(who, Who::Member(_)) && !result.holders.contains_key(&who);
+                let stays = has_id(other_file) && has_id(result) && !is_demoted;
                 if by_name.is_empty() && !has_id(result) {
                     return Err(format!("{who:?} is lost, though nobody removed it"));
-                } else if by_name.is_empty() || has_id(other_file) && has_id(result) {
+                } else if by_name.is_empty() || stays {
                     continue;
                 }
                 merged.remove(step, who, name);
@@ -180,12 +184,13 @@ impl Oracle {
     /// Whether a retired removal names a holder, by ID or name, that was listed with the generation.
     /// The file does not tell apart the holders that one command removed, so any of them counts.
     pub(super) fn justifies_retiring(&self, generation: &Id, file: &Version) -> bool {
-        let is_member = |who: Who| {
-            (file.holders.keys()).any(|it| matches!(it, Who::Member(_)) && has_same_id(*it, who))
+        let is_member = |who: Who, name: &String| {
+            let mut namesakes = file.holders.iter().filter(|it| it.1 == name);
+            namesakes.any(|(it, _)| matches!(it, Who::Member(_)) && has_same_id(*it, who))
         };
         let is_named = |(who, name): &(Who, String)| {
             let mut retired = self.removals.values().filter(|it| it.is_retired);
-            !is_member(*who) && retired.any(|it| has_same_id(*who, it.who) || *name == it.name)
+            !is_member(*who, name) && retired.any(|it| has_same_id(*who, it.who) || *name == it.name)
         };
         let named = Vec::from_iter(self.listed.keys().filter(|it| is_named(it)).map(|it| it.0));
         let is_suspect = |who: Who| named.iter().any(|it| has_same_id(*it, who));
