@@ -56,7 +56,11 @@ impl Global {
         if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }
-        unit::find_config(directory)?.ok_or_else(|| {
+        let found = unit::find_config(directory)?;
+        if found.is_none() {
+            unit::refuse_unsearched_config(directory)?;
+        }
+        found.ok_or_else(|| {
             let json = directory.join(defaults::CONFIG).with_extension("json");
             let example = if json.exists() {
                 &json

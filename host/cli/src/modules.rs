@@ -1,13 +1,14 @@
 //! Visits every state of the modules on the command line.
 
+mod scan;
+
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::ensure;
-use keyhost::inventory::{Entry, Inventory, Schedule, Verdict};
+use anyhow::{bail, ensure};
+use keyhost::inventory::{Entry, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::sanitize;
@@ -15,11 +16,12 @@ use keyhost_secrets::terminal;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::flag;
 
+use self::scan::{Gaps, scan};
+pub(crate) use self::scan::{Purpose, inventory, note_skipped};
 use crate::cli::{Global, Modules};
-use crate::error::UsageError;
+use crate::files;
 use crate::global::unwrap_config_error;
 use crate::progress::Progress;
-use crate::{files, stderr};
 
 /// A state, or a module whose states could not be listed.
 pub(crate) struct Place<'a> {
@@ -30,6 +32,8 @@ pub(crate) struct Place<'a> {
     /// This backend location's position among all locations, counted from 1, and their total
     /// number.
     pub(crate) progress: (usize, usize),
+    /// Whether the command covers no other state.
+    pub(crate) is_alone: bool,
 }
 
 impl Place<'_> {
@@ -48,12 +52,11 @@ impl Place<'_> {
     }
 }
 
-/// How an entry of the inventory is named in the output, and its warning.
+/// How an entry of the inventory is named in the output.
 struct Label {
     directory: PathBuf,
     /// The backend location, if the module has several.
     location: Option<String>,
-    warning: Option<String>,
 }
 
 impl Label {
@@ -71,49 +74,10 @@ impl Label {
             Self {
                 directory: entry.directory.clone(),
                 location: location.filter(|_| has_several).map(|it| it.describe()),
-                warning: location.and_then(|it| it.warning().map(str::to_owned)),
             }
         };
         entries.iter().map(label).collect()
     }
-}
-
-/// Finds the modules in `directories`. Skipped ones are reported and left out of the result.
-pub(crate) fn scan<'a>(
-    global: &'a Global,
-    directories: &[PathBuf],
-    encryption: Encryption,
-    migration: Migration,
-    tofu: Option<&OsStr>,
-) -> anyhow::Result<(Inventory<'a>, Vec<Entry>)> {
-    if files::is_standard_stream(&global.config_path()) {
-        return Err(UsageError("tofu needs the configuration in a file".to_owned()).into());
-    }
-    let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
-    if keeps_environment {
-        // An inherited `TF_ENCRYPTION` defines the method to migrate from or to, so it must not
-        // override keyhost's own configuration.
-        inputs.encryption = None;
-    }
-    let mut inventory = Inventory::new(encryption, migration, inputs, move |directory, inputs| {
-        let options = global.agent_options_with(directory, inputs)?;
-        Ok(options
-            .shares_environment(keeps_environment)
-            .uses_enclosing_agent(global.can_use_enclosing_agent()))
-    });
-    if let Some(program) = tofu {
-        inventory = inventory.program(program);
-    }
-    let mut entries = inventory.scan(directories);
-    entries.retain(|entry| {
-        let Verdict::Skipped(reason) = &entry.verdict else {
-            return true;
-        };
-        let directory = files::shown(&entry.directory);
-        stderr::note(&format!("{directory}: skipped ({reason})"));
-        false
-    });
-    Ok((inventory, entries))
 }
 
 /// Runs `work` on the states in parallel, and passes the results to `report` in the order of the
@@ -121,18 +85,20 @@ pub(crate) fn scan<'a>(
 pub(crate) fn visit<T: Send>(
     global: &Global,
     arguments: &Modules,
+    purpose: Purpose,
     encryption: Encryption,
     migration: Migration,
     work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
     mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
-) -> anyhow::Result<()> {
-    let (inventory, entries) = scan(
-        global,
-        &arguments.directories,
-        encryption,
-        migration,
-        arguments.tofu.as_deref(),
-    )?;
+) -> anyhow::Result<Gaps> {
+    let mut inventory = inventory(global, encryption, migration)?;
+    if let Some(program) = &arguments.tofu {
+        inventory = inventory.program(program);
+    }
+    if let Some(path) = &arguments.key_file {
+        inventory = inventory.key_file(path.clone());
+    }
+    let (entries, mut gaps) = scan(global, &mut inventory, arguments, purpose)?;
     defer_interrupts()?;
     let schedule = Schedule {
         jobs: arguments.jobs,
@@ -144,14 +110,15 @@ pub(crate) fn visit<T: Send>(
     inventory.visit(entries, &schedule, work, |visited| {
         let label = &labels[visited.entry];
         if previous.replace(visited.entry) != Some(visited.entry) {
-            label.warning.iter().for_each(|text| stderr::warning(text));
             progress.advance();
         }
+        visited.gap.into_iter().for_each(|gap| gaps.report(gap));
         let place = Place {
             directory: &label.directory,
             workspace: visited.workspace.as_deref(),
             location: label.location.as_deref(),
             progress: (visited.entry + 1, labels.len()),
+            is_alone: labels.len() == 1 && visited.workspaces == 1,
         };
         let result = visited.result.map_err(|error| match place.workspace {
             Some(_) => error.into(),
@@ -165,10 +132,23 @@ pub(crate) fn visit<T: Send>(
             }
         }
     });
-    outcome.and_then(|()| check_interrupt())
+    outcome.and_then(|()| check_interrupt())?;
+    if let (Some(path), None) = (&arguments.key_file, previous) {
+        let file = files::shown(path);
+        bail!(
+            "no module is configured for {file}\nhelp: check the path, and the options that select the key file"
+        );
+    }
+    Ok(gaps)
 }
 
 impl Modules {
+    /// The option that makes a suggested command cover the same key file.
+    pub(crate) fn selection(&self) -> String {
+        let option = |path: &PathBuf| format!(" --key-file {}", files::in_shell(path));
+        self.key_file.as_ref().map(option).unwrap_or_default()
+    }
+
     pub(crate) fn migration(&self) -> Migration {
         self.migrate_from
             .clone()

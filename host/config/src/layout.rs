@@ -58,7 +58,7 @@ pub(super) static FILE: Layout = Layout {
         block("ephemeral_resource", &["type", "name"], false, &ATTRIBUTES),
         block("encryption", &[], true, &ENCRYPTION),
         block("recovery", &[], true, &RECOVERY),
-        block("states", &[], true, &STATES),
+        block("states", &[], false, &STATES),
         block("terraform", &[], false, &TERRAFORM),
     ],
 };
@@ -159,7 +159,7 @@ static STATES: Layout = Layout {
 };
 
 static DECLARED_MODULE: Layout = Layout {
-    attributes: Attributes::Known(&["backend_config", "var_files", "workspaces"]),
+    attributes: Attributes::Known(&["backend", "backend_config", "var_files", "workspaces"]),
     blocks: &[],
 };
 

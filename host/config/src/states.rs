@@ -1,10 +1,15 @@
 //! The `states` block, which declares states that keyhost cannot discover, and excludes directories
 //! from the search for states.
 
+mod patterns;
+#[cfg(test)]
+mod tests;
+
 use std::path::{Component, Path, PathBuf};
 
-use glob::{MatchOptions, Pattern};
+use glob::Pattern;
 use hcl::Value;
+use keyhost_policy::descriptor::is_name;
 use keyhost_secrets::shown_text;
 
 use super::assemble;
@@ -16,12 +21,12 @@ use super::source::{ConfigError, Source};
 use super::sources::Sources;
 use super::syntax::Syntax;
 
-/// The evaluated `states` block of one configuration.
+/// The evaluated `states` blocks of one configuration.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct States {
     exclude: Vec<Pattern>,
-    /// The `module` blocks.
+    /// The `module` blocks, with their patterns unexpanded.
     pub modules: Vec<Declaration>,
 }
 
@@ -29,8 +34,12 @@ pub struct States {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Declaration {
-    /// The module's directory, relative to the configuration.
+    /// The module's directory, relative to the configuration, or a pattern of directories.
     pub directory: PathBuf,
+    pattern: Option<Pattern>,
+    /// The backend's type. If it is set, `backend_config` has all settings, and the module's own
+    /// `backend` block is not read.
+    pub backend: Option<String>,
     /// The values of `-backend-config`: files relative to the module, or `NAME=VALUE`.
     pub backend_config: Vec<String>,
     /// The values of `-var-file`, relative to the module.
@@ -75,12 +84,19 @@ impl States {
         body: &Body,
         directory: &Path,
     ) -> Result<Self, ConfigError> {
-        let mut states = Self::default();
-        let Some(block) = body.blocks("states").next() else {
-            return Ok(states);
-        };
-        let scope = Scope::early(directory);
-        let evaluator = Evaluator::new(sources, &scope);
+        let (mut states, scope) = (Self::default(), Scope::early(directory));
+        for block in body.blocks("states") {
+            states.add(sources, Evaluator::new(sources, &scope), block)?;
+        }
+        Ok(states)
+    }
+
+    fn add(
+        &mut self,
+        sources: &Sources,
+        evaluator: Evaluator<'_>,
+        block: &Block,
+    ) -> Result<(), ConfigError> {
         if let Some(attribute) = block.body.attribute("exclude") {
             let invalid = |message: &str| {
                 let message = format!("invalid pattern in exclude: {message}");
@@ -91,27 +107,40 @@ impl States {
                 let path = normalize_relative(text.strip_suffix("/**").unwrap_or(&text));
                 let path = path.ok_or_else(|| invalid("it must be relative, and without `..`"))?;
                 let pattern = Pattern::new(&path.to_string_lossy());
-                (states.exclude).push(pattern.map_err(|error| invalid(error.msg))?);
+                (self.exclude).push(pattern.map_err(|error| invalid(error.msg))?);
             }
         }
         for module in block.body.blocks("module") {
             let place = sources.of(&module.span).place(&module.span);
-            states.modules.push(declaration(evaluator, module, place)?);
+            self.modules.push(declaration(evaluator, module, place)?);
         }
-        Ok(states)
+        Ok(())
     }
 
-    /// Whether a directory, given relative to the configuration, is excluded.
+    /// The declared locations of the module at `path`, which is `directory` relative to the
+    /// configuration.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if a block names the module, and its file pattern matches nothing.
+    #[doc(hidden)]
+    pub fn locations(
+        &self,
+        directory: &Path,
+        path: &Path,
+    ) -> Result<Vec<Declaration>, ConfigError> {
+        let mut locations = Vec::new();
+        for module in self.modules.iter().filter(|it| it.applies_to(directory)) {
+            locations.extend(module.expand(path)?);
+        }
+        Ok(locations)
+    }
+
+    /// Whether a directory or file, given relative to the configuration, is excluded.
     pub fn excludes(&self, directory: &Path) -> bool {
-        let options = MatchOptions {
-            require_literal_separator: true,
-            ..MatchOptions::new()
-        };
         let mut paths = directory.ancestors();
         paths.any(|path| {
             let mut patterns = self.exclude.iter();
-            !path.as_os_str().is_empty()
-                && patterns.any(|pattern| pattern.matches_path_with(path, options))
+            !path.as_os_str().is_empty() && patterns.any(|pattern| patterns::matches(pattern, path))
         })
     }
 }
@@ -133,13 +162,26 @@ fn declaration(
         );
         evaluator.error(&block.span, message)
     })?;
-    Ok(Declaration {
+    let invalid = |cause: &str| evaluator.error(&block.span, format!("invalid pattern: {cause}"));
+    let backend = block.body.attribute("backend").map(|attribute| {
+        let value = evaluator.evaluate(&attribute.value)?;
+        let kind = value.as_str().filter(|kind| is_name(kind));
+        let message = "backend must be the type of a backend, such as \"s3\"".to_owned();
+        (kind.map(str::to_owned)).ok_or_else(|| evaluator.error(&attribute.value.span, message))
+    });
+    let declaration = Declaration {
+        pattern: (patterns::of_label(&directory).transpose()).map_err(invalid)?,
         directory,
+        backend: backend.transpose()?,
         backend_config: list("backend_config")?,
         var_files: list("var_files")?,
         workspaces: list("workspaces")?,
         place,
-    })
+    };
+    if (declaration.file_patterns()).any(|file| file.matches('*').count() > 1) {
+        return Err(invalid("a file can have only one `*`"));
+    }
+    Ok(declaration)
 }
 
 fn strings(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<Vec<String>, ConfigError> {
@@ -160,53 +202,4 @@ fn normalize_relative(path: &str) -> Option<PathBuf> {
         .filter(|part| *part != Component::CurDir)
         .map(|part| matches!(part, Component::Normal(_)).then_some(part))
         .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::path::Path;
-
-    use super::{ConfigError, Source, States, Syntax};
-
-    fn parse(body: &str) -> Result<States, ConfigError> {
-        let source = Source::new("f".to_owned(), format!("states {{\n{body}\n}}"));
-        States::parse(source, Syntax::Hcl, Path::new(""))
-    }
-
-    #[test]
-    fn a_pattern_excludes_a_directory_and_its_contents() {
-        let states = parse(r#"exclude = ["examples/**", "./old/", "**/test", "env/*/tmp"]"#);
-        let states = states.expect("valid");
-        for (directory, is_excluded) in [
-            ("examples", true),
-            ("examples/a/b", true),
-            ("examples2", false),
-            ("a/examples", false),
-            ("old/a", true),
-            ("test", true),
-            ("a/b/test/c", true),
-            ("env/a/tmp", true),
-            ("env/a/b/tmp", false),
-            ("", false),
-        ] {
-            let actual = states.excludes(Path::new(directory));
-            assert_eq!(actual, is_excluded, "{directory}");
-        }
-    }
-
-    #[test]
-    fn errors_for_an_invalid_states_block_name_the_cause() {
-        for (body, cause) in [
-            (r#"exclude = "a""#, "must be a list"),
-            (r#"exclude = ["a/***"]"#, "invalid pattern"),
-            (r#"exclude = ["../a"]"#, "without `..`"),
-            (r#"module "/a" {}"#, "is not below"),
-            (r#"module "a" { workspaces = [""] }"#, "non-empty"),
-            (r#"module "a" { var_files = [var.a] }"#, "neither variables"),
-            (r#"module "a" { var_file = [] }"#, "unexpected argument"),
-        ] {
-            let error = parse(body).expect_err(body).to_string();
-            assert!(error.contains(cause), "{body}: {error}");
-        }
-    }
 }

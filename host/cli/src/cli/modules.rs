@@ -19,6 +19,9 @@ pub(crate) struct Modules {
     /// method.TYPE.NAME of the module
     #[arg(long, value_name = "METHOD", value_parser = parse_old_method)]
     pub(crate) migrate_from: Option<OtherMethod>,
+    /// Cover only the states that are configured for this team key file
+    #[arg(long, value_name = "FILE")]
+    pub(crate) key_file: Option<PathBuf>,
     /// How long to wait for each state's lock, such as 30s or 5m
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = parse_timeout)]
     pub(crate) lock_timeout: Duration,

@@ -6,7 +6,7 @@ use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
 use super::key_versions::KeyVersions;
 use crate::cli::{Global, Rekey};
-use crate::modules::{self, Place};
+use crate::modules::{self, Place, Purpose};
 use crate::{error, files, stderr};
 
 /// Re-encrypts states in their backends.
@@ -66,9 +66,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         Ok(())
     };
     let encryption = global.tofu_encryption()?;
-    modules::visit(
+    let gaps = modules::visit(
         global,
         &command.modules,
+        Purpose::Rewrite,
         encryption,
         migration,
         rekey,
@@ -89,6 +90,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         modules::count(rekeyed),
         errors.len()
     ));
+    errors.extend(gaps.errors);
     if rekeyed > 0 && !command.dry_run && command.migrate_to.is_none() {
         stderr::note(
             "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",

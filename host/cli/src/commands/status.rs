@@ -1,14 +1,17 @@
+mod text;
+
 use std::collections::BTreeSet;
 
 use anyhow::{bail, ensure};
 use keyhost::tofu;
-use keyhost_secrets::{shown_text, terminal};
+use keyhost_secrets::terminal;
 use serde_json::{Value, json};
 
+use self::text::Keys;
 use super::key_versions::KeyVersions;
 use crate::cli::{Format, Global, Status};
 use crate::error;
-use crate::modules::{self, Place};
+use crate::modules::{self, Place, Purpose};
 use crate::{files, stderr};
 
 /// Shows how states are encrypted, and whether they match the configuration.
@@ -28,9 +31,15 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         Ok((!is_cancelled).then_some(status))
     };
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
-    modules::visit(
+    let mut keys = Keys::default();
+    let gaps = modules::visit(
         global,
         &command.modules,
+        if command.check {
+            Purpose::Check
+        } else {
+            Purpose::Show
+        },
         encryption,
         command.modules.migration(),
         status,
@@ -42,7 +51,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             match result {
                 Ok(status) => {
                     if let Format::Text = command.format {
-                        files::print(text(place, &status, is_drill))?;
+                        files::print(keys.describe(place, &status, is_drill))?;
                     }
                     let team = status.team.iter().filter(|it| !it.accepted.is_empty());
                     unretired.extend(team.map(|it| it.file.clone()));
@@ -63,8 +72,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             Ok(())
         },
     )?;
-    if let Format::Json = command.format {
-        files::print_json(&entries)?;
+    errors.extend(gaps.errors);
+    match command.format {
+        Format::Json => files::print_json(&entries)?,
+        Format::Text => files::print(keys.summary())?,
     }
     for file in unretired {
         stderr::note(&format!(
@@ -86,10 +97,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         modules::count(outdated.len()),
         global.keyhost()
     );
-    let option = match outdated.iter().all(|status| status.encrypted) {
-        true => "",
-        false => " --migrate-from unencrypted",
-    };
+    let mut option = command.modules.selection();
+    if !outdated.iter().all(|status| status.encrypted) {
+        option += " --migrate-from unencrypted";
+    }
     ensure!(
         !command.check || outdated.is_empty(),
         "the configuration differs from {}\nhelp: if the configuration is current and you can decrypt the states, run `{} rekey{option}` on the same directories",
@@ -102,80 +113,6 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         global.keyhost()
     );
     Ok(())
-}
-
-fn text(place: &Place<'_>, status: &tofu::Status, is_drill: bool) -> String {
-    let name = place.name();
-    let encrypted = if status.encrypted {
-        "encrypted"
-    } else {
-        "not encrypted"
-    };
-    let verdict = match (is_drill, status.problems.is_empty()) {
-        (false, false) if status.is_only_undecryptable() => "could not be decrypted",
-        (false, true) => "matches the configuration",
-        (false, false) => "does not match the configuration",
-        (true, true) => "the recovery identity decrypts it",
-        (true, false) => "the recovery identity does not decrypt it",
-    };
-    let mut text = match status.exists {
-        true => format!("{name}: {encrypted}, {verdict}\n"),
-        false => format!("{name}: no state\n"),
-    };
-    let mut row = |label: &str, value: &str| {
-        let value = shown_text::lines(value).replace('\n', &format!("\n{:13}", ""));
-        text += &format!("  {label:9}  {value}\n");
-    };
-    if status.exists {
-        row("location", &status.location);
-    }
-    for provider in &status.providers {
-        let version = status.key_versions.get(provider);
-        match version.is_some() || status.unrecorded_versions.contains(provider) {
-            true => row("provider", &with_version(provider, version)),
-            false => row("provider", provider),
-        }
-    }
-    if let Some(team) = &status.team {
-        row(
-            "team key",
-            &format!("{}, generation {}", team.file, team.generation),
-        );
-        for provider in &team.providers {
-            let versions = team
-                .member_versions
-                .iter()
-                .filter(|it| it.member == *provider);
-            let lines: Vec<_> = versions
-                .map(|it| with_version(&it.subject(), it.version.as_ref()))
-                .collect();
-            match lines.is_empty() {
-                true => row("member", provider),
-                false => row("member", &lines.join("\n")),
-            }
-        }
-    } else if !status.providers.is_empty() && status.readers.recipients.is_empty() {
-        row(
-            "readers",
-            "anyone with access to the provider's passphrase or key",
-        );
-    }
-    for recipient in &status.readers.recipients {
-        let label = status.team.as_ref().map_or("recipient", |_| "member");
-        row(label, &recipient.to_string());
-    }
-    for recipient in &status.readers.recovery {
-        row("recovery", &recipient.to_string());
-    }
-    for problem in &status.problems {
-        row("problem", problem);
-    }
-    text
-}
-
-fn with_version(provider: &str, version: Option<&String>) -> String {
-    let version = version.map_or("not recorded", String::as_str);
-    format!("{provider}, key version {version}")
 }
 
 fn json(place: &Place<'_>, result: &anyhow::Result<tofu::Status>) -> Value {

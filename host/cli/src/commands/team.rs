@@ -7,8 +7,8 @@ mod setup;
 
 use std::path::{Path, PathBuf};
 
-use keyhost::KeyProviders;
 use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, TeamKey};
+use keyhost::{KeyProviders, unit};
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
@@ -120,7 +120,7 @@ fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Resu
 Then stop accepting the earlier ones:
   {} team retire
 ",
-            rekey_command(global, &keyhost),
+            rekey_command(global, Some(key), &keyhost),
             keyhost
         ),
     };
@@ -154,15 +154,20 @@ fn command_prefix(global: &Global, key: &TeamKey<'_>) -> String {
     words
 }
 
-/// The `rekey` command line that covers all modules below the configuration's directory.
-fn rekey_command(global: &Global, keyhost: &str) -> String {
-    let config = global.config_path();
-    match files::parent(&config) {
-        directory if directory == Path::new(".") || global.named_config().is_some() => {
-            format!("{keyhost} rekey")
-        }
-        directory => format!("{keyhost} rekey {}", files::in_shell(directory)),
+/// The `rekey` command line that covers the key file's states below the configuration's directory.
+fn rekey_command(global: &Global, key: Option<&TeamKey<'_>>, keyhost: &str) -> String {
+    let (config, mut command) = (global.config_path(), format!("{keyhost} rekey"));
+    let (directory, is_found) = (files::parent(&config), global.named_config().is_none());
+    // This user may not be able to decrypt the states that have other keys.
+    if let Some(key) = key
+        && (key.varies() || is_found && unit::has_nested_config(directory))
+    {
+        command += &format!(" --key-file {}", files::in_shell(key.path()));
     }
+    if is_found && directory != Path::new(".") {
+        command += &format!(" {}", files::in_shell(directory));
+    }
+    command
 }
 
 fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {

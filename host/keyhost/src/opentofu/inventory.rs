@@ -1,13 +1,16 @@
 //! Lists the directories that have a module, each with a verdict: keyhost can access its
 //! states (`Covered`), it has none that belong to this repository (`Skipped`), or it may
-//! have states that keyhost cannot access (`Unknown`).
+//! have states that keyhost cannot access (`Unknown`). Each entry also has its [gaps](Gap): signs of
+//! states that the scan does not cover. A scan is complete only without gaps and unknown entries.
 //!
 //! `keyhost status` and `keyhost rekey` work on the same list.
 
 mod in_order;
 mod locate;
 mod scan;
+mod shared;
 mod slots;
+pub(crate) mod users;
 mod verdicts;
 mod visit;
 
@@ -25,8 +28,8 @@ use crate::opentofu::tofu::runner::{Launch, Runner};
 use crate::opentofu::tofu::{Encryption, Migration, Module};
 use crate::opentofu::unit::caller::identity;
 pub use crate::opentofu::unit::discovery::Skipped;
+pub use crate::opentofu::unit::gap::Gap;
 use crate::opentofu::unit::location;
-use crate::opentofu::unit::resolver::Unit;
 #[doc(hidden)]
 pub use visit::{Schedule, Visited};
 
@@ -46,6 +49,8 @@ pub struct Inventory<'a> {
     /// share one, so that each secret is read once.
     servers: Vec<Server>,
     key_versions: CurrentVersions,
+    /// Limits the inventory to the states of this team key file.
+    key_file: Option<PathBuf>,
 }
 
 type Factory<'a> = dyn Fn(&Path, Inputs) -> Result<Options> + 'a;
@@ -57,6 +62,8 @@ pub struct Entry {
     pub directory: PathBuf,
     /// Whether keyhost can access the directory's states.
     pub verdict: Verdict,
+    /// The signs that the directory has states which the verdict does not account for.
+    pub gaps: Vec<Gap>,
 }
 
 /// Whether keyhost can access the states of a directory.
@@ -76,6 +83,7 @@ pub struct Location {
     launch: Launch,
     /// The index of this location's server in [`Inventory::servers`].
     server: usize,
+    warning: Option<String>,
 }
 
 impl Location {
@@ -86,8 +94,9 @@ impl Location {
     }
 
     /// A warning for the user that the module may have states in other locations too.
+    #[deprecated(note = "`Entry::gaps` has every gap")]
     pub fn warning(&self) -> Option<&str> {
-        self.inner.warning.as_deref()
+        self.warning.as_deref()
     }
 }
 
@@ -110,7 +119,16 @@ impl<'a> Inventory<'a> {
             options: Box::new(options),
             servers: Vec::new(),
             key_versions: CurrentVersions::default(),
+            key_file: None,
         }
+    }
+
+    /// Skips the states that are not configured for this team key file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn key_file(mut self, path: PathBuf) -> Self {
+        self.key_file = Some(path);
+        self
     }
 
     /// Runs this program, a name in `PATH` or a path, instead of `tofu` or `KEYHOST_TOFU`. A
@@ -130,23 +148,9 @@ impl<'a> Inventory<'a> {
             inner,
             launch,
             server,
+            ..
         } = location;
         Module::at(self.runner(*server), inner.clone(), launch.clone())
-    }
-
-    /// The default workspace of a location, and the agent that serves it.
-    pub(crate) fn unit_at(&self, location: &Location) -> Result<(&Agent, Unit)> {
-        Ok((
-            self.servers[location.server].agent(),
-            self.resolve(location)?,
-        ))
-    }
-
-    /// Like [`Inventory::unit_at`], for a directory whose locations are unknown.
-    pub(crate) fn unit_in(&mut self, directory: &Path) -> Result<(&Agent, Unit)> {
-        let server = self.server(directory)?;
-        let agent = self.servers[server].agent();
-        Ok((agent, agent.resolve(&agent.caller(directory))?))
     }
 
     fn runner(&self, server: usize) -> Runner<'_> {

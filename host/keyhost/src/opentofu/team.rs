@@ -12,7 +12,6 @@ mod remove;
 mod retire;
 mod setup;
 mod summary;
-mod users;
 mod verify;
 
 #[cfg(all(test, feature = "age"))]

@@ -57,4 +57,4 @@ pub use crate::keys::migration::{Migration, OtherMethod};
 pub use crate::opentofu::compat::names;
 pub use crate::opentofu::rekey::{RekeyError, Rekeyed};
 pub use crate::opentofu::status::{Status, TeamStatus};
-pub use crate::opentofu::unit::discovery::{find_modules, find_root_modules};
+pub use crate::opentofu::unit::root_modules::{find_modules, find_root_modules};

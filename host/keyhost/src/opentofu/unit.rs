@@ -13,21 +13,26 @@ pub(crate) mod discovery;
 pub(crate) mod download;
 pub(crate) mod enclosing;
 pub(crate) mod environment;
+pub(crate) mod gap;
 pub(crate) mod loader;
 pub(crate) mod local_state;
 pub(crate) mod location;
 pub(crate) mod lookup;
 pub(crate) mod resolver;
+pub(crate) mod root_modules;
 pub(crate) mod site;
+pub(crate) mod suggestion;
 pub(crate) mod survey;
 pub(crate) mod tree;
 
 mod ancestors;
+mod backend_files;
 mod environments;
 pub(crate) mod error;
 mod fallback;
 mod sparse;
 mod standalone;
+mod worktree;
 
 #[doc(hidden)]
 pub use environments::{Evaluated, environments};
@@ -35,5 +40,6 @@ pub use error::UnitError;
 #[doc(hidden)]
 pub use standalone::{
     check_printed_values, enclosing_config, find_config, find_config_for_tofu, has_enclosing_files,
-    load_config, load_config_for_tofu, load_config_without_state,
+    has_nested_config, load_config, load_config_for_tofu, load_config_without_state,
+    refuse_unsearched_config,
 };

@@ -31,13 +31,14 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     let edited = is_edited.then(|| Editable::read(&config)).transpose()?;
     let mut retirement = key.retire(is_edited.then_some(&config))?;
     let encryption = global.tofu_encryption()?;
-    let (mut inventory, entries) =
-        modules::scan(global, &directories, encryption, Migration::None, None)?;
+    let mut inventory = modules::inventory(global, encryption, Migration::None)?;
+    let entries = inventory.scan(&directories);
     modules::defer_interrupts()?;
     for directory in &directories {
         retirement.require_complete(directory);
     }
     for entry in entries {
+        modules::note_skipped(&entry);
         let warning = retirement.examine(&mut inventory, entry);
         warning.iter().for_each(|text| stderr::warning(text));
         modules::check_interrupt()?;

@@ -161,7 +161,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         }
     }
     report.extend(consequences(&path).iter().map(|note| format!("{note}\n")));
-    let rekey = rekey_command(global, &keyhost);
+    let rekey = rekey_command(global, None, &keyhost);
     files::print(format!(
         "{report}
 Once that is merged, move the states to the team key:

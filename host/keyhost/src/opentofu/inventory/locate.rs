@@ -15,11 +15,16 @@ use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::canonical;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::discovery::Candidate;
+use crate::opentofu::unit::gap::Gap;
 use crate::opentofu::unit::location::{Evidence, Location};
 use crate::opentofu::unit::site;
 use crate::opentofu::unit::tree::Listing;
 
-pub(super) type Located = (Vec<Location>, Launch);
+pub(super) struct Located {
+    pub(super) locations: Vec<Location>,
+    pub(super) gaps: Vec<Gap>,
+    pub(super) launch: Launch,
+}
 
 pub(super) fn module(
     runner: &Runner<'_>,
@@ -40,7 +45,12 @@ pub(super) fn module(
         backend_files: &candidate.backend_files,
         is_unit: false,
     };
-    Ok((evidence.locations()?, launch))
+    let (locations, gaps) = evidence.locations()?;
+    Ok(Located {
+        locations,
+        gaps,
+        launch,
+    })
 }
 
 pub(super) fn unit(
@@ -63,7 +73,12 @@ pub(super) fn unit(
         backend_files: &[],
         is_unit: true,
     };
-    Ok((evidence.locations()?, launch))
+    let (locations, gaps) = evidence.locations()?;
+    Ok(Located {
+        locations,
+        gaps,
+        launch,
+    })
 }
 
 impl<'a> Module<'a> {
@@ -94,7 +109,7 @@ impl<'a> Module<'a> {
             backend_files: Vec::new(),
             source,
         };
-        let (locations, launch) = if candidate.listing.is_unit() {
+        let located = if candidate.listing.is_unit() {
             let outputs = &mut Outputs::default();
             let rendered = Terragrunt::new(&runner, &candidate).render(outputs)?;
             unit(
@@ -106,12 +121,13 @@ impl<'a> Module<'a> {
         } else {
             module(&runner, &candidate, &resolver.loader.inputs)?
         };
-        let [location] = locations
+        let [location] = located
+            .locations
             .try_into()
             .map_err(|_| UnitError::SeveralLocations)?;
-        if let Some(warning) = &location.warning {
-            server.agent().warn_once(warning);
+        for gap in located.gaps {
+            server.agent().warn_once(&gap.to_string());
         }
-        Self::at(runner, location, launch)
+        Self::at(runner, location, located.launch)
     }
 }

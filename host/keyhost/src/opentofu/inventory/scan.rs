@@ -1,6 +1,7 @@
 //! Searches directories, and generates the Terragrunt stacks in them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 use std::path::{Path, PathBuf};
 
 use super::verdicts::Progress;
@@ -37,19 +38,21 @@ impl Inventory<'_> {
         let (mut progress, mut entries) = (Progress::default(), Vec::new());
         for searched in searches {
             let top = searched.top;
-            for (path, verdicts) in self.verdicts(searched, &mut progress) {
+            for (path, mut judged) in self.verdicts(searched, &mut progress) {
                 let short = path.strip_prefix(".").ok().filter(|_| path != top);
                 let directory = short.unwrap_or(&path);
-                entries.extend(verdicts.into_iter().map(|verdict| Entry {
+                entries.extend(judged.verdicts.into_iter().map(|verdict| Entry {
                     directory: directory.to_owned(),
                     verdict,
+                    gaps: mem::take(&mut judged.gaps),
                 }));
             }
         }
         for server in &self.servers {
             lock(&server.agent().named).clone_from(&named);
         }
-        self.refuse_shared_states(&mut entries);
+        self.check_shared_locations(&mut entries);
+        self.skip_other_keys(&mut entries);
         entries
     }
 

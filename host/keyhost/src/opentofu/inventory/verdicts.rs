@@ -7,13 +7,16 @@ use keyhost_config::workspace;
 
 use super::locate::{self, Located};
 use super::scan::Searched;
-use super::{Entry, Inventory, Location, Skipped, Verdict};
+use super::{Gap, Inventory, Location, Skipped, Verdict};
 use crate::error::Result;
 use crate::opentofu::tofu::dependency::Outputs;
 use crate::opentofu::tofu::terragrunt::Terragrunt;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::discovery::{Candidate, Found};
+use crate::opentofu::unit::gap::Sign;
 use crate::opentofu::unit::resolver::Unit;
+use crate::opentofu::unit::suggestion::Suggestion;
+use crate::opentofu::unit::tree::STACK_DIRECTORY;
 
 /// The intermediate results of one scan.
 #[derive(Default)]
@@ -26,19 +29,48 @@ pub(super) struct Progress {
     listed: BTreeSet<PathBuf>,
 }
 
+/// The verdicts and gaps of one directory.
+#[derive(Default)]
+pub(super) struct Judged {
+    pub(super) verdicts: Vec<Verdict>,
+    pub(super) gaps: Vec<Gap>,
+}
+
+impl From<Verdict> for Judged {
+    fn from(verdict: Verdict) -> Self {
+        Self {
+            verdicts: vec![verdict],
+            gaps: Vec::new(),
+        }
+    }
+}
+
+impl Judged {
+    fn with_gap(mut self, candidate: &Candidate, sign: fn(Suggestion) -> Sign) -> Self {
+        let suggestion = Suggestion::new(&candidate.declared, &candidate.source);
+        self.gaps
+            .push(Gap::new(&candidate.source, sign(suggestion)));
+        self
+    }
+}
+
 impl Inventory<'_> {
     pub(super) fn verdicts(
         &mut self,
         searched: Searched<'_>,
         progress: &mut Progress,
-    ) -> BTreeMap<PathBuf, Vec<Verdict>> {
+    ) -> BTreeMap<PathBuf, Judged> {
         let Searched { top, lookup, found } = searched;
         let is_unit = |found: &Found| found.candidate().is_some_and(|it| it.listing.is_unit());
         let (units, others): (Vec<_>, Vec<_>) = found.into_iter().partition(|(_, it)| is_unit(it));
-        let parents = units.iter().flat_map(|(path, _)| path.ancestors().skip(1));
+        // An excluded or unreadable directory may hold units too.
+        let hidden = others.iter().filter(|(_, it)| it.candidate().is_none());
+        let generated = hidden.filter(|(path, _)| path.iter().any(|it| it == STACK_DIRECTORY));
+        let parents =
+            (units.iter().chain(generated)).flat_map(|(path, _)| path.ancestors().skip(1));
         let parents: BTreeSet<_> = parents.map(Path::to_owned).collect();
         let (mut verdicts, mut has_root) = (BTreeMap::new(), false);
-        let skipped = |reason| Ok(vec![Verdict::Skipped(reason)]);
+        let skipped = |reason| Ok(Judged::from(Verdict::Skipped(reason)));
         // Terragrunt units come first, because a module that only serves as a unit's source is
         // skipped.
         for (path, found) in units.into_iter().chain(others) {
@@ -50,24 +82,40 @@ impl Inventory<'_> {
             let result = match found {
                 Found::Skipped(reason) => skipped(reason),
                 Found::Failed(error) => Err(error),
-                Found::Directory(it) if progress.listed.contains(&identify(&it)) => Ok(Vec::new()),
+                Found::Directory(it) if progress.listed.contains(&identify(&it)) => {
+                    Ok(Judged::default())
+                }
                 Found::Directory(it) if it.listing.is_unit() => {
                     self.unit(&path, &it, parents.contains(&path), progress)
                 }
-                Found::Directory(it) if !it.listing.is_module() => continue,
+                Found::Directory(it) if !it.listing.is_module() => {
+                    if parents.contains(&path) || !it.declared.locations.is_empty() {
+                        continue;
+                    }
+                    skipped(Skipped::EmptyStack)
+                        .map(|judged| judged.with_gap(&it, Sign::EmptyStack))
+                }
                 Found::Directory(it)
                     if progress.sources.contains(&it.source)
                         && !it.is_in_use(&lookup.environment) =>
                 {
                     skipped(Skipped::Source)
                 }
-                Found::Directory(it) if path != top && !it.is_root_module(&lookup.environment) => {
-                    skipped(Skipped::NoState)
+                Found::Directory(it) if !it.is_root_module(&lookup.environment) => {
+                    let judged = match path == top {
+                        true => self.module(&path, &it),
+                        false => skipped(Skipped::NoState),
+                    };
+                    judged.map(|judged| match it.encrypts_state() {
+                        true => judged.with_gap(&it, Sign::NoBackend),
+                        false => judged,
+                    })
                 }
                 Found::Directory(it) => self.module(&path, &it),
             };
-            let list = result.unwrap_or_else(|error| vec![Verdict::Unknown(error)]);
-            match list[..] {
+            let judged = result.unwrap_or_else(|error| Verdict::Unknown(error).into());
+            match judged.verdicts[..] {
+                [Verdict::Skipped(_)] if !judged.gaps.is_empty() => has_root = true,
                 [Verdict::Skipped(Skipped::NoState | Skipped::Link | Skipped::Repository)] => {}
                 [Verdict::Skipped(_)] => has_root = true,
                 _ => {
@@ -75,16 +123,16 @@ impl Inventory<'_> {
                     progress.listed.extend(source);
                 }
             }
-            verdicts.insert(path, list);
+            verdicts.insert(path, judged);
         }
         if !has_root {
             let verdict = Verdict::Unknown(UnitError::NoModule.into());
-            verdicts.insert(top.to_owned(), vec![verdict]);
+            verdicts.insert(top.to_owned(), verdict.into());
         }
         verdicts
     }
 
-    fn module(&mut self, path: &Path, candidate: &Candidate) -> Result<Vec<Verdict>> {
+    fn module(&mut self, path: &Path, candidate: &Candidate) -> Result<Judged> {
         let server = self.server(path)?;
         let located = locate::module(&self.runner(server), candidate, &self.inputs)?;
         Ok(self.covered(server, located))
@@ -96,16 +144,16 @@ impl Inventory<'_> {
         candidate: &Candidate,
         has_units_below: bool,
         progress: &mut Progress,
-    ) -> Result<Vec<Verdict>> {
+    ) -> Result<Judged> {
         let server = self.server(path)?;
         let runner = self.runner(server);
         let terragrunt = Terragrunt::new(&runner, candidate);
         let is_own_unit = candidate.listing.is_module() || !candidate.declared.locations.is_empty();
         if has_units_below && !is_own_unit && terragrunt.is_included()? {
-            return Ok(vec![Verdict::Skipped(Skipped::Included)]);
+            return Ok(Verdict::Skipped(Skipped::Included).into());
         }
         let Some(rendered) = terragrunt.render(&mut progress.outputs)? else {
-            return Ok(vec![Verdict::Skipped(Skipped::Template)]);
+            return Ok(Verdict::Skipped(Skipped::Template).into());
         };
         progress.sources.extend(rendered.source.clone());
         let located = locate::unit(&runner, candidate, &rendered, &mut progress.outputs)?;
@@ -114,12 +162,19 @@ impl Inventory<'_> {
 
     /// Returns a verdict for each location. A location is covered only if its configuration can be
     /// resolved.
-    fn covered(&self, server: usize, (locations, launch): Located) -> Vec<Verdict> {
+    fn covered(&self, server: usize, located: Located) -> Judged {
+        let Located {
+            locations,
+            gaps,
+            launch,
+        } = located;
+        let mut warning = gaps.first().map(Gap::to_string);
         let verdict = |inner| {
             let location = Location {
                 inner,
                 launch: launch.clone(),
                 server,
+                warning: warning.take(),
             };
             match self.resolve(&location) {
                 Ok(unit) => {
@@ -131,7 +186,8 @@ impl Inventory<'_> {
                 Err(error) => Verdict::Unknown(error),
             }
         };
-        locations.into_iter().map(verdict).collect()
+        let verdicts = locations.into_iter().map(verdict).collect();
+        Judged { verdicts, gaps }
     }
 
     pub(super) fn resolve(&self, location: &Location) -> Result<Unit> {
@@ -141,38 +197,4 @@ impl Inventory<'_> {
         );
         resolver.resolve_site(&resolver.lookup, site.clone(), workspace::DEFAULT)
     }
-
-    /// Sets the verdict of entries to `Verdict::Unknown` if they share a state but have different
-    /// configurations. Rekeying the state for one configuration would lock out the other.
-    pub(super) fn refuse_shared_states(&self, entries: &mut [Entry]) {
-        let mut users: BTreeMap<String, Vec<(usize, Unit)>> = BTreeMap::new();
-        for (position, entry) in entries.iter().enumerate() {
-            if let Verdict::Covered(location) = &entry.verdict
-                && let Ok(unit) = self.resolve(location)
-            {
-                let users = users.entry(location.describe()).or_default();
-                users.push((position, unit));
-            }
-        }
-        for (location, users) in users {
-            for (position, unit) in &users {
-                if let Some((_, other)) = users.iter().find(|(_, other)| conflict(unit, other)) {
-                    let (other, location) = (other.site.source().to_owned(), location.clone());
-                    let error = UnitError::SharedState { other, location };
-                    entries[*position].verdict = Verdict::Unknown(error.into());
-                }
-            }
-        }
-    }
-}
-
-/// Whether two units share a state but use different configurations, or one configuration with
-/// different variables. The caller has already checked that `Location::describe` returns the same
-/// string for both.
-fn conflict(one: &Unit, two: &Unit) -> bool {
-    let (first, second) = (&one.site.backend, &two.site.backend);
-    // Local backends with the same `path` share the default workspace's state. `covers` would miss
-    // that if they differ in `workspace_dir`.
-    let is_same = first.is_local() || first.covers(second) && second.covers(first);
-    is_same && one.loaded.variant != two.loaded.variant
 }

@@ -13,7 +13,8 @@ use keyhost_secrets::threads;
 
 use super::in_order::{InOrder, Position};
 use super::slots::{Purpose, Slots};
-use super::{Entry, Inventory, Location, Verdict};
+use super::users::{KeyFile, Use};
+use super::{Entry, Gap, Inventory, Location, Verdict};
 use crate::error::{Error, Result};
 use crate::keys::key_provider::cache::lock;
 use crate::opentofu::tofu::runner::Runner;
@@ -35,6 +36,10 @@ pub struct Visited<T> {
     pub entry: usize,
     /// The state's workspace, or `None` if the error concerns the whole entry.
     pub workspace: Option<String>,
+    /// The number of the entry's workspaces that are visited.
+    pub workspaces: usize,
+    /// A gap in the list of the entry's workspaces. Only its first result has one.
+    pub gap: Option<Gap>,
     /// The result of the work.
     pub result: Result<T>,
 }
@@ -62,6 +67,7 @@ impl Inventory<'_> {
             slots: Slots::new(jobs),
             runners,
             jobs,
+            key_file: self.key_file.as_deref().map(KeyFile),
             is_cancelled: AtomicBool::new(false),
             output: Mutex::new((InOrder::new(), &mut report)),
             work: &work,
@@ -93,6 +99,7 @@ impl Inventory<'_> {
     }
 }
 
+type Opened<'a> = (Module<'a>, Vec<String>, Option<Gap>);
 type Work<'a, T> = dyn Fn(&Module<'_>, &str) -> Result<T> + Sync + 'a;
 type Report<'a, T> = dyn FnMut(Visited<T>) -> ControlFlow<()> + Send + 'a;
 
@@ -106,6 +113,7 @@ struct Visit<'a, T> {
     schedule: &'a Schedule<'a>,
     jobs: usize,
     slots: Slots,
+    key_file: Option<KeyFile<'a>>,
     is_cancelled: AtomicBool,
     work: &'a Work<'a, T>,
     output: Mutex<Output<'a, T>>,
@@ -137,20 +145,21 @@ impl<'a, T: Send> Visit<'a, T> {
         let position = |part, parts| Position { entry, part, parts };
         // After an interrupt, a failure to open the backend is not reported, because the signal
         // itself may have caused it.
-        let (module, workspaces) = match opened.filter(|_| !self.is_stopped()) {
-            Some(Ok(opened)) => opened,
-            Some(Err(error)) => return self.report(position(0, 1), None, Some(Err(error))),
-            None => return self.report(position(0, 1), None, None),
+        let (module, workspaces, gap) = match opened.filter(|_| !self.is_stopped()) {
+            Some(Ok(opened)) if !opened.1.is_empty() => opened,
+            Some(Err(error)) => return self.report(position(0, 1), None, None, Some(Err(error))),
+            Some(Ok(_)) | None => return self.report(position(0, 1), None, None, None),
         };
         let workspaces: Vec<_> = workspaces.iter().enumerate().collect();
         threads::map(&workspaces, self.jobs, |&(part, name)| {
             let result = self.state(&module, name);
             self.slots.set_limit(self.jobs);
-            self.report(position(part, workspaces.len()), Some(name), result);
+            let gap = gap.clone().filter(|_| part == 0);
+            self.report(position(part, workspaces.len()), Some(name), gap, result);
         });
     }
 
-    fn open(&self, entry: usize, location: Location) -> Option<Result<(Module<'a>, Vec<String>)>> {
+    fn open(&self, entry: usize, location: Location) -> Option<Result<Opened<'a>>> {
         let _slot = self.slots.take(Purpose::Entry(entry));
         if self.is_stopped() {
             return None;
@@ -158,8 +167,16 @@ impl<'a, T: Send> Visit<'a, T> {
         let runner = self.runners[location.server].clone();
         let module = Module::at(runner, location.inner, location.launch);
         Some(module.and_then(|module| {
-            let workspaces = module.workspaces()?;
-            Ok((module.lock_timeout(self.schedule.lock_timeout), workspaces))
+            let (mut workspaces, gap) = module.list_workspaces()?;
+            if let Some(file) = self.key_file {
+                let usage = |unit| file.use_by(module.runner.agent(), &unit, false);
+                workspaces.retain(|name| module.unit(name).map_or(Use::Own, usage) == Use::Own);
+            }
+            Ok((
+                module.lock_timeout(self.schedule.lock_timeout),
+                workspaces,
+                gap,
+            ))
         }))
     }
 
@@ -175,10 +192,18 @@ impl<'a, T: Send> Visit<'a, T> {
         }
     }
 
-    fn report(&self, position: Position, workspace: Option<&str>, result: Option<Result<T>>) {
+    fn report(
+        &self,
+        position: Position,
+        workspace: Option<&str>,
+        gap: Option<Gap>,
+        result: Option<Result<T>>,
+    ) {
         let visited = result.map(|result| Visited {
             entry: position.entry,
             workspace: workspace.map(str::to_owned),
+            workspaces: position.parts,
+            gap,
             result,
         });
         let (order, report) = &mut *lock(&self.output);

@@ -10,22 +10,22 @@ use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
-use super::users::Use;
 use super::{TeamKey, history};
 use crate::error::Result;
 use crate::keys::key_provider::team::TeamBlock;
 use crate::keys::key_provider::team::error::refused;
 use crate::keys::state::fallbacks;
-use crate::opentofu::agent::{Agent, Session};
+use crate::opentofu::agent::Session;
 use crate::opentofu::git;
-use crate::opentofu::inventory::{Entry, Inventory, Location, Verdict};
+use crate::opentofu::inventory::users::{KeyFile, Use};
+use crate::opentofu::inventory::{Entry, Gap, Inventory, Location, Verdict};
 use crate::opentofu::own_block;
 use crate::opentofu::tofu::{Module, Status};
 use crate::opentofu::unit::caller::{canonical, identity};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::{module_name, shown};
+use crate::opentofu::unit::gap::Sign;
 use crate::opentofu::unit::lookup::Lookup;
-use crate::opentofu::unit::resolver::Unit;
 use crate::opentofu::unit::tree::repository;
 
 /// A retirement in progress. It holds the key file's write lock.
@@ -100,34 +100,38 @@ impl Retirement<'_> {
     /// Examines the states of one inventory entry, if they might use this team key. Returns a
     /// warning if they cannot be checked but need not block the retirement.
     pub fn examine(&mut self, inventory: &mut Inventory<'_>, entry: Entry) -> Option<String> {
-        let (name, key) = (module_name(&canonical(&entry.directory)), self.key);
-        let find_use = |found: Result<(&Agent, Unit)>| {
-            found.map_or(Use::Direct, |(agent, unit)| key.use_by(agent, &unit, true))
-        };
-        let (usage, location) = match entry.verdict {
-            Verdict::Skipped(_) => return None,
-            Verdict::Covered(location) => (find_use(inventory.unit_at(&location)), Ok(location)),
-            Verdict::Unknown(error) => (find_use(inventory.unit_in(&entry.directory)), Err(error)),
-        };
-        if usage == Use::None {
+        if matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty() {
             return None;
         }
-        let examined = location.and_then(|location| {
-            let warning = location.warning().filter(|_| usage == Use::Direct);
-            self.blockers.extend(warning.map(str::to_owned));
-            self.examine_location(inventory, &location, &name)
-        });
-        let error = examined.err()?;
+        let source = canonical(&entry.directory);
+        let (name, usage) = (
+            module_name(&source),
+            inventory.use_of(&entry, self.key.path()),
+        );
+        let (mut gaps, mut failure) = (entry.gaps, None);
+        match entry.verdict {
+            _ if usage == Use::None => return None,
+            _ if usage == Use::Unseen => gaps = vec![Gap::new(source, Sign::Overridden)],
+            Verdict::Skipped(_) => {}
+            Verdict::Covered(location) => {
+                match self.examine_location(inventory, &location, &name) {
+                    Ok(gap) => gaps.extend(gap),
+                    Err(error) => failure = Some(error),
+                }
+            }
+            Verdict::Unknown(error) => failure = Some(error),
+        }
         // The module has its own key, and this user may have no access to another team's backend.
-        // So the failure is only a warning.
+        // So a failure is only a warning.
         if usage == Use::OnRequest {
-            let (cause, file) = (error.to_string(), key.block.name());
+            let (cause, file) = (failure?.to_string(), self.key.block.name());
             let cause = cause.lines().next().unwrap_or_default();
             return Some(format!(
                 "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
             ));
         }
-        self.blockers.push(format!("{name}: {error}"));
+        self.blockers.extend(gaps.iter().map(Gap::to_string));
+        (self.blockers).extend(failure.map(|error| format!("{name}: {error}")));
         None
     }
 
@@ -179,21 +183,23 @@ impl Retirement<'_> {
         inventory: &Inventory<'_>,
         location: &Location,
         name: &str,
-    ) -> Result<()> {
+    ) -> Result<Option<Gap>> {
         let module = inventory.open(location)?;
-        for workspace in module.workspaces()? {
+        let (workspaces, gap) = module.list_workspaces()?;
+        for workspace in workspaces {
             let name = match workspace.as_str() {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", sanitize(other)),
             };
             self.examine_state(&module, &workspace, &name)?;
         }
-        Ok(())
+        Ok(gap)
     }
 
     fn examine_state(&mut self, module: &Module<'_>, workspace: &str, name: &str) -> Result<()> {
         let (agent, unit) = (module.runner.agent(), module.unit(workspace)?);
-        if self.key.use_by(agent, &unit, false) == Use::None {
+        let file = KeyFile(self.key.path());
+        if file.use_by(agent, &unit, false) == Use::None {
             return Ok(());
         }
         let session = agent.session(&unit.loaded);
@@ -202,7 +208,7 @@ impl Retirement<'_> {
         let team = team
             .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
             .transpose()?;
-        if !team.is_some_and(|block| self.key.has_path(&block.path)) {
+        if !team.is_some_and(|block| file.has_path(&block.path)) {
             if self.needs_retiring_key(&status, &session)? {
                 self.blockers.push(format!(
                     "{name}: it has not moved to its own key\nhelp: run `keyhost rekey --migrate-from parent` there"

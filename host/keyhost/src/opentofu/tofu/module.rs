@@ -1,6 +1,7 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
-use std::fs;
+mod workspaces;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -8,21 +9,18 @@ use std::time::Duration;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
-use memchr::memmem;
 
 use super::encryption::{Access, Encryption, Scope};
 use super::error::TofuError;
-use super::messages::{self, LISTING_DENIED, NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
+use super::messages::{NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::process;
 use super::runner::{Launch, Runner};
 use super::scratch::{Scratch, make_absolute};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 use crate::keys::migration::{Migration, OtherMethod};
-use crate::opentofu::agent::sessions::BackendType;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
-use crate::opentofu::unit::error::module_name;
 use crate::opentofu::unit::location::Location;
 use crate::opentofu::unit::resolver::Unit;
 
@@ -174,74 +172,6 @@ impl<'a> Module<'a> {
             true => Ok(()),
             false => Err(init.error("tofu failed to initialize the unit").into()),
         }
-    }
-
-    /// The names of all workspaces: those that the backend lists, and those that the `states` block
-    /// declares.
-    ///
-    /// # Errors
-    /// If the backend cannot be reached.
-    pub fn workspaces(&self) -> Result<Vec<String>> {
-        let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
-        if lock(known).contains(&backend_type) {
-            return Ok(vec![workspace::DEFAULT.to_owned()]);
-        }
-        let mut command = self.backend_command()?;
-        let log = self.scratch.as_ref().map(Scratch::log);
-        let log = log.filter(|_| self.location.site.backend.kind == "s3");
-        if let Some(path) = &log {
-            command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
-        }
-        let list = process::run(
-            command.args(["workspace", "list", "-no-color"]),
-            Stdio::piped(),
-        )?;
-        if list.failed_with(NO_WORKSPACES) {
-            lock(known).insert(backend_type);
-            return Ok(vec![workspace::DEFAULT.to_owned()]);
-        }
-        let mut names = messages::workspaces(&String::from_utf8_lossy(&list.stdout));
-        if !list.succeeded || names.is_empty() {
-            return Err(list.error("tofu failed to list the workspaces").into());
-        }
-        let log = log.and_then(|path| fs::read(path).ok()).unwrap_or_default();
-        if memmem::find(&log, LISTING_DENIED.as_bytes()).is_some()
-            && self.location.workspaces.is_empty()
-        {
-            self.runner.agent().warn_once(&format!(
-                "{} may have other workspaces; keyhost covers only the default and the selected one\n  the credentials may not list the bucket\nhelp: grant s3:ListBucket, or list them as `workspaces` in the `states` block",
-                module_name(self.location.site.source())
-            ));
-        }
-        for name in self.unlisted_workspaces() {
-            if !names.contains(&name) {
-                names.push(name);
-            }
-        }
-        Ok(names)
-    }
-
-    fn backend_type(&self) -> BackendType {
-        let backend = &self.location.site.backend;
-        BackendType {
-            program: self.launch.program.clone(),
-            kind: backend.kind.clone(),
-            settings: backend.settings.keys().cloned().collect(),
-        }
-    }
-
-    /// The workspaces that may have a state although the backend does not list them.
-    pub(crate) fn unlisted_workspaces(&self) -> Vec<String> {
-        let site = &self.location.site;
-        let selected = self.launch.environment.workspace(&site.working);
-        let selected =
-            Some(selected).filter(|name| site.backend.kind == "s3" && name != workspace::DEFAULT);
-        self.location
-            .workspaces
-            .iter()
-            .cloned()
-            .chain(selected)
-            .collect()
     }
 
     /// The backend's type and the location of a workspace's state in it, without credentials.

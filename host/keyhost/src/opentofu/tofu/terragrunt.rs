@@ -4,6 +4,8 @@
 //! providers, read the unit's dependencies each time, and select the unit's workspace in those
 //! dependencies too.
 
+mod report;
+
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -15,6 +17,7 @@ use keyhost_secrets::shown_text::sanitize;
 use memchr::memmem;
 use serde_json::Value;
 
+use self::report::json;
 use super::dependency::Outputs;
 use super::encryption::Access;
 use super::error::TofuError;
@@ -33,11 +36,15 @@ const INIT_REQUIRED: &str = ".terragrunt-init-required";
 
 /// Terragrunt's environment variables, without their `TG_` or `TERRAGRUNT_` prefix, that keyhost
 /// removes. They would select other units, hide the `init` call, or change the backend.
-const IGNORED_SETTINGS: [&str; 6] = [
+const IGNORED_SETTINGS: [&str; 10] = [
     "ALL",
     "BACKEND_BOOTSTRAP",
     "FILTER",
+    "FILTER_AFFECTED",
+    "FILTERS_FILE",
+    "GRAPH",
     "NO_AUTO_INIT",
+    "NO_STACK_GENERATE",
     "PROVIDER_CACHE",
     "WORKING_DIR",
 ];
@@ -278,6 +285,7 @@ impl<'a> Terragrunt<'a> {
         command
             .current_dir(&self.directory)
             .env("PWD", &self.directory);
+        command.env("TG_NO_FILTERS_FILE", "true");
         command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
         command
             .args(subcommand)
@@ -298,18 +306,17 @@ impl<'a> Terragrunt<'a> {
             {
                 TofuError::OldTerragrunt(sanitize(&line)).into()
             }
-            _ => finished.error(summary).into(),
+            _ => match finished.error(summary) {
+                TofuError::Failed { diagnostic, .. } => {
+                    let diagnostic = report::shorten(&diagnostic);
+                    TofuError::Failed {
+                        summary,
+                        diagnostic,
+                    }
+                    .into()
+                }
+                error => error.into(),
+            },
         }
     }
-}
-
-/// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
-fn json(finished: &Finished) -> Option<Value> {
-    let text = str::from_utf8(&finished.stdout)
-        .ok()
-        .filter(|_| finished.succeeded)?;
-    let starts = text.rmatch_indices('\n').map(|(position, _)| position + 1);
-    starts
-        .chain([0])
-        .find_map(|start| serde_json::from_str(&text[start..]).ok())
 }

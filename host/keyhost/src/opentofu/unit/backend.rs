@@ -1,6 +1,7 @@
 //! A module's backend: its settings, and what keyhost knows about each type.
 
 mod describe;
+mod identity;
 
 use std::path::{Path, PathBuf};
 
@@ -14,33 +15,6 @@ use super::environment::Environment;
 
 pub(crate) const STATE_FILE: &str = "terraform.tfstate";
 const WORKSPACE_DIRECTORY: &str = "terraform.tfstate.d";
-
-/// For each backend type: the settings that its location requires, and the optional settings that
-/// also affect the location. A block that lacks a required setting is partial.
-const LOCATIONS: [(&str, &[&str], &[&str]); 10] = [
-    (
-        "azurerm",
-        &["storage_account_name", "container_name", "key"],
-        &[],
-    ),
-    ("consul", &["path"], &["address", "datacenter"]),
-    ("cos", &["bucket", "prefix"], &["key"]),
-    ("gcs", &["bucket", "prefix"], &["storage_custom_endpoint"]),
-    ("http", &["address"], &[]),
-    (
-        "kubernetes",
-        &["secret_suffix"],
-        &["namespace", "config_context", "host"],
-    ),
-    ("local", &["path"], &["workspace_dir"]),
-    ("oss", &["bucket", "prefix"], &["key"]),
-    ("pg", &["conn_str"], &["schema_name", "table_name"]),
-    (
-        "s3",
-        &["bucket", "key"],
-        &["workspace_key_prefix", "endpoint", "endpoints"],
-    ),
-];
 
 /// A backend with evaluated settings. Paths in them are absolute.
 #[derive(Clone)]
@@ -56,8 +30,7 @@ impl Backend {
     /// `module` is the absolute directory in which `tofu` runs.
     pub(crate) fn new(kind: &str, mut settings: Settings, module: &Path) -> Self {
         remove_nulls(&mut settings);
-        let (required, _) = location_settings(kind);
-        let missing = required.iter().find(|name| !settings.contains_key(**name));
+        let missing = identity::required(kind).find(|name| !settings.contains_key(*name));
         if kind == "local" {
             for (name, default) in [("path", STATE_FILE), ("workspace_dir", WORKSPACE_DIRECTORY)] {
                 let path = settings.get(name).and_then(Value::as_str);
@@ -84,7 +57,7 @@ impl Backend {
         Self {
             kind: kind.to_owned(),
             settings,
-            missing: missing.copied(),
+            missing,
         }
     }
 
@@ -134,32 +107,6 @@ impl Backend {
         self.kind == "local"
     }
 
-    /// Whether `other` has the same states. `self` may omit the connection string, which contains a
-    /// password and often comes from the environment.
-    pub(crate) fn covers(&self, other: &Self) -> bool {
-        self.compare(other, |name| {
-            name == "conn_str" && !self.settings.contains_key(name)
-        })
-    }
-
-    /// Whether `other` could be this backend. If this one lacks a required setting, the settings
-    /// that it omits are not compared, because `-backend-config` could have supplied them.
-    pub(crate) fn agrees_with(&self, other: &Self) -> bool {
-        match self.missing {
-            None => self.covers(other),
-            Some(missing) => self.compare(other, |name| {
-                name == missing || !self.settings.contains_key(name)
-            }),
-        }
-    }
-
-    fn compare(&self, other: &Self, is_ignored: impl Fn(&str) -> bool) -> bool {
-        let (required, optional) = location_settings(&self.kind);
-        let is_same =
-            |name: &&str| is_ignored(name) || self.settings.get(*name) == other.settings.get(*name);
-        self.kind == other.kind && required.iter().chain(optional).all(is_same)
-    }
-
     /// Whether `tofu` sends the backend plaintext in addition to the encrypted state.
     pub(crate) fn receives_plaintext(&self) -> bool {
         matches!(self.kind.as_str(), "cloud" | "remote")
@@ -187,11 +134,6 @@ impl Backend {
             _ => None,
         }
     }
-}
-
-fn location_settings(kind: &str) -> (&'static [&'static str], &'static [&'static str]) {
-    let found = LOCATIONS.iter().find(|(other, ..)| *other == kind);
-    found.map_or((&[], &[]), |(_, required, optional)| (required, optional))
 }
 
 fn remove_nulls(settings: &mut Settings) {

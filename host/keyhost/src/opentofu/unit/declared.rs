@@ -19,6 +19,16 @@ pub(crate) struct Declared {
     pub(crate) locations: Vec<Declaration>,
     /// The nearest configuration, and the source directory relative to it.
     pub(crate) nearest: Option<(PathBuf, PathBuf)>,
+    /// The `states` blocks in and above the directory, with their absolute directories.
+    blocks: Vec<(PathBuf, States)>,
+}
+
+impl Declared {
+    /// Whether one of the module's `states` blocks excludes the file at an absolute path.
+    pub(super) fn excludes(&self, file: &Path) -> bool {
+        let mut blocks = self.blocks.iter();
+        blocks.any(|(top, states)| file.strip_prefix(top).is_ok_and(|it| states.excludes(it)))
+    }
 }
 
 impl Lookup {
@@ -30,14 +40,16 @@ impl Lookup {
             self.check_unseen_declarations(source, &candidates)?;
         }
         for config in candidates.into_iter().flatten() {
-            let Ok(path) = source.strip_prefix(directory_of(&config)) else {
+            let top = directory_of(&config);
+            let Ok(path) = source.strip_prefix(&top) else {
                 continue;
             };
-            let states = States::read(&config)?;
+            let mut states = States::read(&config)?;
             declared.is_excluded |= states.excludes(path);
-            let modules = states.modules.into_iter();
-            (declared.locations).extend(modules.filter(|module| module.directory == path));
+            declared.locations.extend(states.locations(path, source)?);
             declared.nearest.get_or_insert((config, path.to_owned()));
+            states.modules = Vec::new();
+            declared.blocks.push((top, states));
         }
         Ok(declared)
     }
@@ -59,8 +71,9 @@ impl Lookup {
         let seen = Vec::from_iter(candidates.iter().flatten().map(|path| identity(path)));
         let declares = |config: &PathBuf| {
             let modules = States::read(config).unwrap_or_default().modules;
-            (modules.iter()).any(|it| {
-                !it.var_files.is_empty() && config.with_file_name(&it.directory) == source
+            let path = source.strip_prefix(config.with_file_name(""));
+            path.is_ok_and(|path| {
+                (modules.iter()).any(|it| !it.var_files.is_empty() && it.applies_to(path))
             })
         };
         let parents = source

@@ -4,19 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 
 use keyhost_config::backend::BackendBlock;
-use keyhost_config::lookup::FILE_NAME;
+use keyhost_config::inputs::Inputs;
+use keyhost_config::lookup::{FILE_NAME, relative};
+use keyhost_config::module::GUARD_FILE;
+use keyhost_config::outline::Outline;
 use keyhost_config::states::States;
-use keyhost_secrets::file;
-use memchr::memmem;
 
 use super::backend::Backend;
+use super::backend_files;
 use super::caller::{canonical, directory_of};
 use super::declared::Declared;
 use super::download::to_logical_path;
 use super::environment::Environment;
 use super::error::UnitError;
 use super::lookup::Lookup;
-use super::tree::{Listing, UNIT_FILES};
+use super::tree::Listing;
 use crate::error::{Error, Result};
 
 /// Why keyhost skips a directory when it searches for states.
@@ -46,6 +48,12 @@ pub enum Skipped {
     /// it is named explicitly.
     #[error("a symbolic link")]
     Link,
+    /// The command is limited to the states of one team key file.
+    #[error("another key")]
+    OtherKey,
+    /// A Terragrunt stack without units.
+    #[error("a stack without units")]
+    EmptyStack,
 }
 
 /// One result of [`search`].
@@ -61,7 +69,7 @@ pub(crate) struct Candidate {
     /// The absolute path.
     pub(crate) source: PathBuf,
     pub(crate) declared: Declared,
-    /// The `*.tfbackend` files in and below the directory, as paths relative to it.
+    /// The backend files that no declaration uses, as paths relative to the directory.
     pub(crate) backend_files: Vec<String>,
 }
 
@@ -106,6 +114,13 @@ impl Candidate {
             || Backend::saved(&self.source, &environment.data_directory(&self.source)).is_some()
     }
 
+    /// Whether the module is set up to encrypt a state, which only a root module can have.
+    pub(crate) fn encrypts_state(&self) -> bool {
+        self.listing.has(GUARD_FILE)
+            || (Outline::read(&self.source, &Inputs::default()).state_provider)
+                .is_some_and(|provider| provider.keyhost_address.is_some())
+    }
+
     /// Whether this is a root module that can have a state. A module that cannot be parsed counts
     /// as one, because it may have a backend.
     pub(crate) fn is_root_module(&self, environment: &Environment) -> bool {
@@ -126,6 +141,11 @@ pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
     };
     search.visit(top, None);
     search.check_declarations(top);
+    let candidates = search.found.values_mut().filter_map(|found| match found {
+        Found::Directory(candidate) => Some(candidate),
+        Found::Skipped(_) | Found::Failed(_) => None,
+    });
+    backend_files::keep_unused(&mut Vec::from_iter(candidates), &search.top);
     search.found
 }
 
@@ -159,7 +179,8 @@ impl Search<'_> {
             Err(error) => return Err(UnitError::unreadable(path, &error).into()),
         };
         if listing.has(FILE_NAME) && self.lookup.is_enabled {
-            self.configs.push(path.join(FILE_NAME));
+            // The same spelling as in `Lookup::declared`, so that the places of blocks are equal.
+            self.configs.push(relative(&source.join(FILE_NAME)));
         }
         let is_candidate =
             listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
@@ -221,6 +242,9 @@ impl Search<'_> {
     /// Reports declared modules that were not found, so that a mistyped or outdated label does not
     /// silently leave a module out.
     fn check_declarations(&mut self, top: &Path) {
+        let candidates = self.found.values().filter_map(Found::candidate);
+        let locations = candidates.flat_map(|it| &it.declared.locations);
+        let used: BTreeSet<_> = locations.map(|it| it.place.clone()).collect();
         for config in &self.configs {
             for module in States::read(config).unwrap_or_default().modules {
                 let source = directory_of(config).join(&module.directory);
@@ -228,66 +252,15 @@ impl Search<'_> {
                     continue;
                 };
                 let path: PathBuf = top.components().chain(below.components()).collect();
-                let error = UnitError::MissingModule {
-                    place: module.place,
+                let error = match module.is_pattern() {
+                    true if used.contains(&module.place) => continue,
+                    true => module.unmatched().into(),
+                    false => Error::from(UnitError::MissingModule {
+                        place: module.place,
+                    }),
                 };
-                self.found
-                    .entry(path)
-                    .or_insert(Found::Failed(error.into()));
+                self.found.entry(path).or_insert(Found::Failed(error));
             }
         }
     }
-}
-
-/// Returns the result of [`find_root_modules`], and `directory` itself if it has module files.
-///
-/// # Errors
-/// If a directory cannot be read, or nothing is found.
-pub fn find_modules(directory: &Path) -> Result<Vec<PathBuf>> {
-    let mut found = find_root_modules(directory)?;
-    let is_module = Listing::read(directory).is_ok_and(|listing| listing.is_module());
-    if is_module && !found.iter().any(|path| path == directory) {
-        found.insert(0, directory.to_owned());
-    }
-    match found.is_empty() {
-        true => Err(UnitError::NoModule.into()),
-        false => Ok(found),
-    }
-}
-
-/// Returns every Terragrunt unit and every module with a backend or a local state in or below
-/// `directory`, except in other repositories and excluded directories.
-///
-/// This runs no program, so it misses stacks that Terragrunt has not generated yet, and includes
-/// modules that are only a unit's `source`. [`Inventory`](crate::inventory::Inventory) asks
-/// Terragrunt about both.
-///
-/// # Errors
-/// If a directory cannot be read.
-pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
-    let lookup = Lookup::new(Environment::current(), None, true);
-    let mut modules: Vec<PathBuf> = Vec::new();
-    // Iterate in reverse, so that subdirectories come before their parent.
-    for (path, found) in search(&lookup, directory).into_iter().rev() {
-        let is_module = match found {
-            // A `terragrunt.hcl` above other units is usually only included by them.
-            Found::Directory(Candidate { listing, .. }) if listing.is_unit() => {
-                let is_leaf = modules.last().is_none_or(|last| !last.starts_with(&path));
-                is_leaf || listing.is_module() || mentions_source(&path)
-            }
-            Found::Directory(candidate) => candidate.is_root_module(&lookup.environment),
-            Found::Failed(error @ Error::Unit(UnitError::Unreadable { .. })) => return Err(error),
-            Found::Skipped(_) | Found::Failed(_) => false,
-        };
-        modules.extend(is_module.then_some(path));
-    }
-    modules.reverse();
-    Ok(modules)
-}
-
-fn mentions_source(unit: &Path) -> bool {
-    let mut texts = UNIT_FILES
-        .iter()
-        .flat_map(|name| file::read(&unit.join(name), 16 << 20));
-    texts.any(|text| memmem::find(&text, b"source").is_some())
 }

@@ -30,10 +30,8 @@ pub enum UnitError {
     NoModule,
     /// A module's files do not say where its states are.
     #[error(
-        "cannot tell where the module's states are\n  {cause}\n\
-         help: declare each location in {}: `states {{ {declaration} }}`\n\
-         help: if the module has no state, write `states {{ exclude = [\"{label}\"] }}`",
-        shown(config)
+        "cannot tell where the module's states are\n  {cause}\nhelp: {}",
+        advice.join("\nhelp: ")
     )]
     #[non_exhaustive]
     UnknownLocation {
@@ -45,6 +43,8 @@ pub enum UnitError {
         label: String,
         /// An example of the `module` block.
         declaration: String,
+        /// The ways to settle the module.
+        advice: Vec<String>,
     },
     /// A module was initialized with a location that its `backend` block no longer names.
     #[error(

@@ -79,7 +79,7 @@ fn common_project<'a>(source: &'a Path, top: &Path) -> Option<&'a Path> {
 
 /// A configuration above `source` that the lookup does not return: one in a parent outside Git, or
 /// a `keyhost.json`.
-fn unsearched_config(source: &Path, repository: Option<&Path>) -> Option<PathBuf> {
+pub(super) fn unsearched_config(source: &Path, repository: Option<&Path>) -> Option<PathBuf> {
     let parents = source.ancestors();
     let parents = parents.take_while(|it| repository.is_none_or(|top| it.starts_with(top)));
     let paths = parents.map(|parent| parent.join(FILE_NAME));

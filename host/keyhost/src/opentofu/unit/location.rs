@@ -1,22 +1,23 @@
 //! Decides in which backend locations a module has states.
 
+mod gaps;
+
 use std::collections::BTreeSet;
-use std::path::Path;
 
 use keyhost_config::backend::BackendBlock;
-use keyhost_config::lookup::FILE_NAME;
 use keyhost_config::states::Declaration;
-use keyhost_config::{template, workspace};
+use keyhost_config::workspace;
 use keyhost_secrets::message;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::backend::Backend;
 use super::declared::Declared;
 use super::environment::Environment;
-use super::error::{UnitError, module_name, shown};
+use super::error::UnitError;
+use super::gap::Gap;
 use super::lookup::Origin;
 use super::site::{Module, Site, StateVariables};
-use crate::error::Result;
+use crate::error::{Error, Result};
 
 /// A backend location whose states `status` and `rekey` cover.
 #[derive(Clone)]
@@ -24,8 +25,8 @@ pub(crate) struct Location {
     pub(crate) site: Site,
     /// Workspaces whose states are included even if the backend does not list them.
     pub(crate) workspaces: Vec<String>,
-    /// A warning that the module may have states elsewhere too.
-    pub(crate) warning: Option<String>,
+    /// Whether a `states` block declares it.
+    pub(crate) is_declared: bool,
     /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
     /// current.
     pub(crate) may_be_stale: bool,
@@ -36,7 +37,7 @@ impl Location {
         Self {
             site,
             workspaces: Vec::new(),
-            warning: None,
+            is_declared: false,
             may_be_stale: false,
         }
     }
@@ -47,7 +48,7 @@ pub(crate) struct Evidence<'a> {
     pub(crate) module: Module<'a>,
     pub(crate) declared: &'a Declared,
     pub(crate) environment: &'a Environment,
-    /// The `*.tfbackend` files in and below the module, relative to it.
+    /// The backend files that no declaration uses, relative to the module.
     pub(crate) backend_files: &'a [String],
     /// Whether Terragrunt supplied the arguments of `tofu init`, so that none are missing.
     pub(crate) is_unit: bool,
@@ -67,19 +68,22 @@ struct Inferred {
 
 impl Evidence<'_> {
     /// Every location of the module. A module without a `backend` block gets the default local one,
-    /// even if it has no state.
-    pub(crate) fn locations(&self) -> Result<Vec<Location>> {
+    /// even if it has no state. Also returns the signs that it has others.
+    pub(crate) fn locations(&self) -> Result<(Vec<Location>, Vec<Gap>)> {
         let (module, declared) = (&self.module, &self.declared.locations);
         let data_directory = self.environment.data_directory(module.working);
         let saved = Backend::saved(module.working, &data_directory);
         let mut locations = Vec::new();
         for declaration in declared {
-            let (backend, _) = module.backend(declaration)?;
+            let (backend, _) = module
+                .backend(declaration)
+                .map_err(|error| self.unsettled(declaration, error))?;
             let mut location = self.location(
                 backend,
                 StateVariables::declared(module.var_files(declaration)),
             );
             location.workspaces.clone_from(&declaration.workspaces);
+            location.is_declared = true;
             locations.push(location);
         }
         let mut inferred = Inferred::default();
@@ -88,9 +92,8 @@ impl Evidence<'_> {
             let backend = inferred.backend.take();
             locations.extend(backend.map(|it| self.location(it, StateVariables::default())));
         }
-        let is_initialized = saved.is_some();
         let is_covered = |saved: &Backend| locations.iter().any(|it| it.site.backend.covers(saved));
-        if let Some(saved) = saved.filter(|saved| !is_covered(saved)) {
+        if let Some(saved) = saved.clone().filter(|saved| !is_covered(saved)) {
             // Refuse a backend saved by `tofu init` if it contradicts the one that Terragrunt or
             // this command's inputs select. It may be left over from another environment, branch or
             // module, which has another key.
@@ -109,13 +112,22 @@ impl Evidence<'_> {
             let cause = "it is initialized with a location that is not declared";
             inferred.uncertainty.get_or_insert_with(|| cause.to_owned());
         }
+        let mut gaps = self.unused_backend_files(&locations);
         if let Some(cause) = inferred.uncertainty {
-            let warning = self.warning(&locations, &cause);
-            let first = locations.first_mut().ok_or_else(|| self.unknown(cause))?;
-            first.warning = Some(warning);
+            if locations.is_empty() {
+                return Err(self.unknown(cause, self.suggestion()).into());
+            }
+            // An unused file says more precisely what is missing.
+            if gaps.is_empty() {
+                gaps.push(self.other_locations(&locations, cause));
+            }
         }
-        locations.extend(self.unmigrated(&locations, is_initialized)?);
-        Ok(locations)
+        gaps.extend(self.missing_backend());
+        locations.extend(self.unmigrated(&locations, saved.is_some())?);
+        for (location, saved) in locations.iter_mut().zip(saved.iter().cycle()) {
+            location.site.backend.add_saved(saved);
+        }
+        Ok((locations, gaps))
     }
 
     /// The local states beside the module, if `tofu init` has yet to move them to its backend, or
@@ -159,11 +171,7 @@ impl Evidence<'_> {
         let (backend, variables) = match self.module.backend(&Declaration::default()) {
             Ok(evaluated) => evaluated,
             Err(error) if self.is_unit && saved.is_none() => return Err(error),
-            Err(error) => {
-                let error = error.to_string();
-                let cause = error.split("\nhelp: ").next().unwrap_or_default();
-                return Ok(only(None, Some(message::one_line(cause))));
-            }
+            Err(error) => return Ok(only(None, Some(cause_of(&error)))),
         };
         let has_block = matches!(BackendBlock::read(self.module.working), Ok(Some(_)));
         let has_options = has_block && init.has("backend-config");
@@ -219,54 +227,9 @@ impl Evidence<'_> {
             variables,
         })
     }
+}
 
-    fn warning(&self, locations: &[Location], cause: &str) -> String {
-        let describe = |it: &Location| {
-            it.site
-                .backend
-                .describe(workspace::DEFAULT, self.environment)
-        };
-        let covered: Vec<_> = locations.iter().map(describe).collect();
-        let (config, _, declaration) = self.example();
-        format!(
-            "{} may have other states; keyhost covers only {}\n  {cause}\nhelp: declare each location in {}: `states {{ {declaration} }}`",
-            module_name(self.module.source),
-            covered.join(" and "),
-            shown(config),
-        )
-    }
-
-    fn unknown(&self, cause: String) -> UnitError {
-        let (config, label, declaration) = self.example();
-        UnitError::UnknownLocation {
-            cause,
-            config: config.to_owned(),
-            label,
-            declaration,
-        }
-    }
-
-    /// For help messages: the configuration in which to declare the module, the module's label
-    /// there, and an example `module` block.
-    fn example(&self) -> (&Path, String, String) {
-        let (config, path) = match &self.declared.nearest {
-            Some((config, path)) => (config.as_path(), path.to_string_lossy()),
-            None => (Path::new(FILE_NAME), shown(self.module.source).into()),
-        };
-        let escape = |text: &str| {
-            let quoted = template::quote(text);
-            sanitize(&quoted[1..quoted.len() - 1])
-        };
-        let label = escape(if path.is_empty() { "." } else { &path });
-        let variables = self.module.backend(&Declaration::default());
-        let setting = match (self.backend_files.first(), variables) {
-            (Some(file), _) => format!("backend_config = [\"{}\"]", escape(file)),
-            (_, Ok((backend, variables))) if variables.is_empty() || backend.missing.is_some() => {
-                "backend_config = [\"FILE\"]".to_owned()
-            }
-            _ => "var_files = [\"FILE\"]".to_owned(),
-        };
-        let declaration = format!("module \"{label}\" {{ {setting} }}");
-        (config, label, declaration)
-    }
+/// An error on one line, without its advice.
+fn cause_of(error: &Error) -> String {
+    message::one_line(&message::without_help(&error.to_string()))
 }

@@ -14,6 +14,7 @@ use super::loader::{Loaded, Loader};
 use super::lookup::{Lookup, Origin};
 use super::site::{Site, StateVariables};
 use super::tree::Tree;
+use super::worktree;
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 
@@ -77,7 +78,11 @@ impl Resolver {
         let start = lookup.start().unwrap_or(&self.loader.root.path);
         let mut nearest = None;
         for path in self.candidates(lookup, &site) {
-            let loaded = load(&path?)?;
+            let path = path?;
+            let loaded = load(&path).or_else(|error| {
+                let original = worktree::original(&path, &lookup.top()).ok_or(error)?;
+                load(&relative(&original))
+            })?;
             // Prefer the nearest configuration that encrypts states or plans. A nearer one may
             // exist only for ephemeral resources or a credentials helper.
             if loaded.has_targets() {

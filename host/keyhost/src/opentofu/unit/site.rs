@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use keyhost_config::Context;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
+use keyhost_config::source::Source;
 use keyhost_config::states::Declaration;
+use keyhost_config::syntax::Syntax;
+use keyhost_config::{Context, template};
 
 use super::backend::Backend;
 use super::caller::Caller;
@@ -99,7 +101,11 @@ pub(crate) struct Module<'a> {
 impl Module<'_> {
     /// The backend of a declared location, and the variables that it depends on.
     pub(crate) fn backend(&self, declared: &Declaration) -> Result<(Backend, BTreeSet<String>)> {
-        let Some(block) = BackendBlock::read(self.working)? else {
+        let block = match &declared.backend {
+            Some(kind) => empty_block(kind)?,
+            None => BackendBlock::read(self.working)?,
+        };
+        let Some(block) = block else {
             return Ok((Backend::implicit(self.working), BTreeSet::new()));
         };
         let (inputs, kind) = (self.backend_inputs(declared), block.kind().to_owned());
@@ -144,6 +150,12 @@ impl Module<'_> {
     }
 }
 
+fn empty_block(kind: &str) -> Result<Option<BackendBlock>> {
+    let text = format!("terraform {{\nbackend {} {{}}\n}}", template::quote(kind));
+    let source = Source::new("the `states` block".to_owned(), text);
+    Ok(BackendBlock::parse(source, Syntax::Hcl)?)
+}
+
 impl Site {
     pub(crate) fn of(lookup: &Lookup, caller: &Caller) -> Result<Self> {
         let (origin, working) = (lookup.origin(caller), caller.directory());
@@ -184,14 +196,19 @@ impl Site {
         );
         let configures = init.words().first() == Some(&"init")
             && (!is_initialized || options.iter().any(|name| init.has(name)));
-        let next = configures.then(|| Module { init, ..module }.backend(&Declaration::default()));
+        let declared = lookup.declared(site.source())?.locations;
+        let mut block = Declaration::default();
+        block.backend = declared.iter().find_map(|it| it.backend.clone());
+        let next = configures.then(|| {
+            let module = Module { init, ..module };
+            (module.backend(&Declaration::default())).or_else(|_| module.backend(&block))
+        });
         let next = next.and_then(Result::ok).map(|(backend, _)| backend);
         let backend = if configures {
             next.as_ref()
         } else {
             Some(&site.backend)
         };
-        let declared = lookup.declared(site.source())?.locations;
         site.variables = StateVariables::of(&module, &declared, backend)?;
         site.next_backend = next;
         Ok(site)

@@ -65,7 +65,7 @@ pub(super) fn may_declare_variables(config: &Path) -> bool {
 }
 
 /// In a worktree or a submodule, `.git` is a file that names the directory.
-fn data_directory(top: &Path) -> PathBuf {
+pub(super) fn data_directory(top: &Path) -> PathBuf {
     let path = top.join(".git");
     let text = text_of(&path);
     let named = text.strip_prefix("gitdir: ");

@@ -7,15 +7,17 @@ use keyhost_config::module::own_file;
 use keyhost_config::reference::Address;
 use keyhost_config::{Config, Context, lookup};
 
-use super::caller::{Caller, identity};
+use super::caller::{Caller, canonical, identity};
 use super::command_check::check_command;
 use super::enclosing::Enclosing;
 use super::environment::Environment;
 use super::error::UnitError;
+use super::fallback;
 use super::loader::{Loader, prepare};
 use super::lookup::{Lookup, Origin, refuse_copy};
 use super::resolver::Resolver;
 use super::site::Site;
+use super::tree::{Tree, repository};
 use crate::error::Result;
 use crate::opentofu::defaults;
 
@@ -41,6 +43,25 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
         return refuse_copy(own).map(Some);
     }
     lookup.candidates(&source).into_iter().next().transpose()
+}
+
+/// For a directory in which [`find_config`] found nothing.
+///
+/// # Errors
+/// If a configuration is above the directory, but the search did not reach it outside Git.
+pub fn refuse_unsearched_config(directory: &Path) -> Result<()> {
+    let directory = canonical(directory);
+    let above = fallback::unsearched_config(&directory, repository(&directory));
+    match above.filter(|config| config.ends_with(lookup::FILE_NAME)) {
+        Some(config) => Err(UnitError::UnsearchedConfiguration { directory, config }.into()),
+        None => Ok(()),
+    }
+}
+
+/// Whether a directory below `directory` has a configuration of its own.
+pub fn has_nested_config(directory: &Path) -> bool {
+    let own = directory.join(lookup::FILE_NAME);
+    Tree::read(directory).configs.iter().any(|it| *it != own)
 }
 
 /// Finds the configuration whose provider at `address` has the key for the `tofu` that started this

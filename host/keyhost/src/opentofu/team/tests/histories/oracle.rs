@@ -190,7 +190,8 @@ impl Oracle {
         };
         let is_named = |(who, name): &(Who, String)| {
             let mut retired = self.removals.values().filter(|it| it.is_retired);
-            !is_member(*who, name) && retired.any(|it| has_same_id(*who, it.who) || *name == it.name)
+            !is_member(*who, name)
+                && retired.any(|it| has_same_id(*who, it.who) || *name == it.name)
         };
         let named = Vec::from_iter(self.listed.keys().filter(|it| is_named(it)).map(|it| it.0));
         let is_suspect = |who: Who| named.iter().any(|it| has_same_id(*it, who));

@@ -1,0 +1,142 @@
+//! Signs of a state that the inventory does not cover.
+
+use std::fmt;
+use std::path::PathBuf;
+
+use keyhost_secrets::shown_text::sanitize;
+
+use super::error::{module_name, shown};
+use super::suggestion::Suggestion;
+
+/// A reason why a scan is incomplete. It displays as a summary, a cause and `help:` lines.
+#[derive(Clone, Debug)]
+pub struct Gap {
+    /// The absolute directory of the module, unit or stack.
+    module: PathBuf,
+    sign: Sign,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Sign {
+    /// The module is initialized, but its files allow other locations too.
+    OtherLocations {
+        covered: Vec<String>,
+        cause: String,
+        suggestion: Suggestion,
+    },
+    /// A backend file leads to a location that no declaration has.
+    UnusedBackendFile {
+        file: PathBuf,
+        suggestion: Suggestion,
+    },
+    /// The module encrypts a state or has declared backend settings, but has no backend or state.
+    NoBackend(Suggestion),
+    /// A Terragrunt stack has no unit.
+    EmptyStack(Suggestion),
+    /// Another module has the same location. `variable` is the environment variable that supplies it.
+    SharedLocation {
+        other: PathBuf,
+        location: String,
+        variable: Option<&'static str>,
+    },
+    /// The backend does not list its workspaces to this user.
+    UnlistedWorkspaces,
+    /// `TF_ENCRYPTION` has replaced the settings that say which key the states have.
+    Overridden,
+}
+
+impl Gap {
+    pub(crate) fn new(module: impl Into<PathBuf>, sign: Sign) -> Self {
+        let module = module.into();
+        Self { module, sign }
+    }
+
+    /// Whether no correct setup has this gap. Such a gap fails `status --check` and `rekey`, which
+    /// only name the others. Any gap blocks `team retire`.
+    pub fn is_mistake(&self) -> bool {
+        match &self.sign {
+            Sign::UnusedBackendFile { .. } => true,
+            Sign::SharedLocation { variable, .. } => variable.is_some(),
+            _ => false,
+        }
+    }
+
+    /// What is missing, with the cause on an indented line.
+    pub(crate) fn description(&self) -> String {
+        let module = module_name(&self.module);
+        match &self.sign {
+            Sign::OtherLocations { covered, cause, .. } => format!(
+                "{module} may have other states; keyhost covers only {}\n  {cause}",
+                covered.join(" and ")
+            ),
+            Sign::UnusedBackendFile { file, .. } => format!(
+                "{module} has a location that is not declared\n  no declaration uses {}",
+                shown(file)
+            ),
+            Sign::NoBackend(_) => format!(
+                "{module} may have a state that keyhost cannot find\n  it is set up for encryption, but has no backend and no local state"
+            ),
+            Sign::EmptyStack(_) => format!(
+                "{module} may have states that keyhost cannot find\n  Terragrunt generated no unit for its stack"
+            ),
+            Sign::SharedLocation {
+                other,
+                location,
+                variable,
+            } => {
+                let other = match *other == self.module {
+                    true => "another of its declarations".to_owned(),
+                    false => module_name(other),
+                };
+                let origin = variable.map(|name| format!(", from {name}"));
+                let origin = origin.unwrap_or_default();
+                format!("{module} has the same location as {other}\n  {location}{origin}")
+            }
+            Sign::UnlistedWorkspaces => format!(
+                "{module} may have other workspaces; keyhost covers only the default and the selected one\n  the credentials may not list the bucket"
+            ),
+            Sign::Overridden => format!(
+                "{module} was not examined with its own configuration\n  TF_ENCRYPTION replaces its settings"
+            ),
+        }
+    }
+
+    /// The ways to close the gap.
+    pub(crate) fn advice(&self) -> Vec<String> {
+        match &self.sign {
+            Sign::OtherLocations { suggestion, .. } => vec![suggestion.declare()],
+            Sign::UnusedBackendFile { file, suggestion } => vec![
+                suggestion.declare(),
+                format!("if the file is not in use, {}", suggestion.exclude_file(file)),
+            ],
+            Sign::NoBackend(suggestion) => vec![
+                "if its backend block is generated, generate it first; if its state is local, use the checkout that has it".to_owned(),
+                suggestion.exclude(),
+            ],
+            Sign::EmptyStack(suggestion) => vec![suggestion.exclude()],
+            Sign::SharedLocation {
+                variable: Some(name),
+                ..
+            } => vec![format!(
+                "if {} differs by module, declare each value as `backend_config` in a `states` block; if they do share the states, exclude one module",
+                sanitize(name)
+            )],
+            Sign::SharedLocation { .. } => vec![
+                "give each its own location; if they do share the states, declare both in a `states` block".to_owned(),
+            ],
+            Sign::UnlistedWorkspaces => vec![
+                "grant s3:ListBucket, or list them as `workspaces` in the `states` block".to_owned(),
+            ],
+            Sign::Overridden => vec!["run `unset TF_ENCRYPTION`".to_owned()],
+        }
+    }
+}
+
+impl fmt::Display for Gap {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.description())?;
+        (self.advice().iter()).try_for_each(|line| write!(formatter, "\nhelp: {line}"))
+    }
+}
+
+impl std::error::Error for Gap {}

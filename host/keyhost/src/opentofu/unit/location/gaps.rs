@@ -1,0 +1,128 @@
+//! The signs that a module has other locations, and the declaration that would settle it.
+
+use std::fs;
+
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::states::Declaration;
+use keyhost_config::workspace;
+
+use super::{Evidence, Location, cause_of};
+use crate::error::Error;
+use crate::opentofu::unit::backend::absolute;
+use crate::opentofu::unit::error::UnitError;
+use crate::opentofu::unit::gap::{Gap, Sign};
+use crate::opentofu::unit::suggestion::{Block, Suggestion, pattern_of};
+
+/// Stands for a file that keyhost cannot name.
+const PLACEHOLDER: &str = "FILE";
+
+impl Evidence<'_> {
+    /// The backend files that would lead a declared module to another location. A file with only
+    /// credentials or options, or with the settings of a declaration, leads nowhere new.
+    pub(super) fn unused_backend_files(&self, locations: &[Location]) -> Vec<Gap> {
+        let Some(first) = self.declared.locations.first() else {
+            return Vec::new();
+        };
+        let is_covered = |file: &&String| {
+            let mut declaration = first.clone();
+            declaration.backend_config.push((*file).clone());
+            let mut known = locations.iter().filter(|it| it.is_declared);
+            (self.module.backend(&declaration))
+                .is_ok_and(|(other, _)| known.any(|it| it.site.backend.covers(&other)))
+        };
+        let gap = |file: &String| {
+            let sign = Sign::UnusedBackendFile {
+                file: absolute(self.module.source, file),
+                suggestion: self.suggest(Block::BackendFile(file.clone())),
+            };
+            Gap::new(self.module.source, sign)
+        };
+        let files = self.backend_files.iter();
+        files.filter(|file| !is_covered(file)).map(gap).collect()
+    }
+
+    /// A declaration has backend settings, but no `backend` block exists for them.
+    pub(super) fn missing_backend(&self) -> Option<Gap> {
+        let mut declared = self.declared.locations.iter();
+        let is_missing = declared.any(|it| it.backend.is_none() && !it.backend_config.is_empty())
+            && matches!(BackendBlock::read(self.module.working), Ok(None));
+        let sign = || Sign::NoBackend(self.suggest(Block::Empty));
+        is_missing.then(|| Gap::new(self.module.source, sign()))
+    }
+
+    pub(super) fn other_locations(&self, locations: &[Location], cause: String) -> Gap {
+        let backends = locations.iter().map(|it| &it.site.backend);
+        let covered = backends.map(|it| it.describe(workspace::DEFAULT, self.environment));
+        let sign = Sign::OtherLocations {
+            covered: covered.collect(),
+            cause,
+            suggestion: self.suggestion(),
+        };
+        Gap::new(self.module.source, sign)
+    }
+
+    pub(super) fn unknown(&self, cause: String, suggestion: Suggestion) -> UnitError {
+        UnitError::UnknownLocation {
+            cause,
+            config: suggestion.config.clone(),
+            label: suggestion.label(),
+            declaration: suggestion.declaration(),
+            advice: vec![suggestion.declare(), suggestion.exclude()],
+        }
+    }
+
+    /// The error for a declaration that cannot be evaluated. If the module's own files are at
+    /// fault, it says how to do without them.
+    pub(super) fn unsettled(&self, declaration: &Declaration, error: Error) -> Error {
+        let mut complete = declaration.clone();
+        complete.backend = Some("local".to_owned());
+        let has_files =
+            (declaration.var_files.iter()).all(|it| self.module.source.join(it).exists());
+        match has_files && self.module.backend(&complete).is_ok() {
+            true => (self.unknown(cause_of(&error), self.suggest(Block::Everything))).into(),
+            false => error,
+        }
+    }
+
+    pub(super) fn suggestion(&self) -> Suggestion {
+        let placeholder = || PLACEHOLDER.to_owned();
+        let evaluated = self.module.backend(&Declaration::default());
+        self.suggest(match (pattern_of(self.backend_files), evaluated) {
+            (Some(files), _) => Block::BackendFile(files),
+            (_, Ok((backend, variables))) if variables.is_empty() => {
+                match backend.is_completed_by(self.environment) {
+                    true => Block::Empty,
+                    false => Block::BackendFile(placeholder()),
+                }
+            }
+            (_, Ok((backend, _))) if backend.missing.is_some() => Block::BackendFile(placeholder()),
+            (_, Err(_)) if !self.has_backend_variables() => Block::Everything,
+            _ => Block::VariablesFile(
+                pattern_of(&self.variables_files()).unwrap_or_else(placeholder),
+            ),
+        })
+    }
+
+    fn has_backend_variables(&self) -> bool {
+        let (working, block) = (self.module.working, BackendBlock::read(self.module.working));
+        block.is_ok_and(|block| block.is_some_and(|it| !it.variables(working).is_empty()))
+    }
+
+    /// The variables files beside the module that `tofu` does not load by itself.
+    fn variables_files(&self) -> Vec<String> {
+        let entries = fs::read_dir(self.module.source).into_iter().flatten();
+        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        let mut names = Vec::from_iter(names.filter(|name| name.ends_with(".tfvars")));
+        let is_loaded =
+            |name: &String| name == "terraform.tfvars" || name.ends_with(".auto.tfvars");
+        if names.iter().any(is_loaded) {
+            return Vec::new();
+        }
+        names.sort();
+        names
+    }
+
+    fn suggest(&self, block: Block) -> Suggestion {
+        Suggestion::new(self.declared, self.module.source).with(block)
+    }
+}
