@@ -99,6 +99,7 @@ impl BackendBlock {
         self.sources.context = context.fork();
         self.sources.context.working_directory = Some(directory.to_owned());
         let symbols = self.referenced_symbols(directory, inputs)?;
+        symbols.check_variables(&self.block.body)?;
         let variables = symbols.variables.keys().cloned().collect();
         let scope = Scope::new(directory, symbols);
         let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;

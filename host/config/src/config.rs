@@ -113,6 +113,7 @@ impl Config {
             is_restricted: inputs.is_foreign,
             is_early: false,
         };
+        symbols.check_variables(&body)?;
         let scope = Scope::new(directory, symbols);
         let evaluator = Evaluator::new(&sources, &scope);
         States::decode(&sources, &body, directory)?;
@@ -162,7 +163,7 @@ impl Config {
     }
 
     /// Whether the configuration refers to the `terraform` object, and so might use
-    /// `terraform.workspace`.
+    /// `terraform.workspace` or `tofu.workspace`.
     pub fn depends_on_workspace(&self) -> bool {
         self.depends_on_workspace
     }

@@ -44,7 +44,8 @@ struct Shared {
 }
 
 impl Context {
-    /// Sets `terraform.workspace`. It defaults to the workspace of the configuration's directory.
+    /// Sets `terraform.workspace` and `tofu.workspace`. They default to the workspace of the
+    /// configuration's directory.
     #[must_use]
     pub fn workspace(mut self, name: &str) -> Self {
         self.workspace = Some(name.to_owned());

@@ -62,7 +62,7 @@ impl Scope {
             "path",
             paths(directory, &std::env::current_dir().unwrap_or_default()),
         );
-        context.declare_var("terraform", terraform(&workspace::chosen(directory)));
+        declare_workspace(&mut context, &workspace::chosen(directory));
         let variables = symbols.variables.iter();
         let given = variables.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)));
         Self {
@@ -314,7 +314,7 @@ impl<'a> Evaluator<'a> {
         context.declare_var("local", Value::Object(used.collect()));
         context.declare_var("var", Value::Object(variables?));
         if let Some(workspace) = &self.sources.context.workspace {
-            context.declare_var("terraform", terraform(workspace));
+            declare_workspace(&mut context, workspace);
         }
         let directory = self.sources.context.working_directory.as_deref();
         if let Some(directory) = directory {
@@ -330,8 +330,11 @@ impl<'a> Evaluator<'a> {
     }
 }
 
-fn terraform(workspace: &str) -> Value {
-    Value::Object(Map::from_iter([("workspace".to_owned(), workspace.into())]))
+fn declare_workspace(context: &mut Context<'_>, name: &str) {
+    for object in workspace::OBJECTS {
+        let fields = Map::from_iter([("workspace".to_owned(), name.into())]);
+        context.declare_var(object, Value::Object(fields));
+    }
 }
 
 /// The `path` object: `module` and `root` are `directory`, and `cwd` is `working`.

@@ -10,8 +10,10 @@ use jsonc_parser::{CollectOptions, ParseOptions};
 
 use super::document::{Attribute, Block, Body, Expression};
 use super::layout::{BlockLayout, Layout};
-use super::parser;
+use super::merge::join;
+use super::module::is_module_file;
 use super::source::{ConfigError, Source, Span};
+use super::{parser, unreadable};
 
 /// The property name that marks a comment.
 const COMMENT: &str = "//";
@@ -37,6 +39,16 @@ pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
         })?;
     match &parsed.value {
         Some(Value::Object(object)) => body(source, object, layout),
+        Some(Value::Array(array)) if is_module_file(source.name()) => {
+            let mut joined = Body::default();
+            for element in &array.elements {
+                let Value::Object(object) = element else {
+                    return Err(source.error(&span(source, element), "expected a JSON object"));
+                };
+                join(&mut joined, body(source, object, layout)?);
+            }
+            Ok(joined)
+        }
         Some(other) => Err(source.error(&span(source, other), "expected a JSON object")),
         None => Err(source.error(
             &(source.start..source.start),
@@ -66,14 +78,22 @@ fn body(source: &Source, object: &ast::Object<'_>, layout: &Layout) -> Result<Bo
         if layout.skips(name) {
             continue;
         }
+        let value_span = span(source, &property.value);
+        let value = match expression(source, &property.value, layout.is_literal(name)) {
+            Ok(expression) => Expression {
+                expression,
+                span: value_span,
+                from_json: true,
+            },
+            Err(error) if layout.is_lazy(name) => {
+                unreadable::placeholder(value_span, error.message())
+            }
+            Err(error) => return Err(error),
+        };
         lowered.attributes.push(Attribute {
             name: name.to_owned(),
             span: span(source, property),
-            value: Expression {
-                expression: expression(source, &property.value, layout.is_literal(name))?,
-                span: span(source, &property.value),
-                from_json: true,
-            },
+            value,
         });
     }
     Ok(lowered)
@@ -140,7 +160,15 @@ fn expression(
         Value::Object(object) => {
             let mut fields = Object::new();
             for property in &object.properties {
-                let key = expr::Expression::from(property.name.as_str());
+                let key = match &property.name {
+                    // OpenTofu evaluates keys as templates too.
+                    ast::ObjectPropName::String(name)
+                        if !is_literal && is_module_file(source.name()) =>
+                    {
+                        template(source, name)?
+                    }
+                    name => name.as_str().into(),
+                };
                 let value = ObjectValue::new(expression(source, &property.value, is_literal)?);
                 if fields.insert(ObjectKey::Expression(key), value).is_some() {
                     let message = format!("\"{}\" is set twice", property.name.as_str());

@@ -68,7 +68,7 @@ pub(super) static MODULE_FILE: Layout = Layout {
     attributes: Attributes::Only(&[]),
     blocks: &[
         block("variable", &["name"], false, &MODULE_VARIABLE),
-        block("locals", &[], false, &ATTRIBUTES),
+        block("locals", &[], false, &MODULE_LOCALS),
         block("terraform", &[], false, &TERRAFORM),
     ],
 };
@@ -189,6 +189,8 @@ static MODULE_VARIABLE: Layout = Layout {
     blocks: &[],
 };
 
+static MODULE_LOCALS: Layout = ANY;
+
 static SKIPPED: Layout = Layout {
     attributes: Attributes::Only(&[]),
     blocks: &[],
@@ -246,6 +248,22 @@ impl Layout {
     pub(super) fn is_literal(&self, name: &str) -> bool {
         let is = |layout| std::ptr::eq(self, layout);
         is(&VARIABLES_FILE) || name == "default" && (is(&VARIABLE) || is(&MODULE_VARIABLE))
+    }
+
+    /// Whether this is the layout of a file that is written for OpenTofu, and so may use syntax
+    /// that keyhost does not know.
+    pub(super) fn is_opentofus(&self) -> bool {
+        let is = |layout| std::ptr::eq(self, layout);
+        matches!(self.attributes, Attributes::Only(_)) || is(&VARIABLES_FILE) || is(&BACKEND)
+    }
+
+    /// Whether an attribute may never be needed, so that a syntax error in it can wait until it is
+    /// evaluated.
+    pub(super) fn is_lazy(&self, name: &str) -> bool {
+        let is = |layout| std::ptr::eq(self, layout);
+        is(&MODULE_LOCALS)
+            || is(&VARIABLES_FILE)
+            || is(&MODULE_VARIABLE) && ["default", "type"].contains(&name)
     }
 
     /// The layout with which to parse the body of an unexpected block. It accepts any attribute.

@@ -11,6 +11,8 @@ use hcl_edit::{Decorated, Ident};
 use super::document;
 use super::functions;
 use super::functions::try_can::{CAN, TRY};
+use super::source::ConfigError;
+use super::unreadable;
 use super::uses::{Uses, first_name};
 use super::variable::Variable;
 
@@ -55,6 +57,27 @@ impl Symbols {
             None => Ok(names.locals),
             Some(problem) => Err(problem),
         }
+    }
+
+    /// Fails if an expression in `body` depends on a variable with a [`Variable::fault`].
+    pub(super) fn check_variables(&self, body: &document::Body) -> Result<(), ConfigError> {
+        // A declaration is not a use.
+        let blocks = body
+            .blocks
+            .iter()
+            .filter(|block| !["locals", "variable"].contains(&block.name.as_str()));
+        let attributes = body.attributes.iter().map(|it| &it.value.expression);
+        let used: Vec<_> = attributes
+            .chain(blocks.flat_map(|block| block.body.expressions()))
+            .collect();
+        for (name, variable) in &self.variables {
+            if let Some(fault) = &variable.fault
+                && used.iter().any(|it| self.has_variable(it, name))
+            {
+                return Err(fault.clone());
+            }
+        }
+        Ok(())
     }
 
     /// The names of the sensitive variables.
@@ -146,11 +169,11 @@ impl Symbols {
             "local" if self.locals.contains_key(name) => return None,
             "local" => format!("local.{name} is not defined"),
             "path" => return None,
-            "terraform" if name == "workspace" => return None,
+            "terraform" | "tofu" if name == "workspace" => return None,
             "key_provider" => {
                 format!("{root}.{name} is a key provider, but this attribute does not take keys")
             }
-            "data" | "module" | "each" | "count" | "self" | "terraform" => format!(
+            "data" | "module" | "each" | "count" | "self" | "terraform" | "tofu" => format!(
                 "{root} cannot be used here, because encryption is configured before planning"
             ),
             _ => UNKNOWN.to_owned(),
@@ -239,7 +262,9 @@ impl Visit for NameChecker<'_> {
 
     fn visit_func_call(&mut self, node: &FuncCall) {
         let name = node.name.name.as_str();
-        if self.symbols.is_restricted {
+        if let Some(message) = unreadable::message(node) {
+            self.refuse(message);
+        } else if self.symbols.is_restricted {
             self.refuse(RESTRICTED);
         } else if !node.name.namespace.is_empty() || !functions::is_known(name) {
             // Omit the name, because it may be a secret whose quotes were forgotten.

@@ -14,11 +14,12 @@ const TIMEOUT_DEPTH: usize = 10;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A syntax error, with its one-based line and column.
+/// A syntax error, with its one-based line and column, and its offset in bytes.
 pub(super) struct ParseError {
     pub(super) message: String,
     pub(super) line: usize,
     pub(super) column: usize,
+    pub(super) offset: usize,
 }
 
 /// Parses a body, an expression or a template.
@@ -42,6 +43,7 @@ where
                     .to_owned(),
                 line: 1,
                 column: 1,
+                offset: 0,
             })
         },
         |parsed| parsed.map_err(ParseError::new),
@@ -72,6 +74,7 @@ impl ParseError {
             message: message.to_owned(),
             line: error.location().line(),
             column: error.location().column(),
+            offset: error.location().offset(),
         }
     }
 }

@@ -7,8 +7,12 @@ use std::path::Path;
 
 use keyhost_secrets::{file, shown_text};
 use rustix::fs::{OFlags, fcntl_setfl};
+use zeroize::Zeroizing;
 
+use super::module::is_module_file;
+use super::scanner;
 use super::source::{ConfigError, Source};
+use super::syntax::Syntax;
 
 /// The largest configuration file, in bytes.
 const MAXIMUM_FILE_SIZE: usize = 16 << 20;
@@ -35,6 +39,24 @@ pub(super) fn read(path: &Path) -> Result<Source, ConfigError> {
     })?;
     match String::from_utf8(std::mem::take(&mut *bytes)) {
         Ok(text) => Ok(Source::new(name, text)),
-        Err(_) => Err(ConfigError::new(format!("{name} is not UTF-8"))),
+        Err(error) => match repaired(path, &Zeroizing::new(error.into_bytes())) {
+            Some(text) => Ok(Source::new(name, text)),
+            None => Err(ConfigError::new(format!("{name} is not UTF-8"))),
+        },
     }
+}
+
+/// Replaces the bytes that are not UTF-8, if they are where OpenTofu accepts them: in the comments
+/// of native syntax, or anywhere in a module file in JSON.
+fn repaired(path: &Path, bytes: &[u8]) -> Option<String> {
+    let is_accepted = match Syntax::of(path) {
+        Syntax::Hcl => str::from_utf8(&scanner::scan(bytes)?.plain).is_ok(),
+        Syntax::Json => is_module_file(&path.to_string_lossy()),
+    };
+    // Go replaces each byte, whereas `String::from_utf8_lossy` replaces each sequence.
+    let characters = bytes.utf8_chunks().flat_map(|chunk| {
+        let replacements = chunk.invalid().iter().map(|_| char::REPLACEMENT_CHARACTER);
+        chunk.valid().chars().chain(replacements)
+    });
+    is_accepted.then(|| characters.collect())
 }

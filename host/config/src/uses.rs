@@ -7,6 +7,8 @@ use hcl_edit::expr::{Expression, FuncCall, Traversal, TraversalOperator};
 use hcl_edit::template::ForTemplateExpr;
 use hcl_edit::visit::{self, Visit};
 
+use super::workspace;
+
 /// The references in an expression.
 #[derive(Default)]
 pub(super) struct Uses {
@@ -14,7 +16,7 @@ pub(super) struct Uses {
     /// Whether the expression uses `var` as a whole, or a variable whose name is computed.
     pub(super) any_variable: bool,
     pub(super) locals: BTreeSet<String>,
-    /// Whether the expression refers to `terraform`, and so may use `terraform.workspace`.
+    /// Whether the expression refers to `terraform` or `tofu`, and so may use the workspace.
     pub(super) workspace: bool,
     /// Whether the expression calls `sensitive(…)`.
     pub(super) calls_sensitive: bool,
@@ -45,7 +47,7 @@ impl Visit for Uses {
     fn visit_expr(&mut self, node: &Expression) {
         let name = node.as_variable().map(Ident::as_str);
         self.any_variable |= name == Some("var");
-        self.workspace |= name == Some("terraform");
+        self.workspace |= name.is_some_and(|name| workspace::OBJECTS.contains(&name));
         visit::visit_expr(self, node);
     }
 

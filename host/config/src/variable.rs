@@ -3,7 +3,7 @@
 use hcl::Value;
 
 use super::secret_source::SecretSource;
-use super::source::Span;
+use super::source::{ConfigError, Span};
 use super::variable_type::Type;
 
 /// A declared variable.
@@ -21,6 +21,11 @@ pub(super) struct Variable {
     pub(super) is_sensitive: bool,
     /// If the variable's default must not be used, the reason, followed by a `help:` line.
     pub(super) withheld: Option<String>,
+    /// Whether a module file declares the variable, so that it may have nothing to do with keys.
+    pub(super) is_in_module: bool,
+    /// The first error in the type or a value of such a variable. It counts only if the variable is
+    /// used.
+    pub(super) fault: Option<ConfigError>,
 }
 
 impl Variable {
@@ -31,6 +36,18 @@ impl Variable {
             self.value = Some(coerce_to_type(self.kind.as_ref(), name, value)?);
         }
         Ok(())
+    }
+
+    /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it.
+    pub(super) fn defer(&mut self, result: Result<(), ConfigError>) -> Result<(), ConfigError> {
+        match result {
+            Err(error) if self.is_in_module && self.source.is_none() => {
+                self.fault.get_or_insert(error);
+                self.value = None;
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     pub(super) fn has_value(&self) -> bool {

@@ -12,6 +12,7 @@ use super::evaluate::{Evaluator, Scope};
 use super::functions::files::expanded;
 use super::inputs::{Inputs, OWN_PREFIX, Rank};
 use super::layout::VARIABLES_FILE;
+use super::module::is_module_file;
 use super::nfc;
 use super::parser;
 use super::secret_source::SecretSource;
@@ -40,7 +41,10 @@ pub(super) fn variables(
     for block in body.blocks("variable") {
         let name = block.labels.concat();
         let duplicate_message = format!("the variable \"{name}\" is declared twice");
-        let variable = decode_declaration(evaluator, directory, &name, block)?;
+        let is_in_module = is_module_file(sources.of(&block.span).name());
+        let mut variable = decode_declaration(evaluator, directory, is_in_module, block)?;
+        let decoded = decode_type_and_default(evaluator, &name, block, &mut variable);
+        variable.defer(decoded)?;
         if variables.insert(name, variable).is_some() {
             return Err(sources.error(&block.span, duplicate_message));
         }
@@ -123,38 +127,49 @@ pub(super) fn names_in(context: &Context, path: &Path) -> Result<Vec<String>, Co
 fn decode_declaration(
     evaluator: Evaluator<'_>,
     directory: &Path,
-    name: &str,
+    is_in_module: bool,
     block: &Block,
 ) -> Result<Variable, ConfigError> {
-    let kind = match block.body.attribute("type") {
-        None => None,
-        Some(kind) => Some(Type::of(&kind.value.expression).ok_or_else(|| {
-            let message = "unknown type\n\
-                 help: use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)";
-            evaluator.error(&kind.value.span, message)
-        })?),
-    };
     let source = secret_source(evaluator, directory, block)?;
-    let default = block.body.attribute("default");
-    let value = default.map(|default| {
-        let value = coerce_to_type(kind.as_ref(), name, evaluator.evaluate(&default.value)?);
-        value.map_err(|message| evaluator.error(&default.span, message))
-    });
     let nullable = block.body.attribute("nullable");
     let marks = ["sensitive", "ephemeral"].map(|mark| block.body.attribute(mark));
     let mut marks = marks.into_iter().flatten();
     let is_marked = marks.any(|mark| mark.value.expression.as_bool() != Some(false));
     Ok(Variable {
-        kind,
+        kind: None,
         is_nullable: nullable.is_none_or(|it| it.value.expression.as_bool() != Some(false)),
-        // With a `command` or `file`, the default can only be null, and is dropped.
-        value: value.transpose()?.filter(|_| source.is_none()),
+        value: None,
         is_sensitive: is_marked || source.is_some(),
         depends_on_workspace: (block.body.attributes.iter())
             .any(|it| Uses::of(&it.value.expression).workspace),
         source,
         withheld: None,
+        is_in_module,
+        fault: None,
     })
+}
+
+fn decode_type_and_default(
+    evaluator: Evaluator<'_>,
+    name: &str,
+    block: &Block,
+    variable: &mut Variable,
+) -> Result<(), ConfigError> {
+    if let Some(kind) = block.body.attribute("type") {
+        variable.kind = Some(Type::of(&kind.value.expression).ok_or_else(|| {
+            let message = "unknown type\n\
+                 help: use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)";
+            evaluator.error(&kind.value.span, message)
+        })?);
+    }
+    if let Some(default) = block.body.attribute("default") {
+        let value = evaluator.evaluate(&default.value)?;
+        let value = coerce_to_type(variable.kind.as_ref(), name, value);
+        let value = value.map_err(|message| evaluator.error(&default.span, message))?;
+        // With a `command` or `file`, the default can only be null, and is dropped.
+        variable.value = variable.source.is_none().then_some(value);
+    }
+    Ok(())
 }
 
 /// Decodes the `command` or `file` of a `variable` block.
@@ -206,9 +221,11 @@ fn read_file(
         // Ignore undeclared variables, because a file may serve several configurations.
         let variable = variables.get_mut(&attribute.name);
         if let Some(variable) = variable.filter(|variable| is_settable(&attribute.name, variable)) {
-            let value = evaluator.evaluate(&attribute.value)?;
-            let set = variable.set(&attribute.name, value);
-            set.map_err(|message| evaluator.error(&attribute.span, message))?;
+            let result = evaluator.evaluate(&attribute.value).and_then(|value| {
+                let set = variable.set(&attribute.name, value);
+                set.map_err(|message| evaluator.error(&attribute.span, message))
+            });
+            variable.defer(result)?;
         }
     }
     Ok(())
@@ -216,6 +233,16 @@ fn read_file(
 
 /// Sets a variable from the environment or the command line.
 fn set_from_string(
+    variable: &mut Variable,
+    name: &str,
+    text: &str,
+    scope: &Scope,
+) -> Result<(), ConfigError> {
+    let result = parse_and_set(variable, name, text, scope);
+    variable.defer(result)
+}
+
+fn parse_and_set(
     variable: &mut Variable,
     name: &str,
     text: &str,

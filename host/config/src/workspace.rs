@@ -9,6 +9,9 @@ use keyhost_secrets::file;
 /// The name of the default workspace.
 pub const DEFAULT: &str = "default";
 
+/// The objects that have a `workspace` attribute in expressions.
+pub(crate) const OBJECTS: [&str; 2] = ["terraform", "tofu"];
+
 /// The longest workspace name, in bytes.
 const MAXIMUM_NAME_SIZE: usize = 1 << 10;
 
