@@ -208,6 +208,15 @@ impl NameChecker<'_> {
         if self.symbols.is_restricted {
             self.refuse(RESTRICTED);
         }
+        // A set is a list here, so its keys would be indexes instead of its elements.
+        if key.is_some()
+            && self
+                .symbols
+                .uses(collection, Uses::of)
+                .any(|it| it.combines_sets)
+        {
+            self.refuse("keyhost does not support a loop with two variables over the result of a set function");
+        }
         let outer = self.bound.len();
         let names = key.into_iter().chain([value]);
         self.bound
@@ -262,11 +271,15 @@ impl Visit for NameChecker<'_> {
 
     fn visit_func_call(&mut self, node: &FuncCall) {
         let name = node.name.name.as_str();
+        let is_built_in = match &node.name.namespace[..] {
+            [namespace] => namespace.as_str() == "core",
+            namespaces => namespaces.is_empty(),
+        };
         if let Some(message) = unreadable::message(node) {
             self.refuse(message);
         } else if self.symbols.is_restricted {
             self.refuse(RESTRICTED);
-        } else if !node.name.namespace.is_empty() || !functions::is_known(name) {
+        } else if !is_built_in || !functions::is_known(name) {
             // Omit the name, because it may be a secret whose quotes were forgotten.
             let known = functions::names();
             self.refuse(format!("unknown function\nhelp: the functions are {known}"));

@@ -7,6 +7,7 @@ use hcl_edit::expr::{Expression, FuncCall, Traversal, TraversalOperator};
 use hcl_edit::template::ForTemplateExpr;
 use hcl_edit::visit::{self, Visit};
 
+use super::functions::lists::SET_OPERATIONS;
 use super::workspace;
 
 /// The references in an expression.
@@ -20,6 +21,8 @@ pub(super) struct Uses {
     pub(super) workspace: bool,
     /// Whether the expression calls `sensitive(…)`.
     pub(super) calls_sensitive: bool,
+    /// Whether the expression calls one of the [`SET_OPERATIONS`].
+    pub(super) combines_sets: bool,
     /// Whether the arguments of `nonsensitive(…)` are skipped.
     skips_nonsensitive: bool,
 }
@@ -59,6 +62,7 @@ impl Visit for Uses {
     fn visit_func_call(&mut self, node: &FuncCall) {
         let name = node.name.name.as_str();
         self.calls_sensitive |= name == "sensitive";
+        self.combines_sets |= SET_OPERATIONS.contains(&name);
         if !(self.skips_nonsensitive && name == "nonsensitive") {
             visit::visit_func_call(self, node);
         }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
-use std::{env, mem};
+use std::{env, io, mem};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -11,6 +11,7 @@ use hcl::Value;
 use hcl::eval::FuncArgs;
 
 use super::arguments::strings;
+use super::exact::unsupported;
 use crate::watch::WatchList;
 
 /// The largest file that is read, in bytes.
@@ -131,10 +132,15 @@ pub(super) fn fileexists(arguments: FuncArgs) -> Result<Value, String> {
 
 /// Reads a file and adds it to the watch list. Errors omit the path, because it may be a secret
 /// that was passed by mistake.
-fn read(path: &str) -> Result<Vec<u8>, String> {
+pub(super) fn read(path: &str) -> Result<Vec<u8>, String> {
     let path = locate(path)?;
     CURRENT.with_borrow(|(_, watched)| watched.add(&path));
     keyhost_secrets::file::read(&path, MAXIMUM_FILE_SIZE)
         .map(|mut bytes| mem::take(&mut *bytes))
-        .map_err(|error| format!("the file cannot be read: {error}"))
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::FileTooLarge => {
+                unsupported(&format!("files over {MAXIMUM_FILE_SIZE} bytes"))
+            }
+            _ => format!("the file cannot be read: {error}"),
+        })
 }

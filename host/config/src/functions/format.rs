@@ -1,4 +1,4 @@
-//! The `format` function, with the Go verbs for strings and numbers.
+//! `format` and `formatlist`, with the Go verbs for strings and numbers.
 //! <https://opentofu.org/docs/language/functions/format/>
 
 use hcl::Value;
@@ -6,14 +6,48 @@ use hcl::eval::FuncArgs;
 
 use super::arguments::{to_number, to_text};
 use super::encoding::json;
+use super::exact::{check_size, unsupported};
 
 /// The largest width or precision.
 const MAXIMUM_WIDTH: usize = 1024;
 
 pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
-    let mut arguments = arguments.into_values().into_iter();
-    let pattern = to_text(arguments.next().ok_or("expected a format string")?)?;
-    let mut rest = pattern.as_str();
+    let (pattern, arguments) = arguments.split_first().ok_or("expected a format string")?;
+    fill(&to_text(pattern.clone())?, arguments.iter().cloned()).map(Value::from)
+}
+
+/// Formats once for each element of the lists among the arguments.
+pub(super) fn formatlist(arguments: FuncArgs) -> Result<Value, String> {
+    let (pattern, arguments) = arguments.split_first().ok_or("expected a format string")?;
+    let pattern = to_text(pattern.clone())?;
+    let is_plain = |verb: &str| {
+        let unpadded = verb.trim_start_matches(|it: char| it.is_ascii_digit());
+        verb.starts_with(['s', 'q']) || unpadded.starts_with('d') && !verb.starts_with("00")
+    };
+    if !pattern.replace("%%", "").split('%').skip(1).all(is_plain) {
+        return Err(unsupported("verbs other than %s, %q and %d"));
+    }
+    let mut lengths = arguments.iter().filter_map(Value::as_array).map(Vec::len);
+    let length = lengths.next().unwrap_or(1);
+    if lengths.any(|other| other != length) {
+        return Err("the lists differ in length".to_owned());
+    }
+    let (mut texts, mut size) = (Vec::new(), 0);
+    for index in 0..length {
+        let row = arguments
+            .iter()
+            .map(|it| it.as_array().map_or(it, |list| &list[index]));
+        let text = fill(&pattern, row.cloned());
+        let text = text.map_err(|cause| unsupported(&format!("these arguments: {cause}")))?;
+        size += text.len();
+        check_size(size)?;
+        texts.push(text);
+    }
+    Ok(texts.into())
+}
+
+fn fill(pattern: &str, mut arguments: impl Iterator<Item = Value>) -> Result<String, String> {
+    let mut rest = pattern;
     let mut text = String::new();
     while let Some((before, after)) = rest.split_once('%') {
         text.push_str(before);
@@ -34,7 +68,7 @@ pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
         return Err("too many arguments for the format string".to_owned());
     }
     text.push_str(rest);
-    Ok(text.into())
+    Ok(text)
 }
 
 /// Formats one value. `options` holds the flags, width and precision that precede the verb.

@@ -181,6 +181,11 @@ impl VisitMut for Operators {
             }
             Expression::BinaryOp(it) => name(*it.operator.value())
                 .map(|name| call(name, [it.lhs_expr.clone(), it.rhs_expr.clone()])),
+            // The only namespace that gets this far is `core`, which names the same functions.
+            Expression::FuncCall(it) => {
+                it.name.namespace.clear();
+                None
+            }
             _ => None,
         };
         if let Some(replaced) = replaced {

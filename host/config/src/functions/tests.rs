@@ -263,8 +263,8 @@ fn errors_do_not_reveal_values() {
         ("lower([])", "lower: expected a string"),
         ("upper()", "upper: expected one argument"),
         (
-            r#"md5("a")"#,
-            "unknown function\nhelp: the functions are abspath, base64decode",
+            r#"bcrypt("a")"#,
+            "unknown function\nhelp: the functions are abs, abspath",
         ),
         (
             "[for x in [1] : try(x, 2)]",
@@ -283,5 +283,50 @@ fn the_manual_lists_every_function() {
     let manual = include_str!("../../../../docs/configuration.md");
     for (name, _) in super::FUNCTIONS {
         assert!(manual.contains(&format!("`{name}`")), "{name}");
+    }
+}
+
+/// `recorded.py` writes the results of real `tofu` into this file.
+#[test]
+fn results_are_those_of_tofu_console_or_refused() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/functions");
+    let recorded = std::fs::read_to_string(directory.join("recorded.txt")).expect("cases");
+    let mut differences = Vec::new();
+    for line in recorded
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+    {
+        let (text, expected) = line.rsplit_once("  => ").expect(line);
+        let (is_refused, text) = text
+            .strip_prefix("refused ")
+            .map_or((false, text), |it| (true, it));
+        let text = text.replace("./data.bin", &directory.join("data.bin").to_string_lossy());
+        let found = match evaluate(&format!("try(jsonencode({text}), \"error\")")) {
+            Ok(found) => serde_json::from_str(&found).expect("string"),
+            Err(error) if error.contains("not support") || error.contains("many digits") => {
+                "refused".to_owned()
+            }
+            Err(error) => error,
+        };
+        if found != if is_refused { "refused" } else { expected } {
+            differences.push(format!("{line}, not {found}"));
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+#[test]
+fn a_function_cannot_multiply_its_input_without_limit() {
+    let long = "indent(500000, \"\\n\")";
+    for text in [
+        "indent(9000000000000, \"\")".to_owned(),
+        format!("formatlist(\"%s%d\", {long}, range(9))"),
+        format!("transpose({{ ({long}) = range(9) }})"),
+        format!("csvdecode(\"${{{long}}}\\na\\nb\\nc\")"),
+    ] {
+        assert!(
+            evaluate(&text).expect_err(&text).contains("results over"),
+            "{text}"
+        );
     }
 }

@@ -6,6 +6,7 @@ use regex_lite::{Captures, Match, Regex};
 use unicode_segmentation::UnicodeSegmentation;
 
 use super::arguments::{strings, to_list, to_text, values};
+use super::exact::{check_size, to_count, unsupported};
 
 pub(super) fn chomp(arguments: FuncArgs) -> Result<Value, String> {
     let [text] = strings(arguments)?;
@@ -168,4 +169,52 @@ pub(super) fn startswith(arguments: FuncArgs) -> Result<Value, String> {
 pub(super) fn endswith(arguments: FuncArgs) -> Result<Value, String> {
     let [text, end] = strings(arguments)?;
     Ok(text.ends_with(&end).into())
+}
+
+pub(super) fn strcontains(arguments: FuncArgs) -> Result<Value, String> {
+    let [text, part] = strings(arguments)?;
+    Ok(text.contains(&part).into())
+}
+
+/// Indents every line but the first.
+pub(super) fn indent(arguments: FuncArgs) -> Result<Value, String> {
+    let [width, text] = values(arguments)?;
+    let (width, text) = (to_count(&width)?, to_text(text)?);
+    check_size(
+        width
+            .saturating_mul(text.split('\n').count())
+            .saturating_add(text.len()),
+    )?;
+    Ok(text
+        .replace('\n', &format!("\n{}", " ".repeat(width)))
+        .into())
+}
+
+pub(super) fn strrev(arguments: FuncArgs) -> Result<Value, String> {
+    let [text] = strings(arguments)?;
+    // From the combining marks on, grapheme clusters depend on the version of Unicode.
+    if text.contains(|character| character >= '\u{300}') {
+        return Err(unsupported("characters outside the Latin alphabets"));
+    }
+    Ok(text.graphemes(true).rev().collect::<String>().into())
+}
+
+/// Capitalizes each word. As in Go, digits and `_` are parts of words.
+pub(super) fn title(arguments: FuncArgs) -> Result<Value, String> {
+    let [text] = strings(arguments)?;
+    let mut titled = String::new();
+    let mut starts_word = true;
+    for character in text.chars() {
+        match character {
+            _ if !starts_word || character.is_whitespace() => titled.push(character),
+            '\0'..='\x7f' | 'À'..='Þ' | 'à'..='þ' => titled.extend(character.to_uppercase()),
+            // Rust has no title case, which differs from upper case for some letters.
+            _ => return Err(unsupported("a word that starts with this character")),
+        }
+        starts_word = match character.is_ascii() {
+            true => !character.is_ascii_alphanumeric() && character != '_',
+            false => character.is_whitespace(),
+        };
+    }
+    Ok(titled.into())
 }
