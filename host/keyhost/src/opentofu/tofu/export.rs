@@ -31,16 +31,15 @@ pub(super) fn adapt(address: &Address, attributes: &mut Map<String, Value>) -> R
     if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
         return Ok(());
     }
-    // These attributes cannot simply be dropped: OpenTofu would then use another server, or fail to
-    // unwrap a stored key.
-    for name in ["endpoint_override", "additional_authenticated_data"] {
-        if attributes.get(name).is_some_and(|value| !value.is_null()) {
-            return Err(failure(format!(
-                "OpenTofu's {} provider has no `{name}`\nhelp: rekey with a key provider that does not set it, then migrate",
-                address.kind()
-            )));
-        }
+    // This attribute cannot simply be dropped: OpenTofu would then use another server.
+    let name = "endpoint_override";
+    if attributes.get(name).is_some_and(|value| !value.is_null()) {
+        return Err(failure(format!(
+            "OpenTofu's {} provider has no `{name}`\nhelp: rekey with a key provider that does not set it, then migrate",
+            address.kind()
+        )));
     }
+    // `additional_authenticated_data` stays. A version of OpenTofu that lacks it rejects the block.
     attributes.retain(|name, value| !TRANSPORT.contains(&name.as_str()) && !value.is_null());
     attributes.entry("key_length").or_insert(32.into());
     Ok(())
