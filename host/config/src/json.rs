@@ -7,6 +7,7 @@ use hcl_edit::template::{Element, StringTemplate, Template};
 use jsonc_parser::ast::{self, Value};
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions};
+use zeroize::Zeroizing;
 
 use super::document::{Attribute, Block, Body, Expression};
 use super::layout::{BlockLayout, Layout};
@@ -32,8 +33,10 @@ pub(super) const STRICT: ParseOptions = ParseOptions {
 };
 
 pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
-    let parsed = jsonc_parser::parse_to_ast(source.text(), &CollectOptions::default(), &STRICT)
-        .map_err(|error| {
+    let repaired = is_module_file(source.name()).then(|| without_lone_surrogates(source.text()));
+    let text = repaired.as_ref().map_or(source.text(), |text| text);
+    let parsed =
+        jsonc_parser::parse_to_ast(text, &CollectOptions::default(), &STRICT).map_err(|error| {
             let message = format!("invalid JSON: {}", error.kind());
             source.error_at(error.line_display(), error.column_display(), message)
         })?;
@@ -55,6 +58,29 @@ pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigErro
             "invalid JSON: the input is empty",
         )),
     }
+}
+
+/// Replaces each escape of half a surrogate pair with that of U+FFFD, as OpenTofu reads it.
+fn without_lone_surrogates(text: &str) -> Zeroizing<String> {
+    const LENGTH: usize = r"\ufffd".len();
+    let unit = |at: usize| {
+        let digits = text.get(at..at + LENGTH)?.strip_prefix(r"\u")?;
+        u16::from_str_radix(digits, 16).ok()
+    };
+    let mut repaired = Zeroizing::new(text.to_owned());
+    let mut next = 0;
+    for (at, _) in text.match_indices('\\') {
+        if at < next {
+            continue;
+        }
+        next = at + r"\\".len();
+        match (unit(at), unit(at + LENGTH)) {
+            (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => next = at + 2 * LENGTH,
+            (Some(0xd800..=0xdfff), _) => repaired.replace_range(at..at + LENGTH, r"\ufffd"),
+            _ => {}
+        }
+    }
+    repaired
 }
 
 /// Converts a node's range in its file to a [`Span`] in the configuration.

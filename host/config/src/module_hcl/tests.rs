@@ -154,6 +154,10 @@ fn unusual_json_is_read_as_in_opentofu() {
             br#"[{"locals": {"a": "${local.b}"}}, {"locals": {"b": 1}}]"#,
             json!(1),
         ),
+        (
+            br#"{"locals": {"a": "\ud800\ud83d\udc7e\\ud800\udc00"}}"#,
+            json!("\u{fffd}👾\\ud800\u{fffd}"),
+        ),
         (br#"{"locals": {"a": {"${1}": 2}}}"#, json!({ "1": 2 })),
         (
             br#"{"locals": {"a": 1, "b": 1e400, "c": "${1e400}"}}"#,
