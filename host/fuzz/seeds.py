@@ -72,6 +72,8 @@ seed("configuration", 'states {\n  exclude = ["a/**", "[b-c]*"]\n  module "d" { 
 seed("backend", 'terraform {\n  backend "s3" {\n    key = "a${1}"\n    assume_role { b = 2 }\n  }\n}\n\0{a=["b"]}')
 seed("backend", '{"terraform": [{"backend": {"http": {"address": "a"}}}, {"cloud": {}}]}\0b')
 seed("backend", 'data "terraform_remote_state" "net" {}\n\0child[0].net["a"]')
+seed("module_file", 'r "a" b {\n  c = { for k in [1] : k => # }\n "${k /* " */}$${" }\n  d { e = 1 }\n}')
+seed("module_file", "locals {\n  a = f(<<-E\n  %{ if b }E\n%{ endif }\n  E\n  )\n}")
 seed("envelope", '{"version":4,"outputs":{"a":{"value":1}},"resources":[{"instances":[{"b":[]}]}]}')
 seed("team_file", (root / "host/cli/tests/data/compat/team-key-v1/keyhost.team").read_bytes())
 seed("team_file", json.dumps({"generation": 1, "generation_id": "00" * 16, "salt": "AAAA", "mac": "AAAA"}))

@@ -198,6 +198,14 @@ fn may_be_unbounded(text: &str) -> bool {
     words.iter().any(|word| text.contains(word))
 }
 
+/// Scans the input as the start of a module file. Nothing in it may hide the block that follows.
+pub fn module_file(data: &[u8]) {
+    let text = String::from_utf8_lossy(data);
+    let file = format!("{text}\nterraform {{\n  backend \"local\" {{}}\n}}\n");
+    let found = BackendBlock::parse(Source::new("fuzz".to_owned(), file), Syntax::Hcl);
+    assert!(!matches!(found, Ok(None)));
+}
+
 /// Parses and evaluates a backend block. The input is a module file, a NUL byte and a
 /// `-backend-config` value.
 pub fn backend(data: &[u8]) {

@@ -12,7 +12,7 @@ use crate::fuzz;
 
 type Target = fn(&[u8]);
 
-const TARGETS: [(&str, Target); 23] = [
+const TARGETS: [(&str, Target); 24] = [
     ("age_keys", fuzz::age_keys),
     ("agent_message", fuzz::agent_message),
     ("backend", fuzz::backend),
@@ -31,6 +31,7 @@ const TARGETS: [(&str, Target); 23] = [
     ("kms_response", fuzz::kms_response),
     ("kms_urls", fuzz::kms_urls),
     ("metadata", fuzz::metadata),
+    ("module_file", fuzz::module_file),
     ("oci", fuzz::oci),
     ("storage_entry", fuzz::storage_entry),
     ("team_file", fuzz::team_file),
