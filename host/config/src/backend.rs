@@ -98,11 +98,27 @@ impl BackendBlock {
     ) -> Result<Evaluated, ConfigError> {
         self.sources.context = context.fork();
         self.sources.context.working_directory = Some(directory.to_owned());
+        let given = self.overrides(directory, overrides)?;
+        // A replaced attribute is not evaluated, so it may use what keyhost does not support.
+        (self.block.body.attributes).retain(|attribute| !given.contains_key(&attribute.name));
         let symbols = self.referenced_symbols(directory, inputs)?;
         symbols.check_variables(&self.block.body)?;
         let variables = symbols.variables.keys().cloned().collect();
         let scope = Scope::new(directory, symbols);
         let mut settings = evaluate_body(Evaluator::new(&self.sources, &scope), &self.block.body)?;
+        settings.extend(given);
+        Ok(Evaluated {
+            settings,
+            variables,
+        })
+    }
+
+    fn overrides(
+        &mut self,
+        directory: &Path,
+        overrides: &[String],
+    ) -> Result<Settings, ConfigError> {
+        let mut settings = Settings::new();
         for argument in overrides {
             match argument.split_once('=') {
                 Some((name, text)) => {
@@ -117,10 +133,7 @@ impl BackendBlock {
                 }
             }
         }
-        Ok(Evaluated {
-            settings,
-            variables,
-        })
+        Ok(settings)
     }
 
     /// The module's variables that the block depends on. Empty if the module's files are invalid.

@@ -43,6 +43,7 @@ pub(super) fn module(
         declared: &candidate.declared,
         environment: &launch.environment,
         backend_files: &candidate.backend_files,
+        links: &candidate.links,
         is_unit: false,
     };
     let (locations, gaps) = evidence.locations()?;
@@ -71,6 +72,7 @@ pub(super) fn unit(
         declared: &candidate.declared,
         environment: &launch.environment,
         backend_files: &[],
+        links: &[],
         is_unit: true,
     };
     let (locations, gaps) = evidence.locations()?;
@@ -107,6 +109,7 @@ impl<'a> Module<'a> {
                 .map_err(|error| UnitError::unreadable(directory, &error))?,
             declared: resolver.lookup.declared(&source)?,
             backend_files: Vec::new(),
+            links: Vec::new(),
             source,
         };
         let located = if candidate.listing.is_unit() {

@@ -71,6 +71,8 @@ pub(crate) struct Candidate {
     pub(crate) declared: Declared,
     /// The backend files that no declaration uses, as paths relative to the directory.
     pub(crate) backend_files: Vec<String>,
+    /// The other absolute paths of a module, which lead through a symbolic link.
+    pub(crate) links: Vec<PathBuf>,
 }
 
 impl Found {
@@ -138,6 +140,7 @@ pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
         configs: Vec::from_iter(lookup.candidates(&canonical(top)).into_iter().flatten()),
         found: BTreeMap::new(),
         is_in_link: false,
+        linked: BTreeMap::new(),
     };
     search.visit(top, None);
     search.check_declarations(top);
@@ -145,7 +148,11 @@ pub(crate) fn search(lookup: &Lookup, top: &Path) -> BTreeMap<PathBuf, Found> {
         Found::Directory(candidate) => Some(candidate),
         Found::Skipped(_) | Found::Failed(_) => None,
     });
-    backend_files::keep_unused(&mut Vec::from_iter(candidates), &search.top);
+    let mut candidates = Vec::from_iter(candidates);
+    backend_files::keep_unused(&mut candidates, &search.top);
+    for candidate in candidates {
+        candidate.links = search.linked.remove(&candidate.source).unwrap_or_default();
+    }
     search.found
 }
 
@@ -155,6 +162,8 @@ struct Search<'a> {
     configs: Vec<PathBuf>,
     found: BTreeMap<PathBuf, Found>,
     is_in_link: bool,
+    /// The linked paths of each module.
+    linked: BTreeMap<PathBuf, Vec<PathBuf>>,
 }
 
 impl Search<'_> {
@@ -184,6 +193,10 @@ impl Search<'_> {
         }
         let is_candidate =
             listing.is_module() && !self.is_in_link || listing.is_unit() || listing.is_stack();
+        if self.is_in_link && listing.is_module() {
+            let links = self.linked.entry(source.clone()).or_default();
+            links.push(canonical("".as_ref()).join(path).components().collect());
+        }
         if is_candidate {
             let declared = self.lookup.declared(&source)?;
             if declared.is_excluded {
@@ -197,6 +210,7 @@ impl Search<'_> {
                 source: source.clone(),
                 declared,
                 backend_files: Vec::new(),
+                links: Vec::new(),
             };
             self.found
                 .insert(path.to_owned(), Found::Directory(candidate));

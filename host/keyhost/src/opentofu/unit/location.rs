@@ -3,6 +3,7 @@
 mod gaps;
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::states::Declaration;
@@ -13,7 +14,7 @@ use keyhost_secrets::shown_text::sanitize;
 use super::backend::Backend;
 use super::declared::Declared;
 use super::environment::Environment;
-use super::error::UnitError;
+use super::error::{UnitError, shown};
 use super::gap::Gap;
 use super::lookup::Origin;
 use super::site::{Module, Site, StateVariables};
@@ -50,6 +51,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) environment: &'a Environment,
     /// The backend files that no declaration uses, relative to the module.
     pub(crate) backend_files: &'a [String],
+    /// The module's paths through symbolic links.
+    pub(crate) links: &'a [PathBuf],
     /// Whether Terragrunt supplied the arguments of `tofu init`, so that none are missing.
     pub(crate) is_unit: bool,
 }
@@ -189,6 +192,11 @@ impl Evidence<'_> {
             Some(format!(
                 "the backend depends on the variable {}",
                 sanitize(name)
+            ))
+        } else if let Some(link) = self.link_with_other_backend(&backend) {
+            Some(format!(
+                "the backend depends on the module's path, and {} is another",
+                shown(link)
             ))
         } else {
             let file = self.backend_files.first();

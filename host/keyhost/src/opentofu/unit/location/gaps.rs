@@ -1,6 +1,7 @@
 //! The signs that a module has other locations, and the declaration that would settle it.
 
 use std::fs;
+use std::path::PathBuf;
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::states::Declaration;
@@ -8,9 +9,10 @@ use keyhost_config::workspace;
 
 use super::{Evidence, Location, cause_of};
 use crate::error::Error;
-use crate::opentofu::unit::backend::absolute;
+use crate::opentofu::unit::backend::{Backend, absolute};
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Gap, Sign};
+use crate::opentofu::unit::site::Module;
 use crate::opentofu::unit::suggestion::{Block, Suggestion, pattern_of};
 
 /// Stands for a file that keyhost cannot name.
@@ -39,6 +41,18 @@ impl Evidence<'_> {
         };
         let files = self.backend_files.iter();
         files.filter(|file| !is_covered(file)).map(gap).collect()
+    }
+
+    /// `tofu` does not resolve a link in `abspath` and `path.cwd`.
+    pub(super) fn link_with_other_backend(&self, backend: &Backend) -> Option<&PathBuf> {
+        self.links.iter().find(|working| {
+            let linked = Module {
+                working,
+                ..self.module
+            }
+            .backend(&Declaration::default());
+            linked.is_ok_and(|(other, _)| !backend.covers(&other))
+        })
     }
 
     /// A declaration has backend settings, but no `backend` block exists for them.
