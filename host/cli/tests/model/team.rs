@@ -11,6 +11,7 @@
 //!    and lists no member who is missing from that file.
 //! 8. A merged key file has the secrets, removals and retirements of both sides, and accepts no
 //!    generation that the holder of a retired removal may know.
+//! 9. A state that `retire` has missed is refused. `rekey --allow-retired` recovers it, and no other.
 //!
 //! Each passphrase of the provider member counts as a person, so replacing one is a removal.
 

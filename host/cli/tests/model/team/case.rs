@@ -93,6 +93,9 @@ pub(crate) enum Operation {
     /// Plants a forged state, runs `status`, the [`Probe`] and the apply against it, and then
     /// restores the genuine state.
     Plant(Forgery, Probe, Apply),
+    /// Changes the key file, runs `rekey` and `retire` while the module is deleted, and then brings
+    /// it back. The apply runs before and after its states are recovered.
+    Miss(Change, Apply),
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -5,7 +5,7 @@ pub(crate) mod merge;
 
 use super::case::{Change, Forgery, Kind, Layout, Start, is_passphrase};
 use super::key_file::KeyFile;
-use super::model::Model;
+use super::model::{Model, StateId};
 use super::plan::{Action, Launch, Stage, Verb};
 use super::refusal::Refusal;
 use crate::runner::Situations;
@@ -39,6 +39,10 @@ pub(crate) const RETIRE_EARLIER: &str = "retire: refused, earlier generation";
 pub(crate) const RETIRE_UNLISTED: &str = "retire: refused, member of another checkout";
 pub(crate) const PASSPHRASE: &str = "apply: only a passphrase";
 pub(crate) const OLD_PASSPHRASE: &str = "apply: refused, replaced or removed passphrase";
+pub(crate) const MISSED: &str = "retire: misses a state that a removed member can read";
+pub(crate) const RETIRED: &str = "apply: refused, retired generation";
+pub(crate) const RECOVERED: &str = "recover: moves a retired state";
+pub(crate) const RECOVERED_ALONE: &str = "recover: leaves another module's retired state";
 pub(crate) const VERIFY_REFUSED: &str = "verify: refused";
 
 pub(crate) fn situations(stages: &[Stage]) -> Situations {
@@ -55,6 +59,14 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
                 ("plan: applied", refusal.is_none()),
             ],
             Action::Rekey => rekey(before, stage),
+            Action::Recover(_) => {
+                let count = |model| retired(model, stage).count();
+                let is_moved = count(&stage.model) < count(before);
+                vec![
+                    (RECOVERED, is_moved),
+                    (RECOVERED_ALONE, is_moved && count(&stage.model) > 0),
+                ]
+            }
             Action::Status => vec![
                 ("status: passes", refusal.is_none()),
                 ("status: fails", refusal.is_some()),
@@ -95,10 +107,7 @@ fn apply(before: &Model, stage: &Stage, launch: &Launch) -> Conditions {
                 refusal == Refusal::Newer,
             ),
             (FORKED, refusal == Refusal::Forked),
-            (
-                "apply: refused, retired generation",
-                refusal == Refusal::Retired,
-            ),
+            (RETIRED, refusal == Refusal::Retired),
             (NOT_MEMBER, refusal == Refusal::NotMember),
             (
                 OLD_PASSPHRASE,
@@ -190,8 +199,23 @@ fn change(change: Change, refusal: Option<Refusal>) -> &'static str {
     }
 }
 
-fn retire(before: &Model, Stage { model, refusal, .. }: &Stage) -> Conditions {
+/// The states that the stage's checkout refuses as retired.
+fn retired<'a>(model: &'a Model, stage: &'a Stage) -> impl Iterator<Item = StateId> {
+    let states = model.states.keys().copied();
+    states.filter(|id| model.mismatch(stage.actor.checkout, *id) == Some(Refusal::Retired))
+}
+
+fn retire(before: &Model, stage: &Stage) -> Conditions {
+    let Stage { model, refusal, .. } = stage;
+    let is_exposed = |id: StateId| {
+        let current = model.file(stage.actor.checkout, model.team_of(id)).names();
+        (model.states[&id].version).is_some_and(|it| !model.readers(it).is_subset(&current))
+    };
     vec![
+        (
+            MISSED,
+            refusal.is_none() && retired(model, stage).any(is_exposed),
+        ),
         (
             RETIRE,
             model.versions.len() > before.versions.len() && !model.states.is_empty(),

@@ -30,23 +30,43 @@ pub(super) fn case() -> impl Strategy<Value = Case> {
         1 => Just(Layout::AgeParent),
         1 => Just(Layout::NestedTeam),
     ];
-    (masks, episodes, setup(), modules, layout, 2..=CHECKOUTS).prop_map(
-        |((has_episode, mut has_module), episodes, mut steps, modules, layout, checkouts)| {
-            has_module[0] |= !has_module.contains(&true);
-            let mut repository = Repository {
-                layout,
-                modules: masked(modules, has_module),
-                checkouts,
-            };
-            let teams = repository.teams().len();
-            for module in &mut repository.modules {
-                module.team %= teams;
-            }
-            steps.retain(|step| has_module[step.slot]);
-            steps.extend(masked(episodes, has_episode).concat());
-            Case { repository, steps }
-        },
+    let miss = (change(), launch()).prop_map(|(change, apply)| Operation::Miss(change, apply));
+    let last = steps([(0.2, step(0, slot(), miss))]);
+    (
+        masks,
+        episodes,
+        setup(),
+        modules,
+        layout,
+        2..=CHECKOUTS,
+        last,
     )
+        .prop_map(
+            |(
+                (has_episode, mut has_module),
+                episodes,
+                mut steps,
+                modules,
+                layout,
+                checkouts,
+                last,
+            )| {
+                has_module[0] |= !has_module.contains(&true);
+                let mut repository = Repository {
+                    layout,
+                    modules: masked(modules, has_module),
+                    checkouts,
+                };
+                let teams = repository.teams().len();
+                for module in &mut repository.modules {
+                    module.team %= teams;
+                }
+                steps.retain(|step| has_module[step.slot]);
+                steps.extend(masked(episodes, has_episode).concat());
+                steps.extend(last);
+                Case { repository, steps }
+            },
+        )
 }
 
 fn module(slot: usize) -> impl Strategy<Value = Module> {

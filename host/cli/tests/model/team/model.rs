@@ -38,6 +38,8 @@ pub(crate) struct Model {
     pub(crate) states: BTreeMap<StateId, State>,
     /// The removals of holders that were not added again in any checkout.
     pub(crate) departures: BTreeSet<Removal>,
+    /// The modules that are missing from the checkout while a command runs.
+    pub(crate) deleted: BTreeSet<usize>,
     pub(crate) time: usize,
 }
 
@@ -52,6 +54,7 @@ impl Model {
             checkouts: vec![teams.collect(); repository.checkouts],
             states: BTreeMap::new(),
             departures: BTreeSet::new(),
+            deleted: BTreeSet::new(),
             time: 0,
         }
     }
@@ -80,11 +83,12 @@ impl Model {
         locations
     }
 
+    /// The states of a team that a search finds.
     pub(crate) fn states_of(&self, team: usize) -> impl Iterator<Item = StateId> {
         self.states
             .keys()
             .copied()
-            .filter(move |id| self.team_of(*id) == team)
+            .filter(move |id| self.team_of(*id) == team && !self.deleted.contains(&id.module))
     }
 
     pub(crate) fn name(&self, id: StateId) -> String {

@@ -1,6 +1,7 @@
 //! Turns a case into concrete actions, each with its outcome and the model that must hold after it.
 
 mod apply;
+mod missed;
 mod plant;
 mod pull;
 mod team;
@@ -28,6 +29,8 @@ pub(crate) enum Action {
     Create,
     Tofu(Launch),
     Rekey,
+    /// Runs `rekey --allow-retired` for one module.
+    Recover(usize),
     Status,
     Change {
         team: usize,
@@ -109,6 +112,7 @@ impl Planner {
             Operation::Pull(from) => self.pull(actor, from % checkouts),
             Operation::Verify => self.verify(actor, team),
             Operation::SavedPlan(apply, change) => self.saved_plan(actor, module, apply, change),
+            Operation::Miss(change, apply) => self.miss(actor.checkout, module, change, apply),
             Operation::Plant(forgery, probe, apply) => {
                 self.plant(actor.checkout, module, forgery, probe, apply);
             }
@@ -128,7 +132,9 @@ impl Planner {
             actor.person = OPERATOR;
         }
         let mut refusal = None;
-        for (id, state) in model.states.clone() {
+        let mut found = model.states.clone();
+        found.retain(|id, _| !model.deleted.contains(&id.module));
+        for (id, state) in found {
             let problem = model.problem(actor.checkout, id);
             let unlisted = problem.filter(|reason| *reason == Refusal::UnlistedReader);
             match model.refusal(actor, id).or(unlisted) {

@@ -86,3 +86,13 @@ fn a_merge_never_brings_back_a_replaced_passphrase() {
 fn an_old_branch_does_not_undo_a_retired_removal() {
     run_fixed::<Team>(&[(122, coverage::merge::KNOWN_TO_MEMBER)]);
 }
+
+#[test]
+fn a_missed_state_is_refused_until_it_is_recovered() {
+    run_fixed::<Team>(&[
+        (44, coverage::MISSED),
+        (44, coverage::RETIRED),
+        (44, coverage::RECOVERED),
+        (44, coverage::RECOVERED_ALONE),
+    ]);
+}

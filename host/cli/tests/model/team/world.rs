@@ -6,7 +6,8 @@ mod pull;
 mod states;
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::path::Path;
+use std::{fs, io};
 
 use super::case::{Actor, Change, OUTSIDER, PEOPLE, RECOVERY_KEYS, Start};
 use super::commands::{self, GIT};
@@ -67,10 +68,15 @@ impl World {
         self.enter(actor.checkout);
         let team_command =
             |team: &usize, arguments: &str| commands::team(&model.repository, *team, arguments);
+        self.move_deleted(model, |present, away| fs::rename(present, away));
         match action {
             Action::Create => self.create(model)?,
             Action::Tofu(launch) => self.tofu(stage, launch)?,
             Action::Rekey => self.expect(stage, "keyhost rekey")?,
+            Action::Recover(module) => {
+                let directory = model.repository.directory(*module);
+                self.expect(stage, &format!("keyhost rekey --allow-retired {directory}"))?;
+            }
             Action::Status => self.status(stage)?,
             Action::Change { team, change } => {
                 // Whoever starts a generation needs the passphrase that stays.
@@ -94,6 +100,7 @@ impl World {
             Action::Plant(plant) => self.plant(stage, plant)?,
             Action::Restore(id) => self.restore(model, *id),
         }
+        self.move_deleted(model, |present, away| fs::rename(away, present));
         self.check_key_files(model)?;
         self.check_states(model)?;
         // An apply without `keyhost exec` has just used the module's committed `encryption` block,
@@ -109,6 +116,17 @@ impl World {
             self.commit();
         }
         Ok(())
+    }
+
+    /// Calls `rename` with each deleted module's place in the checkout, and a place outside it.
+    fn move_deleted(&mut self, model: &Model, rename: fn(&Path, &Path) -> io::Result<()>) {
+        for module in &model.deleted {
+            let directory = model.repository.directory(*module);
+            let away = self.sandbox.root.join(format!("deleted-{module}"));
+            rename(&self.sandbox.checkout.join(&directory), &away).expect("move a module");
+            let verb = if away.exists() { "without" } else { "with" };
+            self.transcript.comment(&format!("{verb} {directory}"));
+        }
     }
 
     fn enter(&mut self, checkout: usize) {
