@@ -1,0 +1,66 @@
+# shellcheck shell=bash
+# team-support.sh, and helpers that take advice from a message and follow it.
+
+# shellcheck source=/dev/null
+. "$(dirname "${BASH_SOURCE[0]}")/team-support.sh"
+
+TOP=$PWD
+MESSAGE=$TOP/message
+
+# repository NAME: enters a new Git repository.
+repository() { git init -q -b main "$TOP/$1" && cd "$TOP/$1" || return; }
+
+commit() { git add -A && git commit -qm Change; }
+
+# plain_state: prints the smallest state that tofu accepts.
+plain_state() { echo '{"version":4,"terraform_version":"1.10.0","serial":1,"lineage":"l","outputs":{},"resources":[]}'; }
+
+# stored DIRECTORY [OPTION...]: writes a module and its encrypted local state, without running tofu.
+stored() { new_module "$1" && (cd "$1" && plain_state | keyhost "${@:2}" state encrypt - >terraform.tfstate); }
+
+# says TEXT COMMAND...: keeps the command and its output, which it prints only if that lacks TEXT.
+says() {
+    original=("${@:2}")
+    "${original[@]}" &>"$MESSAGE"
+    exit_code=$?
+    grep -qF -- "$1" "$MESSAGE" || cat "$MESSAGE"
+}
+
+# fails TEXT COMMAND...: like `says`, for a command that must fail.
+fails() {
+    says "$@"
+    [ "$exit_code" != 0 ] || echo 'the command succeeded'
+}
+
+# again [ARGUMENT...]: repeats the kept command, and prints its output only if it fails.
+again() { quietly "${original[@]}" "$@" && echo succeeds; }
+
+# hint PATTERN: prints the first matching help line of the kept output.
+hint() { grep -m 1 -oE -- "help: .*$1.*" "$MESSAGE"; }
+
+# quoted PATTERN: prints the first text of the kept output that is in backquotes and matches.
+quoted() {
+    # shellcheck disable=SC2016 # The backquotes are literal.
+    grep -oE '`[^`]+`' "$MESSAGE" | tr -d '`' | grep -m 1 -E -- "$1" || { echo "no advice matches $1" >&2; return 1; }
+}
+
+# option: prints the last option of the first help line that names one, with any value.
+option() { sed -nE 's/^ *help: .*(--[a-z][^`;,]*).*/\1/p' "$MESSAGE" | sed -n 1p; }
+
+# follow PATTERN [ARGUMENT...]: prints and runs a quoted command. The arguments replace its
+# placeholder, or else are appended.
+follow() {
+    local command
+    command=$(quoted "$1") || return
+    echo "$command"
+    quietly sh -c "${command% FILE} \"\$@\"" sh "${@:2}"
+}
+
+# follow_steps: prints and runs the commands that the kept output has on lines of their own.
+follow_steps() { sed -n 's/^  keyhost /keyhost /p' "$MESSAGE" | tee "$TOP/steps" && quietly sh -e "$TOP/steps"; }
+
+# states LINE...: adds a `states` block to keyhost.hcl.
+states() { printf '%s\n' 'states {' "$@" '}' >>keyhost.hcl; }
+
+# generations [FILE]: prints the generations of a key file.
+generations() { awk '$1 == "generation" { print $2, $4 }' "${1:-keyhost.team}" | paste -sd ,; }
