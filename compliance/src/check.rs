@@ -1,6 +1,6 @@
 //! Checks and their results.
 
-use keyhost_secrets::message::sanitized_line;
+use keyhost_secrets::message::Message;
 use serde::Serialize;
 
 use crate::context::Context;
@@ -158,7 +158,7 @@ pub(crate) fn truncate(text: &str, length: usize) -> String {
 
 /// Untrusted text as one line that cannot control a terminal or corrupt a report.
 pub(crate) fn shown(text: &str) -> String {
-    sanitized_line(&truncate(text, MAXIMUM_TEXT_LENGTH))
+    Message::parse(&truncate(text, MAXIMUM_TEXT_LENGTH)).sanitized_line()
 }
 
 /// Something that a check observed or did not cover. A note never fails a component.

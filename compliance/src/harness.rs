@@ -13,7 +13,8 @@ use keyhost_policy::limits::Limits;
 use keyhost_policy::log::LogSink;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
-use keyhost_secrets::{message, shown_text};
+use keyhost_secrets::message::Message;
+use keyhost_secrets::shown_text;
 
 use crate::check::Check;
 use crate::context::{Context, Options};
@@ -152,12 +153,12 @@ impl Harness {
             result: Ok(Vec::new()),
         });
         if let Err(reason) = self.run(component, &mut report) {
-            report.verdict.result = Err(message::sanitized_line(&reason));
+            report.verdict.result = Err(reason.sanitized_line());
         }
         report
     }
 
-    fn run(&self, path: &Path, report: &mut Report) -> Result<(), String> {
+    fn run(&self, path: &Path, report: &mut Report) -> Result<(), Message> {
         let (mock, limits) = (self.mock.as_ref(), Limits::default());
         let loaded = match &self.cases {
             Some(cases) => Some(cases.clone()),
@@ -165,7 +166,7 @@ impl Harness {
         };
         report.cases_sha256 = loaded.as_ref().map(|cases| cases.digest.to_string());
         let cases = loaded.map(|cases| cases.parse(mock)).transpose();
-        let cases = cases.map_err(|error| error.to_string())?;
+        let cases = cases.map_err(Message::new)?;
         let component = self.load(path, cases.as_ref(), self.grants(&self.grants), &limits)?;
         report.sha256 = Some(component.digest().to_string());
         report.needs_mock = component.uses_network() && mock.is_none();
@@ -174,8 +175,8 @@ impl Harness {
             let own = LoadedCases::beside(path, mock)?
                 .map(|own| own.parse(mock))
                 .transpose();
-            let cases = own.map_err(|error| error.to_string())?.or(cases.clone());
-            Ok::<_, String>((self.load_previous(path, cases.as_ref(), &limits)?, cases))
+            let cases = own.map_err(Message::new)?.or(cases.clone());
+            Ok::<_, Message>((self.load_previous(path, cases.as_ref(), &limits)?, cases))
         });
         let previous = previous.transpose()?;
         let previous = previous.as_ref().map(|(component, cases)| Previous {

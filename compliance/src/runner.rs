@@ -2,6 +2,8 @@
 
 use std::time::Instant;
 
+use keyhost_secrets::message::{Explain, Message, message};
+
 use crate::case::Cases;
 use crate::check::{Check, Finding, Judgement, MAXIMUM_FINDINGS, Note, Outcome, shown};
 use crate::context::Context;
@@ -13,10 +15,20 @@ pub use crate::suites::checks;
 
 /// A name is neither a suite nor a check.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("unknown suite or check \"{name}\"\nhelp: the suites are {suites}")]
+#[error("{}", self.explain())]
 pub struct UnknownName {
     name: String,
     suites: String,
+}
+
+impl Explain for UnknownName {
+    fn explain(&self) -> Message {
+        let Self { name, suites } = self;
+        message!(
+            "unknown suite or check \"{name}\"",
+            help = "the suites are {suites}"
+        )
+    }
 }
 
 /// Selects checks by suite name or check ID. If `names` is empty, selects all checks.

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
@@ -37,17 +38,17 @@ impl LoadedCases {
     }
 
     /// Reads the default case file of a component, if there is one.
-    pub(super) fn beside(component: &Path, mock: Option<&Mock>) -> Result<Option<Self>, String> {
+    pub(super) fn beside(component: &Path, mock: Option<&Mock>) -> Result<Option<Self>, Message> {
         let path = component.with_extension("compliance.toml");
         // Do not follow a link: it came with the untrusted component, and could point to any file.
         if path.is_symlink() {
             let name = shown_text::path(&path);
-            return Err(format!(
+            return Err(message!(
                 "{name} is a symbolic link; if you trust it, pass it with --cases"
             ));
         }
         let loaded = path.exists().then(|| Self::read(&path, mock));
-        loaded.transpose().map_err(|error| error.to_string())
+        loaded.transpose().map_err(Message::new)
     }
 
     pub(super) fn parse(&self, mock: Option<&Mock>) -> Result<CaseFile, HarnessError> {

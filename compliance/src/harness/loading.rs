@@ -6,6 +6,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::limits::{Limit, Limits};
 use keyhost_sandbox::component::imports::{Interface, InterfaceError};
 use keyhost_sandbox::component::{Refused, Request};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::{file, shown_text};
 
 use super::{Grant, Harness};
@@ -19,7 +20,7 @@ impl Harness {
         cases: Option<&CaseFile>,
         grants: Grants,
         limits: &Limits,
-    ) -> Result<HostedComponent, String> {
+    ) -> Result<HostedComponent, Message> {
         let request = Request {
             grants,
             ..Request::new(path, None, limits)
@@ -37,7 +38,7 @@ impl Harness {
         path: &Path,
         cases: Option<&CaseFile>,
         limits: &Limits,
-    ) -> Result<HostedComponent, String> {
+    ) -> Result<HostedComponent, Message> {
         let grants = [&self.grants[..], &[Grant::Secrets, Grant::Network]].concat();
         self.load(path, cases, self.grants(&grants), limits)
     }
@@ -45,13 +46,13 @@ impl Harness {
 
 /// Explains why a component was not loaded. Missing grants are named as flags, because a test has
 /// no configuration in which to grant them.
-fn explain(refused: &Refused, limits: &Limits) -> String {
+fn explain(refused: &Refused, limits: &Limits) -> Message {
     if let Refused::Interface(path, InterfaceError::NotGranted { .. }) = refused
         && let Some(flags) = required_flags(path, limits)
     {
-        return format!("{} needs {flags}", shown_text::path(path));
+        return message!("{} needs {flags}", shown_text::path(path));
     }
-    refused.to_string()
+    refused.explain()
 }
 
 /// The `--grant` flags that the component's imports need, or `None` if no flags would let it load.

@@ -9,7 +9,8 @@ use keyhost_config::components::ComponentConfig;
 use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::{message, shown_text};
+use keyhost_secrets::message::{Explain, Message};
+use keyhost_secrets::shown_text;
 use serde_json::Value;
 
 use super::Harness;
@@ -37,8 +38,8 @@ impl Harness {
         let load = |(path, cases): Release<'_>| {
             let mock = self.mock.as_ref();
             let cases = cases.map(|path| LoadedCases::read(path, mock)?.parse(mock));
-            let cases = cases.transpose().map_err(|error| error.to_string())?;
-            Ok::<_, String>((
+            let cases = cases.transpose().map_err(Message::new)?;
+            Ok::<_, Message>((
                 self.load_previous(path, cases.as_ref(), &installed.limits)?,
                 cases,
             ))
@@ -46,10 +47,7 @@ impl Harness {
         let ((old, old_cases), (new, new_cases)) = match (load(old), load(new)) {
             (Ok(old), Ok(new)) => (old, new),
             (Err(reason), _) | (_, Err(reason)) => {
-                return (
-                    Outcome::Skipped(message::sanitized_line(&reason)),
-                    Vec::new(),
-                );
+                return (Outcome::Skipped(reason.sanitized_line()), Vec::new());
             }
         };
         let old = Context::hosted(&old, old_cases.as_ref(), self.options);
@@ -99,7 +97,7 @@ fn blocks(
                 }
             }
             Err(error) => {
-                let results = vec![Err(message::one_line(&error.to_string()))];
+                let results = vec![Err(error.explain().one_line())];
                 by_address.insert("the configuration".to_owned(), results);
             }
         }
@@ -128,7 +126,7 @@ fn block(
     probe: &Probe<'_>,
 ) -> Result<Block, String> {
     let attributes = config.decode_plain(address, probe.descriptor);
-    let attributes = attributes.map_err(|error| message::one_line(&error.to_string()))?;
+    let attributes = attributes.map_err(|error| error.explain().one_line())?;
     let settings = Settings {
         attributes,
         ..Settings::default()

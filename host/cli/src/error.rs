@@ -10,11 +10,28 @@ use keyhost_compliance::runner::UnknownName;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::host_name::InvalidHost;
 use keyhost_sandbox::component::Refused;
+use keyhost_secrets::message::{Explain, Message};
 
 /// A usage error that the argument parser cannot detect.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct UsageError(pub(crate) String);
+#[error("{message}")]
+pub(crate) struct UsageError {
+    message: Message,
+}
+
+impl UsageError {
+    pub(crate) fn new(message: impl Explain) -> Self {
+        Self {
+            message: message.explain(),
+        }
+    }
+}
+
+impl Explain for UsageError {
+    fn explain(&self) -> Message {
+        self.message.clone()
+    }
+}
 
 /// A program could not be started.
 #[derive(Debug, thiserror::Error)]

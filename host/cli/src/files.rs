@@ -11,6 +11,7 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use keyhost::file::{Content, Warning};
+use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 
 use crate::stderr;
@@ -31,8 +32,11 @@ pub(crate) fn replace(path: &Path, bytes: &[u8], access: Access) -> anyhow::Resu
 pub(crate) fn publish(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     ensure!(
         !path.is_symlink() || path.starts_with("/dev"),
-        "{} is a symbolic link\nhelp: pass the path of its target",
-        shown(path)
+        message!(
+            "{} is a symbolic link",
+            shown(path),
+            help = "pass the path of its target"
+        )
     );
     replace(path, bytes, Access::Kept(0o644))
 }

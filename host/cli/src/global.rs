@@ -25,6 +25,7 @@ use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
+use keyhost_secrets::message::message;
 use keyhost_storage::Storage;
 use serde_json::{Map, Value};
 
@@ -67,10 +68,10 @@ impl Global {
             } else {
                 Path::new("PATH")
             };
-            ConfigError::new(format!(
-                "cannot find {}\n\
-                 help: run `keyhost init`, pass --config {} or set KEYHOST_CONFIG",
+            ConfigError::from(message!(
+                "cannot find {}",
                 defaults::CONFIG,
+                help = "run `keyhost init`, pass --config {} or set KEYHOST_CONFIG",
                 example.display()
             ))
             .into()
@@ -364,6 +365,6 @@ pub(crate) fn utf8(path: &Path) -> anyhow::Result<String> {
 /// Splits `NAME=VALUE`. The error does not quote the argument, which may be a secret.
 pub(crate) fn variable(text: &str) -> Result<(String, String), UsageError> {
     let split = text.split_once('=').filter(|(name, _)| is_name(name));
-    let (name, value) = split.ok_or(UsageError("expected NAME=VALUE after -var".to_owned()))?;
+    let (name, value) = split.ok_or(UsageError::new("expected NAME=VALUE after -var"))?;
     Ok((name.to_owned(), value.to_owned()))
 }

@@ -49,11 +49,11 @@ impl Invocation {
 fn helper_arguments(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, UsageError> {
     let message = "expected get, store or forget, followed by a host";
     if arguments.len() < 3 {
-        return Err(UsageError(message.to_owned()));
+        return Err(UsageError::new(message));
     }
     let verb = arguments.len() - 2;
     if !VERBS.iter().any(|known| arguments[verb] == *known) {
-        return Err(UsageError(message.to_owned()));
+        return Err(UsageError::new(message));
     }
     // Insert `--`, so that the host name is not parsed as an option.
     arguments.insert(verb + 1, "--".into());

@@ -23,6 +23,7 @@ use std::sync::Arc;
 
 use clap::error::ContextValue;
 use clap::{CommandFactory, Parser};
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
 keyhost_secrets::detect_closed_output!();
@@ -79,10 +80,12 @@ fn as_program(arguments: Vec<std::ffi::OsString>) -> anyhow::Result<()> {
     }
     match cli::Cli::try_parse_from(arguments) {
         Ok(cli) => commands::run(cli),
-        Err(error) if quotes_key(&error) => Err(error::UsageError(format!(
-            "{}; it looks like a key or token, so it is not shown\nhelp: pass the path of a file instead, or see --help",
-            error.kind()
-        )).into()),
+        Err(error) if quotes_key(&error) => Err(error::UsageError::new(message!(
+            "{}; it looks like a key or token, so it is not shown",
+            error.kind(),
+            help = "pass the path of a file instead, or see --help"
+        ))
+        .into()),
         Err(error) if error.use_stderr() => error.exit(),
         Err(help) => files::print_with(&|_| help.print()),
     }
@@ -103,7 +106,7 @@ fn as_helper(arguments: Result<Vec<std::ffi::OsString>, error::UsageError>) -> a
         Ok(Err(error)) => {
             let text = error.to_string().trim().replace('\n', " ");
             let text = text.strip_prefix("error: ").unwrap_or(&text);
-            error::UsageError(text.to_owned()).into()
+            error::UsageError::new(text).into()
         }
         Err(error) => error.into(),
     };

@@ -11,6 +11,7 @@ use anyhow::{bail, ensure};
 use keyhost::inventory::{Entry, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::terminal;
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -135,9 +136,10 @@ pub(crate) fn visit<T: Send>(
     outcome.and_then(|()| check_interrupt())?;
     if let (Some(path), None) = (&arguments.key_file, previous) {
         let file = files::shown(path);
-        bail!(
-            "no module is configured for {file}\nhelp: check the path, and the options that select the key file"
-        );
+        bail!(message!(
+            "no module is configured for {file}",
+            help = "check the path, and the options that select the key file"
+        ));
     }
     Ok(gaps)
 }
@@ -170,7 +172,7 @@ pub(crate) fn defer_interrupts() -> anyhow::Result<()> {
 pub(crate) fn check_interrupt() -> anyhow::Result<()> {
     ensure!(
         !terminal::is_interrupted(),
-        "interrupted\nhelp: it is safe to run the command again"
+        message!("interrupted", help = "it is safe to run the command again")
     );
     Ok(())
 }

@@ -12,6 +12,7 @@ use keyhost::agent::SOCKET_VARIABLE;
 use keyhost::tofu::program::{self, is_named_tofu};
 use keyhost::tofu::{Invocation, Mode, terraform};
 use keyhost_config::inputs::TF_ENCRYPTION;
+use keyhost_secrets::message::message;
 
 use crate::error::StartFailed;
 use crate::files;
@@ -29,8 +30,11 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
     let keyhost = keyhost.context("keyhost cannot find its own executable")?;
     ensure!(
         !is_named_tofu(&keyhost),
-        "{} is a copy of keyhost\nhelp: the shim must be a symbolic link to keyhost",
-        files::shown(&keyhost)
+        message!(
+            "{} is a copy of keyhost",
+            files::shown(&keyhost),
+            help = "the shim must be a symbolic link to keyhost"
+        )
     );
     let depth = env::var(DEPTH_VARIABLE)
         .ok()
@@ -38,16 +42,20 @@ pub(crate) fn run(mut arguments: Vec<OsString>) -> anyhow::Result<()> {
     let depth: u32 = depth.unwrap_or_default();
     ensure!(
         depth < MAXIMUM_DEPTH,
-        "keyhost's shim keeps starting itself\nhelp: set {} to the path of the real program",
-        program::VARIABLE
+        message!(
+            "keyhost's shim keeps starting itself",
+            help = "set {} to the path of the real program",
+            program::VARIABLE
+        )
     );
     let name = Path::new(&arguments[0]).file_name().unwrap_or_default();
     // `PATH` may have no real program with this name, because the shim can also be started by its
     // path.
-    arguments[0] = program::real(name).with_context(|| {
-        format!(
-            "keyhost's shim found no other {} in PATH\nhelp: install OpenTofu, or set {} to its path",
+    arguments[0] = program::real(name).ok_or_else(|| {
+        message!(
+            "keyhost's shim found no other {} in PATH",
             files::shown(name.as_ref()),
+            help = "install OpenTofu, or set {} to its path",
             program::VARIABLE
         )
     })?;

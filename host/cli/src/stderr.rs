@@ -1,11 +1,13 @@
 //! Messages to the user, on standard error.
 
+use std::fmt::Display;
 use std::io::{IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Level, LogSink};
+use keyhost_secrets::message::help_line;
 use keyhost_secrets::{shown_text, terminal};
 
 use crate::cli::LogLevel;
@@ -40,13 +42,23 @@ pub(crate) fn set_color(choice: clap::ColorChoice) {
 
 /// Prints an error.
 pub(crate) fn error(error: &anyhow::Error) {
-    print_labelled("error", "31", &crate::error::text::with_help(error));
+    print_labelled(
+        "error",
+        "31",
+        &crate::error::text::with_help(error).to_string(),
+    );
 }
 
 /// Prints a warning.
-pub(crate) fn warning(text: &str) {
-    print_labelled("warning", "33", text);
+pub(crate) fn warning(message: &(impl Display + ?Sized)) {
+    let text = message.to_string();
+    print_labelled("warning", "33", &text);
     copy_to_terminal(&format!("warning: {text}"));
+}
+
+/// Prints advice after a command that succeeded.
+pub(crate) fn help(advice: &str) {
+    note(&help_line(advice));
 }
 
 /// Shows progress or a summary.

@@ -5,6 +5,7 @@ use std::process;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::time::Duration;
 
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::process_group;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcgetpgrp, tcsetattr};
 
@@ -18,18 +19,24 @@ pub(crate) struct TimeoutGuard(#[allow(dead_code)] Sender<()>);
 pub(crate) fn start(limit: Duration, action: String) -> anyhow::Result<TimeoutGuard> {
     start_with_message(
         limit,
-        format!("{action} timed out after {limit:?}\nhelp: to wait longer, raise --time-limit"),
+        message!(
+            "{action} timed out after {limit:?}",
+            help = "to wait longer, raise --time-limit"
+        ),
     )
 }
 
 /// Like [`start`], with a custom error message.
-pub(crate) fn start_with_message(limit: Duration, message: String) -> anyhow::Result<TimeoutGuard> {
+pub(crate) fn start_with_message(
+    limit: Duration,
+    message: Message,
+) -> anyhow::Result<TimeoutGuard> {
     let (cancel, ended) = mpsc::channel();
     let terminal = Terminal::save();
     background::start(move || {
         if ended.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
             terminal.iter().for_each(Terminal::restore);
-            stderr::error(&anyhow::Error::msg(message));
+            stderr::error(&anyhow::Error::new(message));
             process::exit(1);
         }
     })?;

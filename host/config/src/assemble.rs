@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use keyhost_secrets::message::message;
+
 use super::blocks::component_blocks;
 use super::document::Body;
 use super::encryption::encryption;
@@ -77,10 +79,11 @@ pub(super) fn environment(
     let replaced = overrides::replaced(sources, base, &over);
     if !replaced.is_empty() {
         let (settings, file) = (replaced.join(", "), sources.name());
-        let warning = format!(
-            "TF_ENCRYPTION overrides {settings} in {file}\nhelp: unset TF_ENCRYPTION to use the configured key"
+        let warning = message!(
+            "TF_ENCRYPTION overrides {settings} in {file}",
+            help = "unset TF_ENCRYPTION to use the configured key"
         );
-        sources.warnings.push(warning);
+        sources.warnings.push(warning.to_string());
     }
     override_with(base, over);
     Ok(!replaced.is_empty())

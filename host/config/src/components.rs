@@ -13,6 +13,7 @@ use keyhost_policy::grants::Grants;
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kms::Service;
 use keyhost_policy::limits::{Limit, Limits};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
 
 use super::document::{Attribute, Block, Body};
@@ -149,7 +150,7 @@ impl Reader<'_> {
         text.parse().map(Some).map_err(|error| {
             self.error(
                 attribute,
-                format!("{error}\nhelp: remove `sha256`, then run `keyhost pin`"),
+                Message::new(error).help("remove `sha256`, then run `keyhost pin`"),
             )
         })
     }
@@ -173,7 +174,10 @@ impl Reader<'_> {
         }
         let Some(flag) = grants.by_name(name) else {
             let known = Grants::NAMES.join(", ");
-            let message = format!("unknown grant \"{name}\"\nhelp: the grants are {known}, kms");
+            let message = message!(
+                "unknown grant \"{name}\"",
+                help = "the grants are {known}, kms"
+            );
             return Err(self.error(attribute, message));
         };
         let granted = value.as_bool();
@@ -191,7 +195,7 @@ impl Reader<'_> {
         })?;
         let host = |host: &Value| {
             let host = host.as_str().unwrap_or_default().parse::<HostName>();
-            let host = host.map_err(|error| self.error(attribute, error.to_string()))?;
+            let host = host.map_err(|error| self.error(attribute, error))?;
             Ok(host.to_string())
         };
         hosts.iter().map(host).collect()
@@ -201,7 +205,7 @@ impl Reader<'_> {
         let name = &attribute.name;
         let Some(limit) = Limit::ALL.into_iter().find(|limit| limit.name() == name) else {
             let known = Limit::ALL.map(Limit::name).join(", ");
-            let message = format!("unknown limit \"{name}\"\nhelp: the limits are {known}");
+            let message = message!("unknown limit \"{name}\"", help = "the limits are {known}");
             return Err(self.error(attribute, message));
         };
         let text = match self.0.evaluate(&attribute.value)? {
@@ -228,7 +232,7 @@ impl Reader<'_> {
 
     /// An error that quotes the attribute unmasked, because nothing in a `component` block is
     /// secret.
-    fn error(&self, attribute: &Attribute, message: String) -> ConfigError {
+    fn error(&self, attribute: &Attribute, message: impl Explain) -> ConfigError {
         self.0.error_showing(attribute, false, message)
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value};
 
@@ -264,19 +265,20 @@ impl Config {
         }
         let (name, path) = (&component.name, shown_text::path(&component.path));
         let message = match &component.source {
-            Some(_) => format!(
-                "the component \"{name}\" has no sha256\nhelp: run `keyhost add` with its source"
+            Some(_) => message!(
+                "the component \"{name}\" has no sha256",
+                help = "run `keyhost add` with its source"
             ),
             None => {
-                format!(
-                    "the component \"{name}\" has no sha256\n\
-                     help: review {path}, then run `keyhost pin`"
+                message!(
+                    "the component \"{name}\" has no sha256",
+                    help = "review {path}, then run `keyhost pin`"
                 )
             }
         };
         Err(match &component.span {
             Some(span) => self.sources.error(span, message),
-            None => ConfigError::new(message),
+            None => message.into(),
         })
     }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text;
 use zeroize::Zeroizing;
 
@@ -26,7 +27,7 @@ pub struct Context {
     pub(super) working_directory: Option<PathBuf>,
     cutoff: Option<SystemTime>,
     /// The variables whose default must not be used, each with the reason to show in the error.
-    pub(super) withheld: BTreeMap<String, String>,
+    pub(super) withheld: BTreeMap<String, Message>,
     /// For some of those variables, the highest source that must not be used either.
     pub(super) outranked: BTreeMap<String, Rank>,
     /// The `-var` names that the configuration need not declare.
@@ -70,11 +71,11 @@ impl Context {
 
     /// Disables the default of the variable `name`. Using the variable is then an error, unless an
     /// input sets it or it has a `command` or `file`. `reason` says why the default may be wrong,
-    /// and ends with a `help:` line.
+    /// and has advice.
     #[doc(hidden)]
     #[must_use]
-    pub fn withhold(mut self, name: &str, reason: &str) -> Self {
-        self.withheld.insert(name.to_owned(), reason.to_owned());
+    pub fn withhold(mut self, name: &str, reason: impl Explain) -> Self {
+        self.withheld.insert(name.to_owned(), reason.explain());
         self
     }
 
@@ -166,7 +167,7 @@ impl Context {
     }
 
     /// Runs a variable's command, unless its output is cached. Failures are not cached.
-    pub(super) fn command_output(&self, command: &SecretSource) -> Result<String, String> {
+    pub(super) fn command_output(&self, command: &SecretSource) -> Result<String, Message> {
         let mut outputs = lock(&self.shared.command_outputs);
         if let Some(output) = outputs.get(command) {
             return Ok(output.as_str().to_owned());

@@ -1,6 +1,7 @@
 //! Decodes a block's attributes according to the component's descriptor.
 
 use keyhost_policy::descriptor::{Attribute, AttributeType, Descriptor};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::{KeyPair, Secret};
 use serde_json::{Map, Value as Json};
 
@@ -97,7 +98,7 @@ impl Decoder<'_> {
             [] => "this block has no attributes".to_owned(),
             known => format!("the attributes are {}", known.join(", ")),
         };
-        let message = format!("{block} has no attribute \"{name}\"\nhelp: {known}");
+        let message = message!("{block} has no attribute \"{name}\"", help = "{known}");
         Err(self.evaluator.error(&unknown.span, message))
     }
 
@@ -123,9 +124,9 @@ impl Decoder<'_> {
         if !kind.is_hidden()
             && let Some(secret) = self.evaluator.secret_in(&written.value)
         {
-            let message = format!(
-                "the attribute \"{name}\" of {block} is not secret, but refers to {secret}\n\
-                 help: if the component may see this value, wrap it in nonsensitive(…)"
+            let message = message!(
+                "the attribute \"{name}\" of {block} is not secret, but refers to {secret}",
+                help = "if the component may see this value, wrap it in nonsensitive(…)"
             );
             return Err(self.evaluator.error(&written.value.span, message));
         }

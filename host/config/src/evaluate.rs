@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use hcl::eval::{Context, ErrorKind, Evaluate};
 use hcl::{Map, Value};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::convert::{command, type_of};
@@ -123,7 +124,7 @@ impl<'a> Evaluator<'a> {
     }
 
     /// As [`Source::error`](super::source::Source::error).
-    pub(super) fn error(self, span: &Span, message: impl Into<String>) -> ConfigError {
+    pub(super) fn error(self, span: &Span, message: impl Explain) -> ConfigError {
         self.sources.error(span, message)
     }
 
@@ -132,7 +133,7 @@ impl<'a> Evaluator<'a> {
         self,
         attribute: &Attribute,
         mask_strings: bool,
-        message: impl Into<String>,
+        message: impl Explain,
     ) -> ConfigError {
         let (span, value) = (&attribute.span, &attribute.value.span);
         let source = self.sources.of(value);
@@ -186,8 +187,10 @@ impl<'a> Evaluator<'a> {
         text: String,
     ) -> Result<Secret, ConfigError> {
         if reference::is_quoted_reference(&text) {
-            let message = "this secret is a quoted variable name\n\
-                 help: remove the quotes or, in JSON, write \"${…}\"";
+            let message = message!(
+                "this secret is a quoted variable name",
+                help = "remove the quotes or, in JSON, write \"${{…}}\""
+            );
             return Err(self.error(&written.span, message));
         }
         Ok(Secret::from(text))
@@ -220,13 +223,10 @@ impl<'a> Evaluator<'a> {
         Ok(values.clone())
     }
 
-    fn no_value_error(self, name: &str, span: &Span, cause: &str) -> ConfigError {
-        let message = format!("the variable {name} has no value\n  {cause}");
+    fn no_value_error(self, name: &str, span: &Span, cause: &Message) -> ConfigError {
+        let message = message!("the variable {name} has no value", cause = cause);
         let help = format!("check its `command` or `file`, or set {OWN_PREFIX}{name}");
-        self.error(
-            span,
-            keyhost_secrets::message::with_help(&message, Some(&help)),
-        )
+        self.error(span, message.or_help(Some(&help)))
     }
 
     /// Whether an expression refers to a variable.
@@ -282,13 +282,14 @@ impl<'a> Evaluator<'a> {
             (Ok(text), _) if text.as_bytes() == secret.value.expose() => return Ok(()),
             (Err(_), true) => return Ok(()),
             (Err(cause), false) => return Err(self.no_value_error(name, span, &cause)),
-            (Ok(_), true) => format!(
-                "the value given for the variable {name} differs from its `file` or `command`\n\
-                 help: unset {OWN_PREFIX}{name}, or update the source"
+            (Ok(_), true) => message!(
+                "the value given for the variable {name} differs from its `file` or `command`",
+                help = "unset {OWN_PREFIX}{name}, or update the source"
             ),
-            (Ok(_), false) => format!(
-                "the variable {name} had a different value when it was read again\n\
-                 help: if you typed it, try again; a command must print the same secret every time"
+            (Ok(_), false) => message!(
+                "the variable {name} had a different value when it was read again",
+                help =
+                    "if you typed it, try again; a command must print the same secret every time"
             ),
         };
         Err(self.error(span, message))
@@ -352,29 +353,30 @@ fn paths(directory: &Path, working: &Path) -> Value {
     ]))
 }
 
-fn describe(error: &ErrorKind) -> String {
+fn describe(error: &ErrorKind) -> Message {
     match error {
-        ErrorKind::UndefinedVar(_) => names::UNKNOWN.to_owned(),
-        ErrorKind::UndefinedFunc(_) => "unknown function".to_owned(),
+        ErrorKind::UndefinedVar(_) => names::unknown(),
+        ErrorKind::UndefinedFunc(_) => message!("unknown function"),
         ErrorKind::FuncCall(name, message) => match name.name.starts_with(operators::PREFIX) {
-            true => message.clone(),
-            false => format!("{name}: {message}"),
+            true => Message::new(message),
+            // The evaluator passes on the error of a function only as text.
+            false => message!("{name}: ", then = Message::parse(message)),
         },
         ErrorKind::Unexpected(value, expected) => {
-            format!("expected {expected}, found {}", type_of(value))
+            message!("expected {expected}, found {}", type_of(value))
         }
-        ErrorKind::Index(index) => format!("index {index} is out of range"),
-        ErrorKind::NoSuchKey(_) => "the object has no such key".to_owned(),
-        ErrorKind::KeyExists(_) => "duplicate key in an object".to_owned(),
+        ErrorKind::Index(index) => message!("index {index} is out of range"),
+        ErrorKind::NoSuchKey(_) => message!("the object has no such key"),
+        ErrorKind::KeyExists(_) => message!("duplicate key in an object"),
         ErrorKind::UnaryOp(operator, value) => {
-            format!("cannot apply {operator} to {}", type_of(value))
+            message!("cannot apply {operator} to {}", type_of(value))
         }
-        ErrorKind::BinaryOp(left, operator, right) => format!(
+        ErrorKind::BinaryOp(left, operator, right) => message!(
             "cannot apply {operator} to {} and {}",
             type_of(left),
             type_of(right)
         ),
-        _ => "this expression cannot be evaluated".to_owned(),
+        _ => message!("this expression cannot be evaluated"),
     }
 }
 

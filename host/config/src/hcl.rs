@@ -2,6 +2,7 @@
 
 use hcl_edit::structure;
 use hcl_edit::visit_mut::VisitMut;
+use keyhost_secrets::message::message;
 
 use super::document::{Attribute, Block, Body, Expression};
 use super::heredoc::{Heredocs, mask_false_terminators};
@@ -12,7 +13,7 @@ use super::source::{ConfigError, Source, Span};
 pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
     let body = parser::parse::<structure::Body>(&mask_false_terminators(source.text())).map_err(
         |error| {
-            let message = format!("invalid HCL: {}", error.message);
+            let message = message!("invalid HCL: ", then = error.message);
             source.error_at(error.line, error.column, message)
         },
     )?;

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde::{Deserialize, Serialize};
@@ -82,9 +83,9 @@ impl Inputs {
             if is_value || name == TF_ENCRYPTION {
                 let value = value.into_string().map_err(|_| {
                     let name = shown_text::sanitize(&name);
-                    ConfigError::new(format!(
-                        "the environment variable {name} is not UTF-8\n\
-                         help: correct or unset it"
+                    ConfigError::from(message!(
+                        "the environment variable {name} is not UTF-8",
+                        help = "correct or unset it"
                     ))
                 })?;
                 pairs.push((name, value));

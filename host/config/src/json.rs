@@ -7,6 +7,7 @@ use hcl_edit::template::{Element, StringTemplate, Template};
 use jsonc_parser::ast::{self, Value};
 use jsonc_parser::common::Ranged;
 use jsonc_parser::{CollectOptions, ParseOptions};
+use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
 use super::document::{Attribute, Block, Body, Expression};
@@ -112,7 +113,7 @@ fn body(source: &Source, object: &ast::Object<'_>, layout: &Layout) -> Result<Bo
                 from_json: true,
             },
             Err(error) if layout.is_lazy(name) => {
-                unreadable::placeholder(value_span, error.message())
+                unreadable::placeholder(value_span, error.without_place())
             }
             Err(error) => return Err(error),
         };
@@ -221,8 +222,8 @@ fn template(
     literal: &ast::StringLit<'_>,
 ) -> Result<expr::Expression, ConfigError> {
     let template = parser::parse::<Template>(&literal.value).map_err(|error| {
-        let message = format!("invalid template: {}", error.message);
-        source.error(&span(source, literal), message)
+        let message = message!("invalid template: ", then = error.message);
+        source.explain_at(&span(source, literal), message)
     })?;
     let elements: Vec<Element> = template.into_iter().collect();
     Ok(match elements.as_slice() {

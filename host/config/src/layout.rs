@@ -2,6 +2,7 @@
 //! needs it to distinguish a block from an object.
 
 use keyhost_policy::descriptor::is_name;
+use keyhost_secrets::message::{Message, message};
 
 use super::document::{Block, Body};
 use super::source::{ConfigError, Source};
@@ -285,16 +286,17 @@ impl Layout {
             {
                 let blocks = self.blocks.iter().map(|block| block.name);
                 let known: Vec<_> = names.iter().copied().chain(blocks).collect();
-                let message = format!(
-                    "unexpected argument \"{name}\"\nhelp: the arguments here are {}",
+                let message = message!(
+                    "unexpected argument \"{name}\"",
+                    help = "the arguments here are {}",
                     known.join(", ")
                 );
-                return Err(source.error(&attribute.span, message));
+                return Err(source.explain_at(&attribute.span, message));
             }
         }
         for (position, block) in body.blocks.iter().enumerate() {
             let layout = self.check_block(block);
-            let layout = layout.map_err(|message| source.error(&block.span, message))?;
+            let layout = layout.map_err(|message| source.explain_at(&block.span, message))?;
             layout.body.check(source, &block.body)?;
             let mut earlier = body.blocks[..position].iter();
             if layout.once && earlier.any(|other| other.name == block.name) {
@@ -306,19 +308,20 @@ impl Layout {
     }
 
     /// Validates a block's name and labels, and returns its layout.
-    fn check_block(&self, Block { name, labels, .. }: &Block) -> Result<&BlockLayout, String> {
+    fn check_block(&self, Block { name, labels, .. }: &Block) -> Result<&BlockLayout, Message> {
         let Some(layout) = self.block(name) else {
             if self.blocks.is_empty() {
-                return Err("blocks are not allowed here".to_owned());
+                return Err(message!("blocks are not allowed here"));
             }
             let known: Vec<_> = self.blocks.iter().map(|block| block.name).collect();
             let known = known.join(", ");
-            return Err(format!(
-                "unexpected block type \"{name}\"\nhelp: the block types here are {known}"
+            return Err(message!(
+                "unexpected block type \"{name}\"",
+                help = "the block types here are {known}"
             ));
         };
         if labels.len() != layout.labels.len() {
-            return Err(format!(
+            return Err(message!(
                 "a {name} block must have {} labels ({}), not {}",
                 layout.labels.len(),
                 layout.labels.join(", "),
@@ -329,9 +332,9 @@ impl Layout {
         match parts.find(|(_, label)| !is_name(label)) {
             // The labels of a block with a type become part of its address, so they must be valid
             // names.
-            Some((part, label)) if layout.labels[0] == "type" => Err(format!(
-                "invalid {part} \"{label}\" for a {name} block\n\
-                 help: use only letters, digits, _ and -"
+            Some((part, label)) if layout.labels[0] == "type" => Err(message!(
+                "invalid {part} \"{label}\" for a {name} block",
+                help = "use only letters, digits, _ and -"
             )),
             _ => Ok(layout),
         }

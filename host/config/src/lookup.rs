@@ -5,6 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use rustix::process::geteuid;
 
@@ -95,9 +96,10 @@ fn check_owner(path: PathBuf, trusted: &[Option<u32>]) -> Result<PathBuf, Config
     {
         return Ok(path);
     }
-    Err(ConfigError::new(format!(
-        "{} belongs to another user\nhelp: if you trust it, name it with --config or KEYHOST_CONFIG",
-        shown_text::path(&path)
+    Err(ConfigError::from(message!(
+        "{} belongs to another user",
+        shown_text::path(&path),
+        help = "if you trust it, name it with --config or KEYHOST_CONFIG"
     )))
 }
 

@@ -1,5 +1,6 @@
 //! Finds an OpenTofu module's files, and the keyhost configuration file in the same directory.
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use std::path::{Path, PathBuf};
 
@@ -50,10 +51,11 @@ impl ModuleFiles {
             .filter(|own| names.iter().any(|name| name == *own))
             .collect();
         if own.len() > 1 {
-            return Err(ConfigError::new(format!(
-                "{} has both {}\nhelp: remove one of them",
+            return Err(ConfigError::from(message!(
+                "{} has both {}",
                 shown_text::path(directory),
-                OWN_FILES.join(" and ")
+                OWN_FILES.join(" and "),
+                help = "remove one of them"
             )));
         }
         if files == Self::default() {
@@ -119,9 +121,10 @@ impl ModuleFiles {
 /// is unavailable, the later read fails too and reports the error.
 fn refuse_pipe(path: &Path) -> Result<(), ConfigError> {
     if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
-        return Err(ConfigError::new(format!(
-            "{} is not a regular file\nhelp: remove it from the directory",
-            shown_text::path(path)
+        return Err(ConfigError::from(message!(
+            "{} is not a regular file",
+            shown_text::path(path),
+            help = "remove it from the directory"
         )));
     }
     Ok(())

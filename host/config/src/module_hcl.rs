@@ -4,6 +4,7 @@
 use hcl_edit::Span as _;
 use hcl_edit::structure;
 use hcl_edit::visit_mut::VisitMut;
+use keyhost_secrets::message::{Explain, Message, message};
 use zeroize::Zeroizing;
 
 use super::document::{Attribute, Block, Body, Expression};
@@ -35,7 +36,7 @@ struct File<'a> {
 }
 
 /// A syntax error, with its offset in the file.
-struct Problem(usize, String);
+struct Problem(usize, Message);
 
 impl File<'_> {
     fn body(&self, items: &[Item], layout: &Layout) -> Result<Body, ConfigError> {
@@ -86,7 +87,8 @@ impl File<'_> {
             };
             // In OpenTofu the last value of a key wins. Parentheses hide the repetition from the
             // parser, and evaluation then gives the same result.
-            let is_repeated = error.message.contains(REPEATED_KEY) && repeats < MAXIMUM_REPEATS;
+            let is_repeated =
+                error.message.summary().contains(REPEATED_KEY) && repeats < MAXIMUM_REPEATS;
             let key = text.get(error.offset..).filter(|_| is_repeated);
             let Some((length, key)) = key.and_then(parenthesized_key) else {
                 // After a replacement, offsets no longer match the file.
@@ -119,13 +121,13 @@ impl File<'_> {
     }
 
     fn error(&self, Problem(at, message): Problem) -> ConfigError {
-        self.source.error(&self.span(at, at), message)
+        self.source.explain_at(&self.span(at, at), message)
     }
 }
 
-fn problem(item: &Item, offset: usize, message: &str) -> Problem {
+fn problem(item: &Item, offset: usize, message: impl Explain) -> Problem {
     let at = item.end.min(item.name.start + offset);
-    Problem(at, format!("invalid HCL: {message}"))
+    Problem(at, message!("invalid HCL: ", then = message))
 }
 
 /// The length of the object key that `text` starts with, and the same key in more parentheses.

@@ -7,6 +7,7 @@ use hcl_edit::expr::{Expression, ForExpr, FuncCall, Traversal};
 use hcl_edit::template::ForDirective;
 use hcl_edit::visit::{self, Visit};
 use hcl_edit::{Decorated, Ident};
+use keyhost_secrets::message::{Explain, Message, message};
 
 use super::document;
 use super::functions;
@@ -18,8 +19,12 @@ use super::variable::Variable;
 
 /// The message for an unknown name. It omits the name, which may be a secret whose quotes were
 /// forgotten.
-pub(super) const UNKNOWN: &str = "unknown name\n\
-     help: put strings in quotes, or use var.NAME, local.NAME, path.NAME or a function";
+pub(super) fn unknown() -> Message {
+    message!(
+        "unknown name",
+        help = "put strings in quotes, or use var.NAME, local.NAME, path.NAME or a function"
+    )
+}
 
 const LOCAL_BY_NAME: &str = "expected a reference of the form local.NAME";
 
@@ -45,7 +50,7 @@ pub(super) struct Symbols {
 
 impl Symbols {
     /// The local values that an expression refers to, or the first error in its names.
-    pub(super) fn locals_in(&self, expression: &Expression) -> Result<BTreeSet<String>, String> {
+    pub(super) fn locals_in(&self, expression: &Expression) -> Result<BTreeSet<String>, Message> {
         let mut names = NameChecker {
             symbols: self,
             problem: None,
@@ -149,34 +154,42 @@ impl Symbols {
     }
 
     /// The error for the reference `root.name`, if it is invalid.
-    fn problem(&self, root: &str, name: &str) -> Option<String> {
+    fn problem(&self, root: &str, name: &str) -> Option<Message> {
         Some(match root {
-            "var" | "local" if self.is_early => EARLY.to_owned(),
+            "var" | "local" if self.is_early => Message::new(EARLY),
             "var" => match self.variables.get(name) {
                 Some(variable) if variable.has_value() => return None,
                 Some(Variable {
                     withheld: Some(reason),
                     ..
-                }) => format!("the value of the variable {name} is not known\n  {reason}"),
-                Some(_) => format!(
-                    "the variable {name} has no value\n\
-                     help: set KEYHOST_VAR_{name} or TF_VAR_{name}, pass -var or -var-file, or add a default"
+                }) => message!(
+                    "the value of the variable {name} is not known",
+                    cause = reason
+                ),
+                Some(_) => message!(
+                    "the variable {name} has no value",
+                    help = "set KEYHOST_VAR_{name} or TF_VAR_{name}, pass -var or -var-file, or add a default"
                 ),
                 None => {
-                    format!("var.{name} is not declared\nhelp: add a variable \"{name}\" block")
+                    message!(
+                        "var.{name} is not declared",
+                        help = "add a variable \"{name}\" block"
+                    )
                 }
             },
             "local" if self.locals.contains_key(name) => return None,
-            "local" => format!("local.{name} is not defined"),
+            "local" => message!("local.{name} is not defined"),
             "path" => return None,
             "terraform" | "tofu" if name == "workspace" => return None,
             "key_provider" => {
-                format!("{root}.{name} is a key provider, but this attribute does not take keys")
+                message!("{root}.{name} is a key provider, but this attribute does not take keys")
             }
-            "data" | "module" | "each" | "count" | "self" | "terraform" | "tofu" => format!(
-                "{root} cannot be used here, because encryption is configured before planning"
-            ),
-            _ => UNKNOWN.to_owned(),
+            "data" | "module" | "each" | "count" | "self" | "terraform" | "tofu" => {
+                message!(
+                    "{root} cannot be used here, because encryption is configured before planning"
+                )
+            }
+            _ => unknown(),
         })
     }
 }
@@ -186,15 +199,15 @@ impl Symbols {
 struct NameChecker<'a> {
     symbols: &'a Symbols,
     /// The first error.
-    problem: Option<String>,
+    problem: Option<Message>,
     /// The variables of the enclosing loops.
     bound: Vec<String>,
     locals: BTreeSet<String>,
 }
 
 impl NameChecker<'_> {
-    fn refuse(&mut self, problem: impl Into<String>) {
-        self.problem.get_or_insert_with(|| problem.into());
+    fn refuse(&mut self, problem: impl Explain) {
+        self.problem.get_or_insert_with(|| problem.explain());
     }
 
     /// Visits a loop. Its variables are in scope in `visit`, but not in `collection`.
@@ -282,7 +295,10 @@ impl Visit for NameChecker<'_> {
         } else if !is_built_in || !functions::is_known(name) {
             // Omit the name, because it may be a secret whose quotes were forgotten.
             let known = functions::names();
-            self.refuse(format!("unknown function\nhelp: the functions are {known}"));
+            self.refuse(message!(
+                "unknown function",
+                help = "the functions are {known}"
+            ));
         } else if [TRY, CAN].contains(&name) && !self.bound.is_empty() {
             self.refuse(format!("{name} is not supported inside a `for` expression"));
         }

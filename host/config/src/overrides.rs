@@ -1,6 +1,7 @@
 //! Detects overrides with a surprising effect on keys, so that keyhost can warn about them.
 
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+use keyhost_secrets::message::message;
 
 use super::document::{Attribute, Block, Body};
 use super::module::is_module_file;
@@ -20,8 +21,9 @@ pub(super) fn drop_aliases(sources: &mut Sources, base: &Body, over: &mut Body) 
         }
         let is_alias = |attribute: &mut Attribute| attribute.name == METADATA_ALIAS_ATTRIBUTE;
         for alias in block.body.attributes.extract_if(.., is_alias) {
-            let message = format!(
-                "{METADATA_ALIAS_ATTRIBUTE} is ignored in an override, as in OpenTofu\nhelp: set it in the block at {}",
+            let message = message!(
+                "{METADATA_ALIAS_ATTRIBUTE} is ignored in an override, as in OpenTofu",
+                help = "set it in the block at {}",
                 sources.of(&original.span).place(&original.span)
             );
             let warning = sources.error(&alias.span, message).to_string();

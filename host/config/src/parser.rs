@@ -5,6 +5,8 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use keyhost_secrets::message::{Message, message};
+
 /// The parser's message for an incomplete expression, which it reports at the expression's start.
 const UNEXPECTED: &str = "unexpected token";
 
@@ -16,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A syntax error, with its one-based line and column, and its offset in bytes.
 pub(super) struct ParseError {
-    pub(super) message: String,
+    pub(super) message: Message,
     pub(super) line: usize,
     pub(super) column: usize,
     pub(super) offset: usize,
@@ -38,9 +40,10 @@ where
     parsed.map_or_else(
         || {
             Err(ParseError {
-                message: "parsing timed out\n\
-                     help: look for an unclosed bracket, or reduce the nesting"
-                    .to_owned(),
+                message: message!(
+                    "parsing timed out",
+                    help = "look for an unclosed bracket, or reduce the nesting"
+                ),
                 line: 1,
                 column: 1,
                 offset: 0,
@@ -71,7 +74,7 @@ impl ParseError {
             message => message,
         };
         Self {
-            message: message.to_owned(),
+            message: Message::new(message),
             line: error.location().line(),
             column: error.location().column(),
             offset: error.location().offset(),
@@ -92,7 +95,7 @@ mod tests {
         T: FromStr<Err = hcl_edit::parser::Error> + Send + 'static,
     {
         let error = parse::<T>(text).err().expect(text);
-        error.message
+        error.message.to_string()
     }
 
     #[test]

@@ -6,6 +6,7 @@ use hcl_edit::expr::Expression;
 use keyhost_policy::descriptor::{AttributeType, Descriptor};
 use keyhost_policy::host_name::{HostName, InvalidHost};
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use serde_json::{Map, Value};
 
@@ -37,15 +38,16 @@ impl Config {
         let kind = address.kind();
         let component = self.components.get(kind).ok_or_else(|| {
             if (address.plugin(), kind) == (PluginKind::CredentialsHelper, "vault") {
-                let message = "the credentials helper \"vault\" was replaced by \"storage\"\n\
-                    help: write `credentials_helper \"storage\" {}`, add a `method` to the storage \
-                    block, and run `keyhost credentials migrate`";
+                let message = message!(
+                    "the credentials helper \"vault\" was replaced by \"storage\"",
+                    help = "write `credentials_helper \"storage\" {{}}`, add a `method` to the storage block, and run `keyhost credentials migrate`"
+                );
                 return self.sources.error(&block.span, message);
             }
-            let message = format!(
-                "{address}: unknown {} type \"{kind}\"\n\
-                 help: choose one from `keyhost components`, or add a component block",
-                address.plugin()
+            let message = message!(
+                "{address}: unknown {} type \"{kind}\"",
+                address.plugin(),
+                help = "choose one from `keyhost components`, or add a component block"
             );
             self.sources.error(&block.span, message)
         })?;
@@ -163,7 +165,7 @@ impl Config {
         };
         let written = block.body.attribute(attribute);
         let span = written.map_or(&block.span, |written| &written.value.span);
-        self.sources.error(span, message)
+        self.sources.of(span).error(span, message)
     }
 
     /// The key under which a key provider's metadata is stored: its
@@ -184,16 +186,16 @@ impl Config {
         let Some(written) = &self.block(address)?.tokens else {
             return Ok(BTreeMap::new());
         };
-        let error_at_tokens = |message: String| self.sources.error(&written.value.span, message);
+        let error_at_tokens = |message: Message| self.sources.error(&written.value.span, message);
         let value = self.evaluator().evaluate(&written.value)?;
         let Ok(Value::Object(fields)) = convert(&value, AttributeType::MapOfString) else {
             let message = "tokens must map hosts to tokens, as in { \"example.com\" = var.token }";
-            return Err(error_at_tokens(message.to_owned()));
+            return Err(error_at_tokens(Message::new(message)));
         };
         let mut tokens = BTreeMap::new();
         for (host, token) in fields {
             let host = host.parse();
-            let host = host.map_err(|error: InvalidHost| error_at_tokens(error.to_string()))?;
+            let host = host.map_err(|error: InvalidHost| error_at_tokens(error.explain()))?;
             if let Value::String(token) = token
                 && !token.is_empty()
             {

@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use keyhost_secrets::file;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text::{self, Redactions};
 use keyhost_secrets::terminal;
@@ -55,7 +56,7 @@ pub(super) enum SecretSource {
 
 impl SecretSource {
     /// Reads the secret, without its trailing newline. The error never contains the secret.
-    pub(super) fn read(&self) -> Result<String, String> {
+    pub(super) fn read(&self) -> Result<String, Message> {
         let (name, read) = match self {
             Self::File(path, is_relative) => {
                 (shown_text::path(path), read_file(path, *is_relative))
@@ -63,7 +64,7 @@ impl SecretSource {
             Self::Command(words, directory) => (words[0].clone(), run(words, directory)),
         };
         let text = read.and_then(|bytes| self.decode(&bytes));
-        text.map_err(|problem| format!("{name} {problem}"))
+        text.map_err(|problem| message!("{name} ", then = problem))
     }
 
     /// Identifies the source by the file's resolved path, or by the command and the resolved paths
@@ -83,13 +84,13 @@ impl SecretSource {
         }
     }
 
-    fn decode(&self, bytes: &[u8]) -> Result<String, String> {
+    fn decode(&self, bytes: &[u8]) -> Result<String, Message> {
         let problem = |for_file: &str, for_command: &str| match self {
-            Self::File(..) => for_file.to_owned(),
-            Self::Command(..) => for_command.to_owned(),
+            Self::File(..) => Message::new(for_file),
+            Self::Command(..) => Message::new(for_command),
         };
         if bytes.len() > MAXIMUM_SIZE {
-            return Err(format!("printed more than {} KiB", MAXIMUM_SIZE >> 10));
+            return Err(message!("printed more than {} KiB", MAXIMUM_SIZE >> 10));
         }
         let text = std::str::from_utf8(bytes);
         let text = text.map_err(|_| problem("is not UTF-8", "did not print UTF-8"))?;
@@ -107,30 +108,32 @@ impl SecretSource {
 /// # Errors
 /// A predicate, such as "printed nothing". It contains neither the command nor the secret.
 #[doc(hidden)]
-pub fn run_secret_command(line: &str) -> Result<Secret, String> {
+pub fn run_secret_command(line: &str) -> Result<Secret, Message> {
     let words = Vec::from(["sh", "-c", line].map(str::to_owned));
     let bytes = run(&words, Path::new(""))?;
     let text = SecretSource::Command(words, PathBuf::new()).decode(&bytes)?;
     Ok(text.into())
 }
 
-fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, String> {
-    let failed = |error: io::Error| format!("cannot be read: {error}");
+fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, Message> {
+    let failed = |error: io::Error| message!("cannot be read: {error}");
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
     // A relative path may point into a repository. Git checks out files as readable by others, so
     // rejecting such files keeps anyone who can commit from choosing the secret.
     if is_relative && fs::metadata(path).map_err(failed)?.mode() & READABLE_BY_OTHERS != 0 {
-        return Err("is readable by other users\n\
-             help: run `chmod 600` on it; if it came with the repository, it is not secret, so replace it".to_owned());
+        return Err(message!(
+            "is readable by other users",
+            help = "run `chmod 600` on it; if it came with the repository, it is not secret, so replace it"
+        ));
     }
     Ok(secret)
 }
 
 /// Runs a program without a shell. The program does not inherit keyhost's standard input, which may
 /// carry a request from `tofu`, but it can still prompt on the terminal.
-fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String> {
+fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message> {
     if terminal::is_interrupted() {
-        return Err("was not run after the interrupt".to_owned());
+        return Err(message!("was not run after the interrupt"));
     }
     // Allocate the maximum size now, because a growing buffer would leave unwiped copies of the
     // secret behind.
@@ -166,9 +169,9 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, String>
         }
         Err(Failure::Pipe(error)) => format!("failed: {error}"),
     };
-    let problem = problem + &stderr_summary(&stderr, &bytes);
+    let problem = Message::new(problem + &stderr_summary(&stderr, &bytes));
     match terminal::is_released() {
-        true => Err(format!("{problem}\n  {}", terminal::UNAVAILABLE)),
+        true => Err(problem.cause(&terminal::unavailable())),
         false => Err(problem),
     }
 }

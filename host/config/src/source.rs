@@ -4,7 +4,7 @@ use std::fmt;
 use std::io;
 use std::ops::Range;
 
-use keyhost_secrets::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use zeroize::Zeroizing;
 
 /// The Unicode byte order mark, which is ignored at the start of a file.
@@ -33,11 +33,13 @@ impl fmt::Debug for Source {
 /// An error in a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    message: String,
+    message: Box<Message>,
+    /// The text of `message`, which [`ConfigError::message`] lends out.
+    text: String,
     /// The source's name, and the one-based line and column.
     place: Option<(String, usize, usize)>,
-    /// The offending line, with a caret under it.
-    shown: String,
+    /// The offending line, and a line with a caret under it.
+    shown: Vec<String>,
     is_unreadable: bool,
 }
 
@@ -76,6 +78,11 @@ impl Source {
 
     /// An error at `span`. It does not quote the source, which may contain secrets.
     pub fn error(&self, span: &Span, message: impl Into<String>) -> ConfigError {
+        self.explain_at(span, Message::parse(&message.into()))
+    }
+
+    /// Like [`Source::error`], for a message that may have advice.
+    pub(crate) fn explain_at(&self, span: &Span, message: impl Explain) -> ConfigError {
         let (line, column) = self.position(span.start);
         self.error_at(line, column, message)
     }
@@ -85,11 +92,11 @@ impl Source {
         &self,
         line: usize,
         column: usize,
-        message: impl Into<String>,
+        message: impl Explain,
     ) -> ConfigError {
         ConfigError {
             place: Some((self.name.clone(), line, column)),
-            ..ConfigError::new(message)
+            ..message.explain().into()
         }
     }
 
@@ -101,9 +108,9 @@ impl Source {
         attribute: &Span,
         value: &Span,
         mask_strings: bool,
-        message: impl Into<String>,
+        message: impl Explain,
     ) -> ConfigError {
-        let mut error = self.error(value, message);
+        let mut error = self.explain_at(value, message);
         let (line, _) = self.position(value.start);
         if self.secret {
             return error;
@@ -124,7 +131,10 @@ impl Source {
         };
         let margin = " ".repeat(line.to_string().len());
         let indent = " ".repeat(name.chars().count());
-        error.shown = format!("\n  {line} | {name}{value}\n  {margin} | {indent}^");
+        error.shown = vec![
+            format!("{line} | {name}{value}"),
+            format!("{margin} | {indent}^"),
+        ];
         error
     }
 
@@ -153,12 +163,24 @@ impl Source {
 impl ConfigError {
     /// An error without a location.
     pub fn new(message: impl Into<String>) -> Self {
+        Message::parse(&message.into()).into()
+    }
+
+    /// Adds advice.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn help(self, advice: impl fmt::Display) -> Self {
+        let message = self.message.help(advice);
         Self {
+            text: message.to_string(),
             message: message.into(),
-            place: None,
-            shown: String::new(),
-            is_unreadable: false,
+            ..self
         }
+    }
+
+    /// The message without its location.
+    pub(crate) fn without_place(&self) -> &Message {
+        &self.message
     }
 
     /// An error for a configuration file or directory that cannot be read.
@@ -176,7 +198,7 @@ impl ConfigError {
 
     /// The message without its location.
     pub fn message(&self) -> &str {
-        &self.message
+        &self.text
     }
 
     /// The one-based line of the error.
@@ -189,13 +211,33 @@ impl std::error::Error for ConfigError {}
 
 impl fmt::Display for ConfigError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some((source, line, column)) = &self.place {
-            write!(formatter, "{source}:{line}:{column}: ")?;
+        self.explain().fmt(formatter)
+    }
+}
+
+impl Explain for ConfigError {
+    fn explain(&self) -> Message {
+        let place = self.place.as_ref();
+        let place = place.map(|(source, line, column)| format!("{source}:{line}:{column}: "));
+        message!(
+            "{}",
+            place.unwrap_or_default(),
+            then = self.message,
+            causes = &self.shown
+        )
+    }
+}
+
+#[doc(hidden)]
+impl From<Message> for ConfigError {
+    fn from(message: Message) -> Self {
+        Self {
+            text: message.to_string(),
+            message: message.into(),
+            place: None,
+            shown: Vec::new(),
+            is_unreadable: false,
         }
-        formatter.write_str(&message::arrange(&format!(
-            "{}{}",
-            self.message, self.shown
-        )))
     }
 }
 

@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use keyhost_secrets::message::Explain;
+
 use super::context::Context;
 use super::source::{ConfigError, Source, Span};
 use super::watch::WatchList;
@@ -56,8 +58,8 @@ impl Sources {
     }
 
     /// As [`Source::error`].
-    pub(super) fn error(&self, span: &Span, message: impl Into<String>) -> ConfigError {
-        self.of(span).error(span, message)
+    pub(super) fn error(&self, span: &Span, message: impl Explain) -> ConfigError {
+        self.of(span).explain_at(span, message)
     }
 }
 

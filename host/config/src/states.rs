@@ -10,6 +10,7 @@ use std::path::{Component, Path, PathBuf};
 use glob::Pattern;
 use hcl::Value;
 use keyhost_policy::descriptor::is_name;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
 use super::assemble;
@@ -156,9 +157,10 @@ fn declaration(
     };
     let label = block.labels.concat();
     let directory = normalize_relative(&label).ok_or_else(|| {
-        let message = format!(
-            "the module \"{}\" is not below this file\nhelp: use a relative path without `..`",
-            shown_text::sanitize(&label)
+        let message = message!(
+            "the module \"{}\" is not below this file",
+            shown_text::sanitize(&label),
+            help = "use a relative path without `..`"
         );
         evaluator.error(&block.span, message)
     })?;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use hcl::Value;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
 use super::decode::Decoder;
@@ -64,8 +65,10 @@ pub(super) fn storage(
 ) -> Result<(StorageConfig, Option<ClientCertificate>), ConfigError> {
     let kind = block.labels.concat();
     let Some((_, known)) = ATTRIBUTES.iter().find(|(known, _)| *known == kind) else {
-        let message =
-            format!("unknown storage type \"{kind}\"\nhelp: the types are file and redis");
+        let message = message!(
+            "unknown storage type \"{kind}\"",
+            help = "the types are file and redis"
+        );
         return Err(evaluator.error(&block.span, message));
     };
     let decoder = Decoder {
@@ -84,7 +87,7 @@ pub(super) fn storage(
     };
     let path = |name| {
         let path = block.body.attribute(name).map(text).transpose()?;
-        Ok(path.map(|path| directory.join(path)))
+        Ok::<_, ConfigError>(path.map(|path| directory.join(path)))
     };
     if kind == "redis" {
         let redis = StorageConfig::Redis {

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use keyhost_secrets::message::{Message, message};
+
 use super::config::Config;
 use super::document::Block;
 use super::method::Method;
@@ -89,12 +91,12 @@ impl Config {
     pub fn target(&self, name: &TargetName) -> Result<Target, ConfigError> {
         let Some((first, enforced)) = self.target_block(name) else {
             let file = self.sources.name();
-            return Err(ConfigError::new(match name {
-                TargetName::Storage => format!(
-                    "{file} has no storage block with an encryption method\n\
-                     help: add `storage \"file\" {{ method = method.TYPE.NAME }}`"
+            return Err(ConfigError::from(match name {
+                TargetName::Storage => message!(
+                    "{file} has no storage block with an encryption method",
+                    help = "add `storage \"file\" {{ method = method.TYPE.NAME }}`"
                 ),
-                _ => format!("{file} has no {name} block in an encryption block"),
+                _ => message!("{file} has no {name} block in an encryption block"),
             }));
         };
         let mut methods = Vec::new();
@@ -103,30 +105,34 @@ impl Config {
             let Some(value) = block.body.attribute("method").map(|method| &method.value) else {
                 return Err(self.sources.error(&block.span, "the method is missing"));
             };
-            let error = |message: String| self.sources.error(&value.span, message);
+            let error = |message: Message| self.sources.error(&value.span, message);
             let path = reference::path(value).filter(|path| path.len() == 3 && path[0] == "method");
             let address = path.map(|path| path.join(".")).ok_or_else(|| {
-                error("expected a reference of the form method.TYPE.NAME".to_owned())
+                error(message!(
+                    "expected a reference of the form method.TYPE.NAME"
+                ))
             })?;
             let Some((method_block, _)) = self.encryption.get(&address) else {
-                return Err(error(format!("{address} is not declared")));
+                return Err(error(message!("{address} is not declared")));
             };
             let method = Method::decode(&self.decoder(address.clone(), method_block))?;
             match &method {
                 Method::Unknown(kind) if methods.is_empty() => {
                     let known = Method::TYPES;
-                    let message =
-                        format!("unknown method type \"{kind}\"\nhelp: the types are {known}");
+                    let message = message!(
+                        "unknown method type \"{kind}\"",
+                        help = "the types are {known}"
+                    );
                     return Err(self.sources.error(&method_block.span, message));
                 }
                 Method::Unencrypted if *enforced => {
                     return Err(error(match name {
                         TargetName::Storage => {
-                            format!("the store is always encrypted, so it cannot use {address}")
+                            message!("the store is always encrypted, so it cannot use {address}")
                         }
-                        _ => format!(
-                            "the {name} target is enforced, so it cannot use {address}\n\
-                             help: remove `enforced` or the unencrypted method"
+                        _ => message!(
+                            "the {name} target is enforced, so it cannot use {address}",
+                            help = "remove `enforced` or the unencrypted method"
                         ),
                     }));
                 }

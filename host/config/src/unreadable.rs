@@ -3,6 +3,7 @@
 
 use hcl_edit::Ident;
 use hcl_edit::expr::{Expression, FuncCall};
+use keyhost_secrets::message::Message;
 
 use super::document;
 use super::source::Span;
@@ -11,8 +12,10 @@ use super::source::Span;
 const NAME: &str = "unreadable expression";
 
 /// A placeholder that fails with `message` at `span`.
-pub(super) fn placeholder(span: Span, message: &str) -> document::Expression {
-    let call = FuncCall::new(Ident::new_unchecked(NAME), [message].into_iter().collect());
+pub(super) fn placeholder(span: Span, message: &Message) -> document::Expression {
+    let mut arguments = vec![message.clone().without_help().to_string()];
+    arguments.extend_from_slice(message.advice());
+    let call = FuncCall::new(Ident::new_unchecked(NAME), arguments.into_iter().collect());
     document::Expression {
         expression: call.into(),
         span,
@@ -21,7 +24,10 @@ pub(super) fn placeholder(span: Span, message: &str) -> document::Expression {
 }
 
 /// The message, if the call is a placeholder.
-pub(super) fn message(call: &FuncCall) -> Option<&str> {
-    let argument = call.args.iter().next().and_then(Expression::as_str);
-    argument.filter(|_| call.name.name.as_str() == NAME)
+pub(super) fn message(call: &FuncCall) -> Option<Message> {
+    let mut arguments = call.args.iter().filter_map(Expression::as_str);
+    let text = arguments
+        .next()
+        .filter(|_| call.name.name.as_str() == NAME)?;
+    Some(arguments.fold(Message::new(text), Message::help))
 }

@@ -1,6 +1,7 @@
 //! A declared variable.
 
 use hcl::Value;
+use keyhost_secrets::message::Message;
 
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
@@ -19,8 +20,8 @@ pub(super) struct Variable {
     /// Whether the declaration refers to the workspace, for example in its `file`.
     pub(super) depends_on_workspace: bool,
     pub(super) is_sensitive: bool,
-    /// If the variable's default must not be used, the reason, followed by a `help:` line.
-    pub(super) withheld: Option<String>,
+    /// If the variable's default must not be used, the reason.
+    pub(super) withheld: Option<Message>,
     /// Whether a module file declares the variable, so that it may have nothing to do with keys.
     pub(super) is_in_module: bool,
     /// The first error in the type or a value of such a variable. It counts only if the variable is

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use hcl_edit::expr::Expression;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
 use super::context::Context;
@@ -77,11 +78,11 @@ pub(super) fn variables(
         let variable = variables.get_mut(name);
         if let Some(variable) = variable.filter(|_| counts(name, Rank::Environment)) {
             if text.is_empty() && variable.source.is_some() {
-                let message = format!(
-                    "{OWN_PREFIX}{name} is empty\n\
-                     help: set it, or unset it to use the variable's `command` or `file`"
+                let message = message!(
+                    "{OWN_PREFIX}{name} is empty",
+                    help = "set it, or unset it to use the variable's `command` or `file`"
                 );
-                return Err(ConfigError::new(message));
+                return Err(ConfigError::from(message));
             }
             set_from_string(variable, name, text, &scope)?;
         }
@@ -157,8 +158,11 @@ fn decode_type_and_default(
 ) -> Result<(), ConfigError> {
     if let Some(kind) = block.body.attribute("type") {
         variable.kind = Some(Type::of(&kind.value.expression).ok_or_else(|| {
-            let message = "unknown type\n\
-                 help: use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)";
+            let message = message!(
+                "unknown type",
+                help =
+                    "use string, number, bool, any, list(…), set(…), map(…), object(…) or tuple(…)"
+            );
             evaluator.error(&kind.value.span, message)
         })?);
     }
@@ -259,7 +263,7 @@ fn parse_and_set(
     let sources = Sources::new(format!("the value of variable {name}"));
     let span = 0..0;
     let expression = parser::parse::<Expression>(text).map_err(|error| {
-        let message = format!("invalid expression: {}", error.message);
+        let message = message!("invalid expression: ", then = error.message);
         let source = sources.of(&span);
         source.error_at(error.line, error.column, message)
     })?;

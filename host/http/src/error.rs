@@ -1,5 +1,6 @@
 //! The error type of this crate.
 
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text;
 
 /// The result of building or sending a request.
@@ -13,7 +14,13 @@ pub type Result<T> = std::result::Result<T, Error>;
 #[error("{message}")]
 pub struct Error {
     kind: ErrorKind,
-    message: String,
+    message: Message,
+}
+
+impl Explain for Error {
+    fn explain(&self) -> Message {
+        self.message.clone()
+    }
 }
 
 /// The category of an [`Error`].
@@ -37,12 +44,12 @@ pub enum ErrorKind {
 }
 
 impl Error {
-    pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        let message = message.into();
+    pub(crate) fn new(kind: ErrorKind, message: impl Explain) -> Self {
+        let message = message.explain();
         Self { kind, message }
     }
 
-    pub(crate) fn configuration(message: impl Into<String>) -> Self {
+    pub(crate) fn configuration(message: impl Explain) -> Self {
         Self::new(ErrorKind::Configuration, message)
     }
 

@@ -1,5 +1,6 @@
 //! The library's error type.
 
+mod explain;
 mod help;
 
 use keyhost_config::reference::Address;
@@ -8,13 +9,13 @@ use keyhost_policy::host_name::HostName;
 use keyhost_sandbox::component::Refused;
 use keyhost_sandbox::engine::EngineError;
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_storage::StorageError;
 use serde::{Deserialize, Serialize};
 
 use crate::keys::envelope::EnvelopeError;
 use crate::keys::ephemeral::given::AttributeError;
-use crate::keys::key_provider::metadata::{MetadataError, listed};
+use crate::keys::key_provider::metadata::MetadataError;
 use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::key_provider::weakness::{KeyError, Weakness};
 use crate::opentofu::tofu::{RekeyError, TofuError};
@@ -37,6 +38,7 @@ pub enum Blame {
 /// A failed operation. It displays as a summary, an indented line per cause and optional `help:`
 /// lines, and never contains a secret.
 #[derive(Debug, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Error {
     /// The configuration is wrong.
@@ -47,7 +49,6 @@ pub enum Error {
     Attribute(#[from] AttributeError),
 
     /// A component was refused before it ran.
-    #[error("{place}: {cause}")]
     Refused {
         /// The file, line and column of the component's block.
         place: String,
@@ -58,7 +59,6 @@ pub enum Error {
     #[error(transparent)]
     Engine(#[from] EngineError),
     /// A component failed to describe itself, or rejected its block.
-    #[error("{user} cannot be used\n  {cause}")]
     Unusable {
         /// The name of the component, or the address of its block.
         user: String,
@@ -66,7 +66,6 @@ pub enum Error {
         cause: CallError,
     },
     /// A call to a component returned an error, trapped, or was stopped at a limit.
-    #[error("{user} failed to {action}\n  {cause}")]
     Call {
         /// The name of the component, or the address of its block.
         user: String,
@@ -76,16 +75,13 @@ pub enum Error {
         cause: CallError,
     },
     /// A lease expired while its values were in use.
-    #[error("{user} expired while its values were in use\nhelp: give it a longer lifetime")]
     Ended {
         /// The address of the ephemeral resource.
         user: String,
     },
     /// A lease is too short, or closing it timed out or could not start.
-    #[error("{0}")]
     Lease(String),
     /// A key provider's component violated the plugin contract.
-    #[error("the component \"{}\" violated the contract for {address}\n  {breach}", address.kind())]
     Contract {
         /// The key provider.
         address: Address,
@@ -94,7 +90,6 @@ pub enum Error {
     },
 
     /// Stored metadata is missing or damaged.
-    #[error("{address}: {cause}")]
     Metadata {
         /// The key provider.
         address: Address,
@@ -102,10 +97,6 @@ pub enum Error {
         cause: MetadataError,
     },
     /// The key for new data could be known to an attacker.
-    #[error(
-        "the key from the component \"{}\" for {address} may not encrypt new data\n  {weakness}",
-        address.kind()
-    )]
     Weak {
         /// The key provider.
         address: Address,
@@ -114,13 +105,8 @@ pub enum Error {
     },
     /// The store's method uses a key provider that encrypts to public keys, so anyone who has those
     /// could forge the store's key.
-    #[error(
-        "{0} cannot protect the store\n  anyone with its public keys could replace the store's key\n\
-         help: use a passphrase or a symmetric KMS key in the storage block's method"
-    )]
     PublicKeys(Address),
     /// A native key provider failed.
-    #[error("{address}: {cause}")]
     Native {
         /// The key provider.
         address: Address,
@@ -128,7 +114,6 @@ pub enum Error {
         cause: keyhost_native::Error,
     },
     /// A key cannot be computed.
-    #[error("cannot compute the key for {address}\n  {cause}")]
     Key {
         /// The key provider.
         address: Address,
@@ -137,10 +122,6 @@ pub enum Error {
     },
     /// The key that a provider recovers from the metadata saved in the store no longer matches the
     /// digest saved with that metadata.
-    #[error(
-        "the key of {address} has changed\n\
-         help: restore the old passphrase, or use the new one in a key provider with another name"
-    )]
     ChangedKey {
         /// The key provider.
         address: Address,
@@ -150,16 +131,10 @@ pub enum Error {
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The store's key cannot be decrypted.
-    #[error("cannot decrypt the store's key, which may belong to another configuration\n  {0}")]
     StorageKey(Box<Error>),
     /// The store's key or a stored key record is malformed.
-    #[error(
-        "the store's key is damaged\n\
-         help: restore the store from a backup, or delete it and store the tokens again"
-    )]
     DamagedStorage,
     /// The stored, configured or fetched token for a host name, such as a registry's, is unusable.
-    #[error("the token for {host} cannot be {problem}")]
     Token {
         /// The host name that the token is for.
         host: HostName,
@@ -171,16 +146,10 @@ pub enum Error {
     #[error(transparent)]
     Envelope(#[from] EnvelopeError),
     /// The file is unencrypted, and no `unencrypted` method allows that.
-    #[error(
-        "the file is not encrypted, and the configuration has no unencrypted method\n\
-         help: encrypt it with `keyhost state encrypt`, or add an `unencrypted` fallback"
-    )]
     Plain,
     /// One method cannot process the data.
-    #[error("{0}")]
     Method(String),
     /// No configured method can decrypt the data.
-    #[error("{}", describe_attempts(attempts, metadata_keys))]
     Closed {
         /// Every method that was tried, and why it failed.
         attempts: Vec<(String, Error)>,
@@ -188,7 +157,6 @@ pub enum Error {
         metadata_keys: Vec<String>,
     },
     /// There is no key to encrypt with.
-    #[error("{method} has no key\n  {cause}")]
     NoKey {
         /// The method.
         method: String,
@@ -196,7 +164,6 @@ pub enum Error {
         cause: Box<Error>,
     },
     /// The method failed to encrypt.
-    #[error("{method} failed to encrypt\n  {cause}")]
     Seal {
         /// The method.
         method: String,
@@ -204,13 +171,20 @@ pub enum Error {
         cause: String,
     },
     /// The method failed the round-trip check: it could not decrypt its own ciphertext.
-    #[error("{method} cannot decrypt what it just encrypted")]
     Unproven {
         /// The method.
         method: String,
     },
     /// An error that has only a message, such as one from the agent of `keyhost exec`.
-    #[error("{message}")]
+    #[doc(hidden)]
+    Other {
+        /// The error message.
+        message: Message,
+        /// The error's category.
+        blame: Blame,
+    },
+    /// An error that has only a text.
+    #[deprecated(note = "keyhost no longer returns it; use `Error::blame` and `Display`")]
     Run {
         /// The error message.
         message: String,
@@ -218,13 +192,8 @@ pub enum Error {
         blame: Blame,
     },
     /// This user could not recover a new key from its metadata.
-    #[error(
-        "refusing to encrypt with a key that you cannot recover\n  {}",
-        message::with_help(&.0.to_string(), Some("check that you may decrypt with this key provider, and that it supports all of its settings"))
-    )]
     Unrecoverable(Box<Error>),
     /// The recovery identity cannot decrypt the data key.
-    #[error("recovery failed\n  {0}")]
     Recovery(String),
     /// keyhost cannot determine where a state is, or which key it must have.
     #[error(transparent)]
@@ -241,11 +210,16 @@ pub enum Error {
 }
 
 /// Creates an error that has only a message, like the errors that the agent sends to its clients.
-pub(crate) fn failure(message: impl ToString) -> Error {
-    Error::Run {
-        message: message.to_string(),
+pub(crate) fn failure(message: impl Explain) -> Error {
+    Error::Other {
+        message: message.explain(),
         blame: Blame::Other,
     }
+}
+
+/// Like [`failure`], for an error of a type that never has advice.
+pub(crate) fn plain_failure(error: impl std::error::Error) -> Error {
+    failure(Message::new(error))
 }
 
 impl Error {
@@ -264,7 +238,8 @@ impl Error {
                 Blame::Configuration
             }
             Self::Refused { .. } => Blame::Component,
-            Self::Run { blame, .. } => *blame,
+            #[allow(deprecated)]
+            Self::Other { blame, .. } | Self::Run { blame, .. } => *blame,
             Self::Unit(error) => error.blame(),
             Self::Team(error) => error.blame(),
             Self::StorageKey(cause) | Self::Unrecoverable(cause) | Self::NoKey { cause, .. } => {
@@ -281,23 +256,4 @@ impl Error {
             _ => Blame::Other,
         }
     }
-}
-
-fn describe_attempts(attempts: &[(String, Error)], keys: &[String]) -> String {
-    let mut text = "no configured method can decrypt the data".to_owned();
-    let mut lists_keys = false;
-    for (method, error) in attempts {
-        text += &format!("\n  {method}: {error}");
-        lists_keys |= matches!(
-            error,
-            Error::Metadata {
-                cause: MetadataError::Missing { .. },
-                ..
-            }
-        );
-    }
-    if !lists_keys && !keys.is_empty() {
-        text += &format!("\n  stored metadata: {}", listed(keys));
-    }
-    message::arrange(&text)
 }

@@ -94,6 +94,19 @@ fn a_request_without_a_version_is_served_and_a_newer_one_is_refused() {
 }
 
 #[test]
+fn advice_is_sent_as_data_only_to_a_client_that_reads_it() {
+    let (_directory, path, _, server) = start();
+    let operation = json!({"NewKey": "key_provider.static.b"});
+    let mut request = json!({"version": 1, "config": path, "operation": operation});
+    let text = exchange(&server, request.to_string().as_bytes())["Failed"].take();
+    request["reads_messages"] = true.into();
+    let data = exchange(&server, request.to_string().as_bytes())["Explained"].take();
+    let [summary, advice] =
+        [&data[0]["summary"], &data[0]["advice"][0]].map(|it| it.as_str().expect("text"));
+    assert_eq!(text, json!([format!("{summary}\nhelp: {advice}"), data[1]]));
+}
+
+#[test]
 fn every_truncated_or_damaged_request_gets_an_error() {
     let (_directory, path, _, server) = start();
     let request = json!({"version": 1, "config": path, "operation": {"NewKey": "hunter2"}})

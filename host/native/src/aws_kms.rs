@@ -10,6 +10,7 @@ mod transport;
 
 use std::collections::BTreeMap;
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -91,10 +92,13 @@ impl AwsKms {
             let (key, service) = (&self.key_id, &self.service);
             let who = self.account.describe_caller(&credentials);
             return Err(match refusal.is_denied() {
-                true => Error::AccessDenied(format!(
-                    "{who} may not call kms:{action} for {key}\n  {refusal}\n\
-                     help: allow that action in the IAM policy and the key policy"
-                )),
+                true => Error::AccessDenied(
+                    message!(
+                        "{who} may not call kms:{action} for {key}\n  {refusal}",
+                        help = "allow that action in the IAM policy and the key policy"
+                    )
+                    .to_string(),
+                ),
                 false => Error::Failed(format!(
                     "{service} refused kms:{action} for {key}\n  {refusal}\n  identity: {who}"
                 )),

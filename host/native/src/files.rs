@@ -4,6 +4,7 @@ use std::mem;
 use std::path::Path;
 
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -30,10 +31,14 @@ pub(crate) fn read(path: &Path) -> Result<Secret> {
 pub(crate) fn read_credential(path: &Path) -> Result<Secret> {
     let file = read(path)?;
     match file.expose() {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(Error::Failed(format!(
-            "{} is encoded as UTF-16\nhelp: save it as UTF-8",
-            shown_text::path(path)
-        ))),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Err(Error::Failed(
+            message!(
+                "{} is encoded as UTF-16",
+                shown_text::path(path),
+                help = "save it as UTF-8"
+            )
+            .to_string(),
+        )),
         [0xef, 0xbb, 0xbf, text @ ..] | text => Ok(text.trim_ascii().into()),
     }
 }

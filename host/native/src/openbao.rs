@@ -12,6 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_http::{Response, StatusCode};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -187,10 +188,14 @@ impl KeyProvider for OpenBao {
             .flatten()
             .any(|warning| warning.contains("associated_data"))
         {
-            return Err(Error::Failed(format!(
-                "{} does not support associated_data for data keys\nhelp: remove associated_data, or use OpenBao 2.5 or later",
-                self.server
-            )));
+            return Err(Error::Failed(
+                message!(
+                    "{} does not support associated_data for data keys",
+                    self.server,
+                    help = "remove associated_data, or use OpenBao 2.5 or later"
+                )
+                .to_string(),
+            ));
         }
         provider::check_ciphertext(&data.ciphertext)?;
         let metadata = serde_json::to_string(&Metadata {

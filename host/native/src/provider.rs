@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_secrets::env_path::home;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -17,22 +18,30 @@ pub type Result<T> = std::result::Result<T, Error>;
 
 /// An error from a native key provider. Messages never contain a credential.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Error {
     /// The provider's block is invalid.
-    #[error("{0}")]
     Configuration(String),
     /// The stored metadata is damaged or belongs to another provider.
-    #[error("invalid metadata: {0}")]
     Metadata(String),
     /// A key could not be generated or decrypted.
-    #[error("{0}")]
     Failed(String),
     /// This user cannot decrypt the key, although other users might. If the round-trip check of a
     /// new key fails with this error, and only then, the user is treated as having encrypt-only
     /// access.
-    #[error("{0}")]
     AccessDenied(String),
+}
+
+impl Explain for Error {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Configuration(text) | Self::Failed(text) | Self::AccessDenied(text) => {
+                Message::parse(text)
+            }
+            Self::Metadata(reason) => message!("invalid metadata: ", then = Message::parse(reason)),
+        }
+    }
 }
 
 /// A type of native key provider.

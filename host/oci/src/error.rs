@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text;
 
 /// A result with this crate's [`Error`].
@@ -111,10 +112,13 @@ impl Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.lines.join("\n  "))?;
-        self.help
-            .iter()
-            .try_for_each(|help| write!(formatter, "\nhelp: {help}"))
+        self.explain().fmt(formatter)
+    }
+}
+
+impl Explain for Error {
+    fn explain(&self) -> Message {
+        Message::new(self.lines.join("\n  ")).or_help(self.help.as_deref())
     }
 }
 

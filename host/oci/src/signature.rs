@@ -4,6 +4,7 @@ mod bundle;
 mod crypto;
 mod policy;
 
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::sha256::Digest;
 
 use crate::error::{Error, ErrorKind, Result, optional};
@@ -67,7 +68,7 @@ fn search(
             Err(error) => match error.kind() {
                 ErrorKind::NotFound => {}
                 ErrorKind::Integrity | ErrorKind::TooLarge => {
-                    let summary = error.to_string().lines().take(1).collect();
+                    let summary = error.explain().summary().to_owned();
                     rejections.push(Rejection::Invalid(summary));
                 }
                 _ => return Err(error),

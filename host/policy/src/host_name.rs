@@ -4,6 +4,7 @@ use std::fmt;
 
 use idna::AsciiDenyList;
 use idna::uts46::{DnsLength, Hyphens, Uts46};
+use keyhost_secrets::message::{Explain, Message, message};
 
 /// The normalized form omits this port.
 const DEFAULT_PORT: u16 = 443;
@@ -14,13 +15,21 @@ pub struct HostName(String);
 
 /// The string is not a valid host name with an optional port.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "invalid host \"{}\": {reason}\nhelp: use the form example.com or example.com:8443",
-    keyhost_secrets::shown_text::sanitize(text)
-)]
+#[error("{}", self.explain())]
 pub struct InvalidHost {
     text: String,
     reason: &'static str,
+}
+
+impl Explain for InvalidHost {
+    fn explain(&self) -> Message {
+        message!(
+            "invalid host \"{}\": {}",
+            keyhost_secrets::shown_text::sanitize(&self.text),
+            self.reason,
+            help = "use the form example.com or example.com:8443"
+        )
+    }
 }
 
 impl HostName {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use keyhost_secrets::message::{Explain, Message, message};
+
 /// A limit, as named in a `limits` block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -194,21 +196,24 @@ impl std::error::Error for LimitExceeded {}
 
 impl std::fmt::Display for LimitExceeded {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.explain().fmt(formatter)
+    }
+}
+
+impl Explain for LimitExceeded {
+    fn explain(&self) -> Message {
         let (name, limit) = (self.limit.name(), self.limit);
-        let maximum = limit.describe(self.maximum);
-        match self.wanted {
+        let message = match self.wanted {
             Some(wanted) => {
                 let wanted = limit.describe(wanted);
                 let maximum = with_commas(self.maximum);
-                write!(formatter, "requested {wanted}, but the limit is {maximum}")?;
+                message!("requested {wanted}, but the limit is {maximum}")
             }
-            None => write!(formatter, "exceeded the limit of {maximum}")?,
-        }
-        write!(
-            formatter,
-            "\n\
-             help: if this is expected, raise `limits {{ {name} = … }}` in the component block"
-        )
+            None => message!("exceeded the limit of {}", limit.describe(self.maximum)),
+        };
+        message.help(format!(
+            "if this is expected, raise `limits {{ {name} = … }}` in the component block"
+        ))
     }
 }
 

@@ -15,8 +15,9 @@ use keyhost_components::Official;
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::Limits;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::{message, shown_text};
+use keyhost_secrets::shown_text;
 use wasmtime::component::{Component, InstancePre, Linker};
 
 use crate::bindings::configuration::AnyPluginPre;
@@ -34,17 +35,12 @@ use imports::{Interface, InterfaceError};
 
 /// Why a component was refused before it ran. Most messages include the file's path.
 #[derive(Debug, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Refused {
     /// The file cannot be read, or is too large.
-    #[error("the component {path} {1}", path = shown_text::path(.0))]
     Source(PathBuf, String),
     /// The file does not have the pinned digest.
-    #[error(
-        "the component {path} does not match its pinned digest\n  expected {expected}\n  found    {actual}\n\
-         help: review the new file, then run `keyhost pin`",
-        path = shown_text::path(path)
-    )]
     Pin {
         /// The file.
         path: PathBuf,
@@ -54,23 +50,50 @@ pub enum Refused {
         actual: Digest,
     },
     /// The file is not a keyhost plugin, or has an import that is not granted.
-    #[error("{path} {1}", path = shown_text::path(.0))]
     Interface(PathBuf, InterfaceError),
     /// The compile cache cannot be located or written. The component is not at fault.
-    #[error("{0}")]
     Cache(String),
     /// The component does not compile, or imports a function that the host does not have.
-    #[error("{path} cannot be used\n  {1}", path = shown_text::path(.0))]
     Invalid(PathBuf, String),
     /// The component store does not have the pinned component.
-    #[error("the component has not been downloaded\nhelp: run `keyhost pull`")]
     NotDownloaded,
     /// The file in the component store does not have the pinned digest.
-    #[error(
-        "the downloaded component {path} does not match its pinned digest\nhelp: run `keyhost pull` to restore it",
-        path = shown_text::path(.0)
-    )]
     DamagedDownload(PathBuf),
+}
+
+impl Explain for Refused {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Source(path, reason) => message!(
+                "the component {} ",
+                shown_text::path(path),
+                then = Message::parse(reason)
+            ),
+            Self::Pin {
+                path,
+                expected,
+                actual,
+            } => message!(
+                "the component {} does not match its pinned digest\n  expected {expected}\n  found    {actual}",
+                shown_text::path(path),
+                help = "review the new file, then run `keyhost pin`"
+            ),
+            Self::Interface(path, error) => message!("{} ", shown_text::path(path), then = error),
+            Self::Cache(reason) => Message::parse(reason),
+            Self::Invalid(path, reason) => {
+                message!("{} cannot be used\n  {reason}", shown_text::path(path))
+            }
+            Self::NotDownloaded => message!(
+                "the component has not been downloaded",
+                help = "run `keyhost pull`"
+            ),
+            Self::DamagedDownload(path) => message!(
+                "the downloaded component {} does not match its pinned digest",
+                shown_text::path(path),
+                help = "run `keyhost pull` to restore it"
+            ),
+        }
+    }
 }
 
 /// How to load one component.
@@ -168,7 +191,7 @@ impl<'a> Request<'a> {
     }
 
     fn invalid(&self, error: &wasmtime::Error) -> Refused {
-        let reason = message::sanitized_line(&format!("{error:#}"));
+        let reason = message!("{error:#}").sanitized_line();
         Refused::Invalid(self.path.to_owned(), reason)
     }
 }
@@ -268,16 +291,23 @@ pub fn precompile(cache: &Cache, request: &Request<'_>) -> Result<PathBuf, Refus
     let (bytes, contents) = request.read_verified()?;
     let entry = cache.entry(contents.digest).ok_or_else(|| {
         Refused::Cache(
-            "cannot locate the compile cache\nhelp: pass --cache-dir DIRECTORY".to_owned(),
+            message!(
+                "cannot locate the compile cache",
+                help = "pass --cache-dir DIRECTORY"
+            )
+            .to_string(),
         )
     })?;
     let code = cache::compile(&bytes).map_err(|error| request.invalid(&error))?;
     entry.write(&code).map_err(|reason| {
         let directory = shown_text::path(entry.directory);
-        Refused::Cache(format!(
-            "the compile cache {directory} cannot be written\n  {reason}\n\
-             help: pass a writable --cache-dir"
-        ))
+        Refused::Cache(
+            message!(
+                "the compile cache {directory} cannot be written\n  {reason}",
+                help = "pass a writable --cache-dir"
+            )
+            .to_string(),
+        )
     })?;
     Ok(entry.path)
 }

@@ -4,6 +4,7 @@ use std::io;
 
 use keyhost_policy::limits::{Limit, LimitExceeded};
 use keyhost_secrets::crypto::kdf::BudgetError;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text;
 use keyhost_storage::StorageError;
 use wasmtime::{Store, Trap, WasmBacktrace};
@@ -13,13 +14,13 @@ use super::call_state::State;
 
 /// The host stopped a guest, or the guest trapped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Fault {
     /// The guest exceeded a limit.
     #[error(transparent)]
     Limit(#[from] LimitExceeded),
     /// The guest trapped.
-    #[error("the component trapped: {reason}{}", in_function(function.as_deref()))]
     Trap {
         /// The cause of the trap.
         reason: String,
@@ -28,14 +29,27 @@ pub enum Fault {
     },
     /// The storage backend failed. This ends the call, so that the component cannot hide the
     /// failure.
-    #[error("{0}")]
     Storage(String),
     /// The host could not run the guest.
-    #[error("failed to run the component: {0}")]
     Internal(String),
     /// A derivation exceeds the memory budget of the process.
     #[error(transparent)]
     Budget(BudgetError),
+}
+
+impl Explain for Fault {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Limit(error) => error.explain(),
+            Self::Trap { reason, function } => message!(
+                "the component trapped: {reason}{}",
+                in_function(function.as_deref())
+            ),
+            Self::Storage(reason) => Message::parse(reason),
+            Self::Internal(reason) => message!("failed to run the component: {reason}"),
+            Self::Budget(error) => error.explain(),
+        }
+    }
 }
 
 fn in_function(function: Option<&str>) -> String {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use http::{Request, Response};
 use http_body_util::{BodyExt, Full};
 use keyhost_policy::log::{Level, LogSink};
+use keyhost_secrets::message::Explain;
 use wasmtime::component::ResourceTable;
 use wasmtime_wasi_http::{
     Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks,
@@ -110,11 +111,7 @@ impl WasiHttpHooks for Hooks {
             let response = response.map_err(|error| {
                 // The component gets only an error code. Log the cause, which only the operator can
                 // fix.
-                log.record(
-                    &component,
-                    Level::Warn,
-                    &keyhost_secrets::message::one_line(&error.to_string()),
-                );
+                log.record(&component, Level::Warn, &error.explain().one_line());
                 Error::from(error)
             })?;
             if let Some(observer) = observer {

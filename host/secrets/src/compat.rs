@@ -2,4 +2,5 @@
 
 #![allow(deprecated)]
 
+pub(crate) mod message;
 pub mod watched;

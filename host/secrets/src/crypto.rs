@@ -1,6 +1,8 @@
 //! The cryptography that the host performs for guests. It runs natively, where the sandbox cannot
 //! interrupt it, so callers must apply their limits before starting an operation.
 
+use crate::message::{Explain, Message, message};
+
 pub mod aead;
 pub mod encoding;
 pub mod kdf;
@@ -45,12 +47,22 @@ impl HashFunction {
 
 /// A failed cryptographic operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum CryptoError {
     /// A parameter is invalid or out of range.
-    #[error("{0}")]
     InvalidParameter(String),
     /// The ciphertext was modified, or encrypted with another key or associated data.
-    #[error("authentication failed: wrong key, wrong associated data, or changed data")]
     AuthenticationFailed,
+}
+
+impl Explain for CryptoError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::InvalidParameter(reason) => Message::parse(reason),
+            Self::AuthenticationFailed => {
+                message!("authentication failed: wrong key, wrong associated data, or changed data")
+            }
+        }
+    }
 }

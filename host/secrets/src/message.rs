@@ -1,48 +1,108 @@
-//! The layout of an error message: a summary, an indented line per cause, then `help:` lines.
+//! Errors and warnings as data: a summary, causes and advice. Only this module knows their layout.
 //!
 //! Untrusted text must go through [`shown_text::sanitize`](crate::shown_text::sanitize) before it
 //! becomes part of a message, so that it cannot add lines.
 
-const HELP: &str = "help: ";
+mod explain;
+mod layout;
+mod macros;
 
-/// Moves the help lines of nested messages to the end, and removes repeated ones.
-pub fn arrange(message: &str) -> String {
-    let (help, mut lines): (Vec<_>, Vec<_>) =
-        message.lines().partition(|line| line.starts_with(HELP));
-    for line in help {
-        if !lines.contains(&line) {
-            lines.push(line);
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Display;
+use std::mem;
+
+use serde::{Deserialize, Serialize};
+
+pub use explain::Explain;
+pub use layout::help_line;
+
+pub use crate::__message as message;
+#[allow(deprecated)]
+pub use crate::compat::message::{arrange, one_line, sanitized_line, with_help, without_help};
+
+/// What failed, why, and what the user can do about it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Message {
+    summary: String,
+    causes: Vec<String>,
+    advice: Vec<String>,
+}
+
+impl std::error::Error for Message {}
+
+impl Message {
+    /// Adds a cause, with its own causes and its advice.
+    #[must_use]
+    pub fn cause(mut self, cause: &(impl Explain + ?Sized)) -> Self {
+        self.causes.push(String::new());
+        self.then(cause)
+    }
+
+    /// Adds each of several causes.
+    #[must_use]
+    pub fn causes(self, causes: impl IntoIterator<Item = impl Explain>) -> Self {
+        (causes.into_iter()).fold(self, |message, cause| message.cause(&cause))
+    }
+
+    /// Like [`Message::cause`], but `rest` continues the last line instead of starting a new one.
+    #[must_use]
+    pub fn then(mut self, rest: &(impl Explain + ?Sized)) -> Self {
+        let rest = rest.explain();
+        *self.last_line() += &rest.summary;
+        self.causes.extend(rest.causes);
+        rest.advice.into_iter().fold(self, Self::help)
+    }
+
+    /// Adds advice, unless the message already has the same.
+    #[must_use]
+    pub fn help(mut self, advice: impl Display) -> Self {
+        let advice = advice.to_string();
+        if !self.advice.contains(&advice) {
+            self.advice.push(advice);
+        }
+        self
+    }
+
+    /// Adds general advice, unless the message has any of its own.
+    #[must_use]
+    pub fn or_help(self, advice: Option<&str>) -> Self {
+        match advice {
+            Some(advice) if self.advice.is_empty() => self.help(advice),
+            _ => self,
         }
     }
-    lines.join("\n")
-}
 
-/// Like [`arrange`], and appends `help` unless the message already has a help line.
-pub fn with_help(message: &str, help: Option<&str>) -> String {
-    match help {
-        Some(help) if !message.lines().any(|line| line.starts_with(HELP)) => {
-            format!("{message}\n{HELP}{help}")
-        }
-        _ => arrange(message),
+    /// Drops the advice, for a caller that knows better.
+    #[must_use]
+    pub fn without_help(mut self) -> Self {
+        self.advice.clear();
+        self
     }
-}
 
-/// Removes a message's help lines.
-pub fn without_help(message: &str) -> String {
-    let lines = message.lines().filter(|line| !line.starts_with(HELP));
-    lines.collect::<Vec<_>>().join("\n")
-}
+    /// Removes `subject` from the start of the summary, for a caller that names the subject itself.
+    #[must_use]
+    pub fn without_subject(mut self, subject: &str) -> Self {
+        let summary = mem::take(&mut self.summary);
+        let rest = summary.strip_prefix(&format!("{subject}: "));
+        self.summary = rest.unwrap_or(&summary).to_owned();
+        self
+    }
 
-/// Joins a message's lines, for a JSON field or a row of a report.
-pub fn one_line(message: &str) -> String {
-    arrange(message)
-        .replace("\nhelp: ", "; ")
-        .replace("\n  ", ": ")
-}
+    /// What failed.
+    pub fn summary(&self) -> &str {
+        &self.summary
+    }
 
-/// Like [`one_line`], for a message that contains untrusted text.
-pub fn sanitized_line(message: &str) -> String {
-    crate::shown_text::sanitize(&one_line(message))
+    /// What the user can do about it.
+    pub fn advice(&self) -> &[String] {
+        &self.advice
+    }
+
+    fn last_line(&mut self) -> &mut String {
+        self.causes.last_mut().unwrap_or(&mut self.summary)
+    }
 }
 
 /// Quotes a word of a suggested shell command, if necessary.
@@ -55,32 +115,5 @@ pub fn shell_word(word: &str) -> String {
     match word.chars().all(is_plain) {
         true => word.to_owned(),
         false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{arrange, one_line, with_help};
-
-    const NESTED: &str = "failed\n  a\nhelp: x\n  b\nhelp: y\n  c\nhelp: x";
-
-    #[test]
-    fn each_help_line_appears_once_after_the_causes() {
-        assert_eq!(arrange(NESTED), "failed\n  a\n  b\n  c\nhelp: x\nhelp: y");
-        assert_eq!(one_line(NESTED), "failed: a: b: c; x; y");
-    }
-
-    #[test]
-    fn with_help_adds_a_help_line_only_if_the_message_has_none() {
-        assert_eq!(with_help("a\nhelp: x", Some("z")), "a\nhelp: x");
-        assert_eq!(with_help("a", Some("z")), "a\nhelp: z");
-    }
-
-    #[test]
-    fn an_indented_cause_is_not_treated_as_a_help_line() {
-        assert_eq!(
-            with_help("a\n  help: x", Some("z")),
-            "a\n  help: x\nhelp: z"
-        );
     }
 }

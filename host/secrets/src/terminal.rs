@@ -3,9 +3,12 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock, OnceLock};
 
-/// The cause and help for a failure that a prompt on the terminal might have prevented.
-pub const UNAVAILABLE: &str = "`keyhost exec` cannot prompt on the terminal, because it is in the background\n\
-     help: if a prompt is needed, exit the shell and start `keyhost exec` again in the module's directory, where it prompts first";
+use crate::message::Message;
+
+#[allow(deprecated)]
+pub use crate::compat::message::UNAVAILABLE;
+
+const PROMPT_FIRST: &str = "if a prompt is needed, exit the shell and start `keyhost exec` again in the module's directory, where it prompts first";
 
 static IS_RELEASED: AtomicBool = AtomicBool::new(false);
 
@@ -14,9 +17,20 @@ pub fn mark_released() {
     IS_RELEASED.store(true, Ordering::SeqCst);
 }
 
-/// Whether prompts on the terminal must fail with [`UNAVAILABLE`].
+/// Whether prompts on the terminal must fail with [`unavailable`].
 pub fn is_released() -> bool {
     IS_RELEASED.load(Ordering::SeqCst)
+}
+
+/// The cause of a failure that a prompt on the terminal might have prevented.
+pub fn unavailable() -> Message {
+    Message::new("`keyhost exec` cannot prompt on the terminal, because it is in the background")
+        .help(PROMPT_FIRST)
+}
+
+/// Whether [`unavailable`] is among the causes of a failure.
+pub fn was_needed(failure: &Message) -> bool {
+    failure.advice().iter().any(|advice| advice == PROMPT_FIRST)
 }
 
 /// Set on Ctrl-C by a program that finishes its work in progress before it exits. No prompt may

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::process::quietly;
 use keyhost_secrets::shown_text;
 use redb::backends::FileBackend;
@@ -170,7 +171,10 @@ impl EmbeddedStorage {
             initialise().map_err(|error| self.map_error(error))
         })?;
         self.open_to_write()?.ok_or_else(|| {
-            let reason = "the file was removed while it was being created\nhelp: try again";
+            let reason = message!(
+                "the file was removed while it was being created",
+                help = "try again"
+            );
             failure::failed(&self.path, reason)
         })
     }

@@ -3,6 +3,7 @@
 use std::{env, io};
 
 use keyhost_config::template::quote_literal;
+use keyhost_secrets::message::message;
 
 /// Returns snippets for Terraform's CLI configuration and for a module.
 ///
@@ -12,9 +13,11 @@ pub(crate) fn text() -> io::Result<String> {
     let program = env::current_exe()?.canonicalize()?;
     let directory = program.parent().unwrap_or(&program).display().to_string();
     if directory.contains('$') {
-        let problem = "contains a $, which Terraform expands as a variable\n\
-             help: install the plugin in another directory";
-        return Err(io::Error::other(format!("{directory} {problem}")));
+        let problem = message!(
+            "contains a $, which Terraform expands as a variable",
+            help = "install the plugin in another directory"
+        );
+        return Err(io::Error::other(message!("{directory} ", then = problem)));
     }
     let directory = quote_literal(&directory);
     Ok(format!(

@@ -17,6 +17,7 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_sandbox::component::cache::Cache;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease as HostLease;
+use keyhost_secrets::message::Explain;
 use keyhost_terraform_plugin::{Diagnostic, EphemeralResources, Lease, Opened, ResourceType};
 use serde_json::{Map, Value};
 
@@ -80,10 +81,10 @@ impl Provider {
         let config_error = |error| match error {
             Error::Config(error) if error.is_unreadable() => Diagnostic::error(
                 "Missing configuration",
-                format!(
-                    "{error}\n\
-                     help: set KEYHOST_CONFIG, or put keyhost.hcl in the module's directory"
-                ),
+                error
+                    .explain()
+                    .help("set KEYHOST_CONFIG, or put keyhost.hcl in the module's directory")
+                    .to_string(),
             ),
             error => Diagnostic::error("Invalid configuration", error.to_string()),
         };

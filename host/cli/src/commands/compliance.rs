@@ -9,6 +9,7 @@ use keyhost_compliance::runner::{self, Options};
 use keyhost_compliance::{Harness, Report};
 use keyhost_config::source::ConfigError;
 use keyhost_policy::log::LogSink;
+use keyhost_secrets::message::{Message, message};
 
 use crate::cli::{Compliance, Global, LogLevel, ReportFormat};
 use crate::error::{NotCompliant, UsageError};
@@ -23,10 +24,10 @@ pub(crate) fn run(global: &Global, command: &Compliance) -> anyhow::Result<()> {
     if command.format == ReportFormat::InToto
         && shard(&command.components, command.shard).len() != 1
     {
-        return Err(UsageError("--format in-toto takes exactly one component".to_owned()).into());
+        return Err(UsageError::new("--format in-toto takes exactly one component").into());
     }
     if command.against.is_some() && command.components.len() != 1 {
-        return Err(UsageError("--against takes exactly one new component".to_owned()).into());
+        return Err(UsageError::new("--against takes exactly one new component").into());
     }
     let results = test(global, command)?;
     report::write(command, &results)?;
@@ -73,9 +74,10 @@ pub(super) fn harness(global: &Global, command: &Compliance) -> anyhow::Result<H
     }
     if let Some(path) = &command.cases {
         harness = harness.with_cases(path).map_err(|error| {
-            ConfigError::new(format!(
-                "{error}\nhelp: `keyhost compliance --schema` prints the format of case files"
-            ))
+            ConfigError::from(
+                Message::new(error)
+                    .help("`keyhost compliance --schema` prints the format of case files"),
+            )
         })?;
     }
     let options = Options {
@@ -102,10 +104,10 @@ fn check_output_path(command: &Compliance) -> Result<(), UsageError> {
     let inputs = components.flat_map(|path| [path.clone(), path.with_extension("compliance.toml")]);
     let mut inputs = inputs.chain(command.cases.clone());
     match inputs.any(|path| path.canonicalize().is_ok_and(|path| path == report)) {
-        true => Err(UsageError(format!(
-            "the report would overwrite the input file {}\n\
-             help: choose another path for --output",
-            files::shown(output)
+        true => Err(UsageError::new(message!(
+            "the report would overwrite the input file {}",
+            files::shown(output),
+            help = "choose another path for --output"
         ))),
         false => Ok(()),
     }

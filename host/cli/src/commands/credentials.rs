@@ -17,6 +17,7 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::host_name::{HostName, InvalidHost};
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
 use crate::cli::{self, CredentialsCommand, Global};
@@ -123,7 +124,9 @@ fn read_object() -> anyhow::Result<Zeroizing<Vec<u8>>> {
 
 /// The helper that `--helper` names, or else the only configured one.
 fn address(config: &Config, named: Option<&str>) -> anyhow::Result<Address> {
-    let message = "the configuration has several credentials_helper blocks\n\
-         help: select one with --helper TYPE";
-    helper_address(config, named)?.ok_or_else(|| UsageError(message.to_owned()).into())
+    let message = message!(
+        "the configuration has several credentials_helper blocks",
+        help = "select one with --helper TYPE"
+    );
+    helper_address(config, named)?.ok_or_else(|| UsageError::new(message).into())
 }

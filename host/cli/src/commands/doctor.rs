@@ -1,4 +1,5 @@
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -22,6 +23,7 @@ use keyhost_config::program;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{Target, TargetName};
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_storage::{MemoryStorage, Storage};
@@ -56,17 +58,18 @@ impl Report {
             Ok(message) => ("ok", message),
             Err(error) => {
                 self.exit_code.get_or_insert(exit_code(&error));
-                let error = text::lines(&error);
-                let named = error.strip_prefix(&format!("{subject}: "));
-                ("PROBLEM", named.unwrap_or(&error).to_owned())
+                (
+                    "PROBLEM",
+                    text::explain(&error).without_subject(subject).to_string(),
+                )
             }
         };
         self.row(mark, subject, &message);
     }
 
     /// Adds a row that is neither a success nor a problem.
-    fn note(&mut self, subject: &str, message: &str) {
-        self.row("-", subject, message);
+    fn note(&mut self, subject: &str, message: &(impl Display + ?Sized)) {
+        self.row("-", subject, &message.to_string());
     }
 
     fn row(&mut self, mark: &str, subject: &str, message: &str) {
@@ -91,11 +94,11 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         Err(error) => report.add("configuration", Err(error)),
     }
     for link in super::credentials::broken_links() {
-        let problem = anyhow::anyhow!(
-            "{} links to a program that no longer exists, so tofu ignores the helper\n\
-             help: run `keyhost credentials install` again",
-            files::shown(&link)
-        );
+        let problem = anyhow::anyhow!(message!(
+            "{} links to a program that no longer exists, so tofu ignores the helper",
+            files::shown(&link),
+            help = "run `keyhost credentials install` again"
+        ));
         report.add("credentials helper", Err(problem));
     }
     for client in CLIENTS {
@@ -207,8 +210,9 @@ fn check_secrets_and_components(global: &Global, config: &Config, report: &mut R
 fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report) {
     let keyhost = global.keyhost();
     if team::is_convertible(providers) {
-        let message = format!(
-            "anyone with the public keys and write access to the backend can forge a state\nhelp: switch to a team key with `{keyhost} team convert`"
+        let message = message!(
+            "anyone with the public keys and write access to the backend can forge a state",
+            help = "switch to a team key with `{keyhost} team convert`"
         );
         report.note("age", &message);
     }
@@ -220,14 +224,14 @@ fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report
     for fallback in key.forgeable_fallbacks().unwrap_or_default() {
         let help =
             format!("run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`");
-        report.note("team", &format!("{fallback}\nhelp: {help}"));
+        report.note("team", &message!("{fallback}", help = "{help}"));
     }
     let generations = key.summary().map(|it| it.generations).unwrap_or_default();
     if generations.iter().any(|it| it.status == "accepted") {
         let help = format!("run `{keyhost} rekey`, then `{keyhost} team retire`");
         report.note(
             "team",
-            &format!("earlier generations are still accepted\nhelp: {help}"),
+            &message!("earlier generations are still accepted", help = "{help}"),
         );
     }
 }
@@ -351,8 +355,10 @@ fn check_version(version: String) -> anyhow::Result<String> {
     let (major, minor) = diagnosis::MINIMUM_VERSION;
     anyhow::ensure!(
         !diagnosis::is_too_old(&version),
-        "{version} does not support external key providers\n\
-         help: install OpenTofu {major}.{minor} or later"
+        message!(
+            "{version} does not support external key providers",
+            help = "install OpenTofu {major}.{minor} or later"
+        )
     );
     Ok(version)
 }

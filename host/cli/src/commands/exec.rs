@@ -26,6 +26,7 @@ use keyhost::agent::Server;
 use keyhost::tofu::{Mode, bypass, terraform};
 use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
+use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Map;
@@ -144,31 +145,38 @@ fn check_usage(global: &Global, command: &Exec) -> anyhow::Result<()> {
     if takes_values == command.addresses.is_empty() {
         let message = match takes_values {
             true => {
-                "--env and --file-descriptor require an ephemeral resource\n\
-                 help: put its address before --"
+                message!(
+                    "--env and --file-descriptor require an ephemeral resource",
+                    help = "put its address before --"
+                )
             }
             false => {
-                "no option passes the ephemeral values to the command\n\
-                 help: add --env NAME=OUTPUT or --file-descriptor"
+                message!(
+                    "no option passes the ephemeral values to the command",
+                    help = "add --env NAME=OUTPUT or --file-descriptor"
+                )
             }
         };
-        return Err(UsageError(message.to_owned()).into());
+        return Err(UsageError::new(message).into());
     }
     let mut seen = BTreeSet::new();
     if let Some(duplicate) = command.addresses.iter().find(|it| !seen.insert(*it)) {
-        return Err(UsageError(format!("{duplicate} is listed twice")).into());
+        return Err(UsageError::new(format!("{duplicate} is listed twice")).into());
     }
     let mut seen = BTreeSet::new();
     if let Some((name, _)) = command.env.iter().find(|(name, _)| !seen.insert(name)) {
         let outputs = command.env.iter().filter(|(other, _)| other == name);
         let outputs: Vec<_> = outputs.map(|(_, output)| output.as_str()).collect();
         let message = format!("--env sets {name} twice, to {}", outputs.join(" and "));
-        return Err(UsageError(message).into());
+        return Err(UsageError::new(message).into());
     }
     let path = global.config_path();
     if path.exists() && !path.is_file() && !path.is_dir() || files::is_standard_stream(&path) {
-        let message = "`exec` cannot read the configuration from a pipe\nhelp: save it to a file";
-        return Err(UsageError(message.to_owned()).into());
+        let message = message!(
+            "`exec` cannot read the configuration from a pipe",
+            help = "save it to a file"
+        );
+        return Err(UsageError::new(message).into());
     }
     // Rust's runtime replaces a closed standard output with /dev/null. The command would inherit
     // that, and silently lose its output.

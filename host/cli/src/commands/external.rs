@@ -8,6 +8,7 @@ use keyhost::external_key_provider::{HEADER, answer, read_request};
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::key_provider::output::Output;
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::message;
 
 use crate::cli::{Data, External, Global};
 use crate::{files, stderr, time_limit};
@@ -15,9 +16,10 @@ use crate::{files, stderr, time_limit};
 /// Responds to a request in OpenTofu's external key provider or method protocol.
 pub(crate) fn run(global: &Global, command: &External) -> anyhow::Result<()> {
     stderr::copy_warnings_to_terminal();
-    let message = format!(
-        "no key after {:?}, and tofu stops a key provider after 60s\nhelp: unlock the key or password manager first, or start `keyhost exec` in the module's directory, which prompts before tofu starts",
-        command.time_limit
+    let message = message!(
+        "no key after {:?}, and tofu stops a key provider after 60s",
+        command.time_limit,
+        help = "unlock the key or password manager first, or start `keyhost exec` in the module's directory, which prompts before tofu starts"
     );
     let _limit = time_limit::start_with_message(command.time_limit, message)?;
     let input = files::standard_input();

@@ -8,9 +8,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use keyhost::defaults;
 use keyhost::tofu::{self, Form};
+use keyhost_config::inputs::Inputs;
+use keyhost_config::outline::Outline;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
+use keyhost_secrets::message::message;
 
 use crate::cli::{Global, Init, Kdf};
 use crate::error::UsageError;
@@ -27,9 +30,11 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         .iter()
         .any(|word| word.is_empty() || is_unsplit(word))
     {
-        let message = "the passphrase command is a single quoted argument\n\
-             help: pass the program and each argument separately, as in `-- op read …`";
-        return Err(UsageError(message.to_owned()).into());
+        let message = message!(
+            "the passphrase command is a single quoted argument",
+            help = "pass the program and each argument separately, as in `-- op read …`"
+        );
+        return Err(UsageError::new(message).into());
     }
     let config = own_config(global);
     let keyhost = command_prefix(global, &config);
@@ -42,15 +47,19 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     if config.exists() {
         ensure!(
             has_no_key_options,
-            "{name} already exists\n\
-             help: to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
+            message!(
+                "{name} already exists",
+                help = "to change keys, add a new method, keep the old one as a fallback, and run `keyhost rekey`; remove the file only if nothing is encrypted yet"
+            )
         );
         let found = global.load_config()?;
         tofu::standalone(&found, files::parent(&config), &[], Form::Environment)?;
         ensure!(
             !tofu::is_unencrypted(&found, &TargetName::State),
-            "{name} already exists, and does not encrypt states\n\
-             help: change the method in its `state` block, or remove the file"
+            message!(
+                "{name} already exists, and does not encrypt states",
+                help = "change the method in its `state` block, or remove the file"
+            )
         );
         report += &format!(
             "kept the existing {name}; if it came with the repository, review it before use\n"
@@ -71,16 +80,21 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     } else {
         ensure!(
             global.named_config().is_some() || !config.with_extension("json").exists(),
-            "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
+            message!(
+                "keyhost.json already exists",
+                help = "pass `--config keyhost.json` to use it"
+            )
         );
         if Syntax::of(&config) == Syntax::Json {
-            let message = "`init` cannot write a JSON configuration\n\
-                 help: choose a file name that does not end in .json";
-            return Err(UsageError(message.to_owned()).into());
+            let message = message!(
+                "`init` cannot write a JSON configuration",
+                help = "choose a file name that does not end in .json"
+            );
+            return Err(UsageError::new(message).into());
         }
         ensure!(
             !config.is_symlink(),
-            "{name} is a dangling symbolic link\nhelp: remove it"
+            message!("{name} is a dangling symbolic link", help = "remove it")
         );
         let recipients = command.recipients.as_ref();
         let recipients = recipients.map(|file| match files::parent(&config) {
@@ -150,6 +164,7 @@ pub(super) fn command_prefix(global: &Global, config: &Path) -> String {
 
 /// The instructions for encrypting the module beside `config`.
 pub(super) fn next_steps(config: &Path, keyhost: &str) -> String {
+    let is_module = |directory| Outline::read(directory, &Inputs::default()).is_module;
     match guard::own_method(config) {
         Some(method) => format!(
             "
@@ -157,6 +172,14 @@ This module has its own `encryption` block. To move its state to keyhost, run on
   {keyhost} exec --migrate-from {method} -- tofu apply
 Then delete that block, and make tofu fail without `keyhost exec`:
   {keyhost} init
+"
+        ),
+        None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => format!(
+            "
+To encrypt the state and plans of the module in DIR:
+  {keyhost} exec -- tofu -chdir=DIR apply
+If it already has an unencrypted state, run this once instead:
+  {keyhost} exec --migrate-from unencrypted -- tofu -chdir=DIR apply
 "
         ),
         None => format!(
@@ -185,8 +208,10 @@ pub(super) fn own_config(global: &Global) -> PathBuf {
 fn check_recipients(file: &str, directory: &Path) -> anyhow::Result<()> {
     ensure!(
         !Path::new(file).starts_with("/dev"),
-        "{file} is not a regular file\n\
-         help: save the public keys to a file, because keyhost reads them for every command"
+        message!(
+            "{file} is not a regular file",
+            help = "save the public keys to a file, because keyhost reads them for every command"
+        )
     );
     let age =
         keyhost_native::named("age").context("keyhost was built without the `age` feature")?;

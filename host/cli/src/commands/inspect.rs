@@ -13,6 +13,7 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_policy::limits::Limits;
 use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::imports::Interface;
+use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Value, json};
 
@@ -48,12 +49,12 @@ pub(crate) fn run(global: &Global, command: &Inspect) -> anyhow::Result<()> {
         };
     }
     if bundled.is_none() && name.is_some_and(is_name) && !command.path.exists() {
-        let message = format!(
-            "{0} is neither a file nor a bundled component\n\
-             help: `keyhost components` lists the bundled ones",
-            files::shown(&command.path)
+        let message = message!(
+            "{} is neither a file nor a bundled component",
+            files::shown(&command.path),
+            help = "`keyhost components` lists the bundled ones"
         );
-        return Err(UsageError(message).into());
+        return Err(UsageError::new(message).into());
     }
     let mut inspection = Inspection::of(global, &command.path, bundled)?;
     if let Some(kms) = &mut inspection.kms {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use keyhost::tofu::MemberVersion;
+use keyhost_secrets::message::{Message, message};
 
 use crate::cli::Global;
 use crate::stderr;
@@ -36,15 +37,16 @@ impl KeyVersions {
     }
 
     /// A message with advice, if an entry is known to need an earlier version.
-    pub(super) fn outdated(&self, global: &Global) -> Option<String> {
-        let line = |it: &MemberVersion| Some(format!("\n  {}: {}", it.file, it.problem()?));
-        let lines: String = self.0.values().filter_map(line).collect();
+    pub(super) fn outdated(&self, global: &Global) -> Option<Message> {
+        let line = |it: &MemberVersion| Some(format!("{}: {}", it.file, it.problem()?));
+        let lines: Vec<_> = self.0.values().filter_map(line).collect();
         let keyhost = global.keyhost();
         (!lines.is_empty()).then(|| {
-            format!(
-                "retiring an earlier KMS key version would lock out a member{lines}\n\
-                 help: run `{keyhost} team rotate` for that file and commit it, then `{keyhost} rekey` and `{keyhost} team retire`\n\
-                 help: if that version is retired already, run `{keyhost} team add` with the member's address instead of `team rotate`"
+            message!(
+                "retiring an earlier KMS key version would lock out a member",
+                causes = &lines,
+                help = "run `{keyhost} team rotate` for that file and commit it, then `{keyhost} rekey` and `{keyhost} team retire`",
+                help = "if that version is retired already, run `{keyhost} team add` with the member's address instead of `team rotate`"
             )
         })
     }

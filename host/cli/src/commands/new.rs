@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use keyhost_secrets::message::message;
 
 use crate::cli::New;
 use crate::files;
@@ -21,14 +22,18 @@ pub(crate) fn run(command: &New) -> anyhow::Result<()> {
     let directory = directory.unwrap_or_else(|| PathBuf::from(name.as_str()));
     let shown = files::shown(&directory);
     if fs::symlink_metadata(&directory).is_ok() && !is_empty(&directory) {
-        bail!("{shown} already exists\nhelp: choose another name, or pass --directory");
+        bail!(message!(
+            "{shown} already exists",
+            help = "choose another name, or pass --directory"
+        ));
     }
     let parent = files::parent(&directory);
     if !parent.is_dir() {
-        bail!(
-            "the directory {} does not exist\nhelp: create it first",
-            files::shown(parent)
-        );
+        bail!(message!(
+            "the directory {} does not exist",
+            files::shown(parent),
+            help = "create it first"
+        ));
     }
     let write_failed = || format!("{shown} cannot be written");
     let staging = tempfile::Builder::new()

@@ -16,7 +16,7 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
     let path = global.config_path();
     if files::is_standard_stream(&path) {
         let message = "`pin` edits the configuration, so it must be a regular file";
-        return Err(UsageError(message.to_owned()).into());
+        return Err(UsageError::new(message).into());
     }
     let path = own_file(&path)?;
     let config = global.load_config()?;

@@ -47,7 +47,11 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
                 key_versions.add(&result.member_versions);
                 needs_retire |= result.needs_retire;
                 has_fallback |= result.has_forgeable_fallback;
-                progress(&format!("{would}{}", outcome(&result)));
+                let is_to_plaintext = result.migrated_to == Some(OtherMethod::Unencrypted);
+                match result.was_unencrypted && is_to_plaintext {
+                    true => progress("already unencrypted"),
+                    false => progress(&format!("{would}{}", outcome(&result))),
+                }
                 if result.migrated_to.is_none() {
                     for change in result.before.changes(&result.after) {
                         stderr::note(&format!("  {change}"));

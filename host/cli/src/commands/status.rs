@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{bail, ensure};
 use keyhost::tofu;
+use keyhost_secrets::message::message;
 use keyhost_secrets::terminal;
 use serde_json::{Value, json};
 
@@ -93,9 +94,12 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     error::fail_if_any(&errors)?;
     ensure!(
         !is_drill || outdated.is_empty(),
-        "the recovery identity does not decrypt {}\nhelp: check the identity; after a change to the `recovery` block, run `{} rekey`",
-        modules::count(outdated.len()),
-        global.keyhost()
+        message!(
+            "the recovery identity does not decrypt {}",
+            modules::count(outdated.len()),
+            help = "check the identity; after a change to the `recovery` block, run `{} rekey`",
+            global.keyhost()
+        )
     );
     let mut option = command.modules.selection();
     if !outdated.iter().all(|status| status.encrypted) {
@@ -103,14 +107,20 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     }
     ensure!(
         !command.check || outdated.is_empty(),
-        "the configuration differs from {}\nhelp: if the configuration is current and you can decrypt the states, run `{} rekey{option}` on the same directories",
-        modules::count(outdated.len()),
-        global.keyhost()
+        message!(
+            "the configuration differs from {}",
+            modules::count(outdated.len()),
+            help = "if the configuration is current and you can decrypt the states, run `{} rekey{option}` on the same directories",
+            global.keyhost()
+        )
     );
     ensure!(
         !(command.check && has_fallback),
-        "a fallback accepts data from outside the team\nhelp: run `{} team retire --remove-fallbacks`, and regenerate any `encryption` block that is named above",
-        global.keyhost()
+        message!(
+            "a fallback accepts data from outside the team",
+            help = "run `{} team retire --remove-fallbacks`, and regenerate any `encryption` block that is named above",
+            global.keyhost()
+        )
     );
     Ok(())
 }

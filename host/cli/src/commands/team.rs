@@ -12,6 +12,7 @@ use keyhost::{KeyProviders, unit};
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
 use crate::cli::Global;
@@ -21,9 +22,11 @@ use crate::{files, stderr};
 
 pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
-        let message = "a recovery key cannot unlock a team key\n\
-             help: after losing the key file, run `keyhost team init`, then `keyhost rekey --recovery-identity FILE`";
-        return Err(UsageError(message.to_owned()).into());
+        let message = message!(
+            "a recovery key cannot unlock a team key",
+            help = "after losing the key file, run `keyhost team init`, then `keyhost rekey --recovery-identity FILE`"
+        );
+        return Err(UsageError::new(message).into());
     }
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
         with_key(global, team, |key| report(global, key, &change(key)?))
@@ -194,7 +197,7 @@ fn members(arguments: &[PathBuf]) -> anyhow::Result<Vec<NewMember>> {
         let text = path.to_str().filter(|_| !path.exists()).unwrap_or_default();
         if text.starts_with("key_provider.") {
             let address = Address::parse(PluginKind::KeyProvider, text);
-            let address = address.map_err(|error| UsageError(error.to_string()))?;
+            let address = address.map_err(|error| UsageError::new(error.to_string()))?;
             members.push(NewMember::provider(address));
         } else if is_key(text) {
             members.push(NewMember::key(text)?);

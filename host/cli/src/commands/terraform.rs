@@ -5,6 +5,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use keyhost_config::inputs::OWN_PREFIX;
+use keyhost_secrets::message::message;
 
 use crate::cli::Global;
 use crate::error::{StartFailed, UsageError};
@@ -14,9 +15,11 @@ const PLUGIN: &str = "terraform-provider-keyhost";
 
 pub(crate) fn run(global: &Global, subcommand: &str) -> anyhow::Result<()> {
     if !global.var_file.is_empty() {
-        let message =
-            format!("{PLUGIN} does not read --var-file\nhelp: set {OWN_PREFIX}NAME instead");
-        return Err(UsageError(message).into());
+        let message = message!(
+            "{PLUGIN} does not read --var-file",
+            help = "set {OWN_PREFIX}NAME instead"
+        );
+        return Err(UsageError::new(message).into());
     }
     let sibling = env::current_exe()?.canonicalize()?.with_file_name(PLUGIN);
     let mut plugin = Command::new(if sibling.exists() {

@@ -2,6 +2,7 @@
 
 use anyhow::{anyhow, bail};
 use keyhost_sandbox::component::imports;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use wasi_preview1_component_adapter_provider::WASI_SNAPSHOT_PREVIEW1_ADAPTER_NAME;
 use wasmparser::{
@@ -101,11 +102,11 @@ impl Module {
         let names = names.map(|(_, name, _)| shown_text::sanitize(name));
         let names: Vec<_> = names.take(20).collect();
         let them = if names.len() == 1 { "it" } else { "them" };
-        bail!(
-            "the module imports {} from \"{}\", but only WASI and keyhost's interfaces are available\n\
-             help: link the library that defines {them}",
+        bail!(message!(
+            "the module imports {} from \"{}\", but only WASI and keyhost's interfaces are available",
             names.join(", "),
             shown_text::sanitize(from),
-        )
+            help = "link the library that defines {them}"
+        ))
     }
 }

@@ -1,6 +1,7 @@
 //! Detects the world of a module that does not embed one.
 
 use anyhow::{Context, bail, ensure};
+use keyhost_secrets::message::message;
 use wit_component::{StringEncoding, embed_component_metadata};
 use wit_parser::{
     LiftLowerAbi, ManglingAndAbi, Resolve, WasmExport, WasmExportKind, WorldId, WorldItem,
@@ -26,9 +27,11 @@ pub(super) fn embed(
     let missing = missing(module, &resolve, world);
     ensure!(
         missing.is_empty(),
-        "the {kind} does not export {}\n\
-         help: implement every function of the interface in wit/",
-        missing.join(", ")
+        message!(
+            "the {kind} does not export {}",
+            missing.join(", "),
+            help = "implement every function of the interface in wit/"
+        )
     );
     let mut with_world = bytes.to_vec();
     embed_component_metadata(&mut with_world, &resolve, world, StringEncoding::UTF8)
@@ -44,8 +47,10 @@ fn kind(module: &Module, expected: Option<Kind>) -> anyhow::Result<Kind> {
     }
     ensure!(
         !module.exports.iter().any(|name| name == "_start"),
-        "the module is a program: it exports _start and no plugin interface\n\
-         help: build it as a reactor (clang: -mexec-model=reactor) or with --no-entry"
+        message!(
+            "the module is a program: it exports _start and no plugin interface",
+            help = "build it as a reactor (clang: -mexec-model=reactor) or with --no-entry"
+        )
     );
     expected.ok_or_else(no_kind)
 }
@@ -53,19 +58,21 @@ fn kind(module: &Module, expected: Option<Kind>) -> anyhow::Result<Kind> {
 /// Fails if the detected kind differs from the expected one.
 pub(super) fn check_same(expected: Kind, found: Kind) -> anyhow::Result<()> {
     if expected != found && expected.latest() == found.latest() {
-        bail!(
-            "the module exports {}, not {}\nhelp: pass --kind {}, or omit --kind",
+        bail!(message!(
+            "the module exports {}, not {}",
             found.interface(),
             expected.interface(),
+            help = "pass --kind {}, or omit --kind",
             found.name()
-        );
+        ));
     }
     if expected != found {
-        bail!(
-            "the module is {} {found}, not {} {expected}\nhelp: change or omit --kind",
+        bail!(message!(
+            "the module is {} {found}, not {} {expected}",
             found.article(),
-            expected.article()
-        );
+            expected.article(),
+            help = "change or omit --kind"
+        ));
     }
     Ok(())
 }
@@ -75,10 +82,10 @@ pub(super) fn no_kind() -> anyhow::Error {
     let names = contract::world(Kind::KeyProvider).map(|(resolve, world)| names(&resolve, world));
     let example = names.ok().and_then(|names| names.into_iter().next());
     let example = example.unwrap_or_default();
-    anyhow::anyhow!(
-        "the module exports no plugin function, such as {example}\n\
-         help: generate bindings for wit/, and implement their exports"
-    )
+    anyhow::anyhow!(message!(
+        "the module exports no plugin function, such as {example}",
+        help = "generate bindings for wit/, and implement their exports"
+    ))
 }
 
 /// The names of the functions that a world exports.

@@ -1,5 +1,6 @@
-//! Formats an error and its causes.
+//! Collects the causes and advice of an error.
 
+use std::error::Error;
 use std::io::{self, ErrorKind};
 
 use keyhost::credentials::object::ObjectError;
@@ -8,25 +9,62 @@ use keyhost::error::Blame;
 use keyhost::external_key_provider::ExternalError;
 use keyhost_config::source::ConfigError;
 use keyhost_sandbox::component::Refused;
-use keyhost_secrets::message;
+use keyhost_secrets::message::{Explain, Message};
 
 use super::{StartFailed, UsageError};
 
-/// Formats the error and each cause on its own line, followed by any `help:` lines that they
-/// contain.
-pub(crate) fn lines(error: &anyhow::Error) -> String {
-    let causes: Vec<_> = error.chain().map(ToString::to_string).collect();
-    message::arrange(&causes.join("\n  "))
+/// The message of an error and of its chain of sources.
+pub(crate) fn explain(error: &anyhow::Error) -> Message {
+    explain_one(&**error).causes(error.chain().skip(1).map(explain_one))
 }
 
-/// Like [`lines`], with general help if no cause has any.
-pub(crate) fn with_help(error: &anyhow::Error) -> String {
-    message::with_help(&lines(error), general_help(error))
+/// Like [`explain`], with general advice if no cause has any.
+pub(crate) fn with_help(error: &anyhow::Error) -> Message {
+    explain(error).or_help(general_help(error))
 }
 
 /// Formats the error on one line, for use as the value of a JSON field.
 pub(crate) fn one_line(error: &anyhow::Error) -> String {
-    message::one_line(&lines(error))
+    explain(error).one_line()
+}
+
+/// `anyhow` erases the type of an error, so this lists the types with advice that commands return.
+fn explain_one(error: &(dyn Error + 'static)) -> Message {
+    macro_rules! try_types {
+        ($($kind:ty),* $(,)?) => {
+            $(if let Some(error) = error.downcast_ref::<$kind>() {
+                return error.explain();
+            })*
+        };
+    }
+    try_types!(
+        Message,
+        UsageError,
+        io::Error,
+        keyhost::Error,
+        keyhost::TeamError,
+        keyhost::ProviderError,
+        keyhost::inventory::Gap,
+        keyhost::tofu::RekeyError,
+        keyhost::tofu::TofuError,
+        keyhost::unit::UnitError,
+        keyhost::key_provider::kms::Error,
+        keyhost::key_provider::metadata::MetadataError,
+        keyhost_compliance::runner::UnknownName,
+        keyhost_policy::host_name::InvalidHost,
+        keyhost_policy::limits::LimitExceeded,
+        keyhost_sandbox::component::imports::InterfaceError,
+        keyhost_sandbox::plugins::error::CallError,
+        keyhost_storage::StorageError,
+        ConfigError,
+        EnvelopeError,
+        ExternalError,
+        Refused,
+    );
+    #[cfg(feature = "oci")]
+    try_types!(keyhost_oci::Error);
+
+    Message::new(error)
 }
 
 fn general_help(error: &anyhow::Error) -> Option<&'static str> {

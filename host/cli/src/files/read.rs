@@ -20,9 +20,7 @@ pub(crate) fn standard_input() -> Result<StdinLock<'static>, UsageError> {
     static IS_TAKEN: AtomicBool = AtomicBool::new(false);
     match IS_TAKEN.swap(true, Ordering::Relaxed) {
         false => Ok(io::stdin().lock()),
-        true => Err(UsageError(
-            "standard input (-) can be used only once".to_owned(),
-        )),
+        true => Err(UsageError::new("standard input (-) can be used only once")),
     }
 }
 

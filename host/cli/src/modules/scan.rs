@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost::inventory::{Entry, Gap, Inventory, Skipped, Verdict};
 use keyhost::tofu::{Encryption, Migration};
+use keyhost_secrets::message::message;
 
 use crate::cli::{Global, Modules};
 use crate::error::UsageError;
@@ -16,7 +17,7 @@ pub(crate) fn inventory(
     migration: Migration,
 ) -> anyhow::Result<Inventory<'_>> {
     if files::is_standard_stream(&global.config_path()) {
-        return Err(UsageError("tofu needs the configuration in a file".to_owned()).into());
+        return Err(UsageError::new("tofu needs the configuration in a file".to_owned()).into());
     }
     let (mut inputs, keeps_environment) = (global.inputs()?, migration.uses_module_method());
     if keeps_environment {
@@ -61,7 +62,7 @@ pub(crate) struct Gaps {
 impl Gaps {
     pub(super) fn report(&mut self, gap: Gap) {
         if !(self.are_mistakes_errors && gap.is_mistake()) {
-            return stderr::warning(&gap.to_string());
+            return stderr::warning(&gap);
         }
         let error = gap.into();
         stderr::error(&error);
@@ -115,10 +116,10 @@ fn keep_named(entries: &mut Vec<Entry>, directories: &[PathBuf]) -> anyhow::Resu
     };
     match directories.iter().find(|it| !has_module(it)) {
         None => Ok(()),
-        Some(directory) => Err(UsageError(format!(
-            "`rekey --allow-retired` covers only the modules that are named, and {} has no state of its own\n\
-             help: review each retired state, then name its module",
-            files::shown(directory)
+        Some(directory) => Err(UsageError::new(message!(
+            "`rekey --allow-retired` covers only the modules that are named, and {} has no state of its own",
+            files::shown(directory),
+            help = "review each retired state, then name its module"
         ))
         .into()),
     }

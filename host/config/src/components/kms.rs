@@ -3,19 +3,23 @@
 use std::path::Path;
 
 use keyhost_policy::kms::Service;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 
 use crate::secret_source::SecretSource;
 
 /// Parses the value of a `kms` grant: a list of objects with the attributes of
 /// [`Service::attributes`].
-pub(crate) fn parse(value: &hcl::Value) -> Result<Vec<Service>, String> {
+pub(crate) fn parse(value: &hcl::Value) -> Result<Vec<Service>, Message> {
     serde_json::to_value(value)
         .and_then(serde_json::from_value::<Vec<_>>)
         .map_err(|error| error.to_string())
         .and_then(|grants| grants.into_iter().map(Service::from_grant).collect())
         .map_err(|error| {
-            format!("invalid `kms` grant: {error}\nhelp: remove it, then run `keyhost pin`")
+            message!(
+                "invalid `kms` grant: {error}",
+                help = "remove it, then run `keyhost pin`"
+            )
         })
 }
 
@@ -25,5 +29,8 @@ pub fn run_token_command(words: &[String], directory: &Path) -> Result<Secret, S
         return Err("the command is empty".to_owned());
     }
     let source = SecretSource::Command(words.to_vec(), directory.to_owned());
-    source.read().map(Secret::from)
+    source
+        .read()
+        .map(Secret::from)
+        .map_err(|error| error.to_string())
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use hcl::Value;
 use keyhost_secrets::env_path;
+use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
 
 use super::edit::ComponentEditor;
@@ -65,7 +66,10 @@ impl ComponentSource {
         }
         let reference = string(evaluator, source)?;
         if !reference.starts_with("oci://") {
-            let message = "`source` must start with oci://\nhelp: use `path` for a local file";
+            let message = message!(
+                "`source` must start with oci://",
+                help = "use `path` for a local file"
+            );
             return Err(evaluator.error(&source.span, message));
         }
         let signer = signer
@@ -120,11 +124,18 @@ impl Signer {
                 .map(|attribute| string(evaluator, attribute))
                 .transpose()
         };
-        match (get("public_key")?, get("identity")?, get("issuer")?, get("trusted_root")?) {
+        match (
+            get("public_key")?,
+            get("identity")?,
+            get("issuer")?,
+            get("trusted_root")?,
+        ) {
             (Some(key), None, None, None) => Ok(Self::PublicKey(key)),
-            (None, Some(identity), Some(issuer), trusted_root) => {
-                Ok(Self::Keyless { identity, issuer, trusted_root })
-            }
+            (None, Some(identity), Some(issuer), trusted_root) => Ok(Self::Keyless {
+                identity,
+                issuer,
+                trusted_root,
+            }),
             _ => Err(evaluator.error(
                 &block.span,
                 "a `signer` block takes either `public_key`, or `identity`, `issuer` and an optional `trusted_root`",
@@ -152,9 +163,10 @@ pub fn store_directory() -> Result<PathBuf, ConfigError> {
     env_path::get("KEYHOST_COMPONENT_DIR")
         .or_else(|| Some(env_path::data_home()?.join("keyhost/components")))
         .ok_or_else(|| {
-            ConfigError::new(
-                "cannot locate the component store\nhelp: set HOME or KEYHOST_COMPONENT_DIR",
-            )
+            ConfigError::from(message!(
+                "cannot locate the component store",
+                help = "set HOME or KEYHOST_COMPONENT_DIR"
+            ))
         })
 }
 

@@ -9,6 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hcl::Value;
 use hcl::eval::FuncArgs;
+use keyhost_secrets::message::message;
 
 use super::arguments::strings;
 use super::exact::unsupported;
@@ -62,11 +63,11 @@ fn locate(path: &str) -> Result<PathBuf, String> {
     // can commit a file could then choose the key.
     let contents = |path: &Path| keyhost_secrets::file::read(path, MAXIMUM_FILE_SIZE).ok();
     match at_home {
-        Ok(path) if path.exists() && contents(&path) != contents(&literal) => Err(
-            "the path names different files in the home directory and in a directory named `~`\n\
-             help: use pathexpand(\"~/…\") for the first, or \"./~/…\" for the second"
-                .to_owned(),
-        ),
+        Ok(path) if path.exists() && contents(&path) != contents(&literal) => Err(message!(
+            "the path names different files in the home directory and in a directory named `~`",
+            help = "use pathexpand(\"~/…\") for the first, or \"./~/…\" for the second"
+        )
+        .to_string()),
         _ => Ok(literal),
     }
 }
@@ -117,7 +118,7 @@ pub(super) fn file(arguments: FuncArgs) -> Result<Value, String> {
     let [path] = strings(arguments)?;
     String::from_utf8(read(&path)?)
         .map(Value::from)
-        .map_err(|_| "the file is not UTF-8\nhelp: use filebase64".to_owned())
+        .map_err(|_| message!("the file is not UTF-8", help = "use filebase64").to_string())
 }
 
 pub(super) fn filebase64(arguments: FuncArgs) -> Result<Value, String> {

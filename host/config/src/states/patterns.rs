@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use glob::{MatchOptions, Pattern};
+use keyhost_secrets::message::message;
 
 use super::Declaration;
 use crate::source::ConfigError;
@@ -66,9 +67,10 @@ impl Declaration {
     /// The error for a block whose patterns match nothing.
     #[doc(hidden)]
     pub fn unmatched(&self) -> ConfigError {
-        ConfigError::new(format!(
-            "{}: the block's patterns match no module or file\nhelp: correct them, or remove the block",
-            self.place
+        ConfigError::from(message!(
+            "{}: the block's patterns match no module or file",
+            self.place,
+            help = "correct them, or remove the block"
         ))
     }
 

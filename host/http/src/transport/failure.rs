@@ -4,6 +4,7 @@ use std::error::Error as StdError;
 use std::io;
 use std::iter::successors;
 
+use keyhost_secrets::message::Message;
 use keyhost_secrets::shown_text::Redactions;
 use rustls::{AlertDescription, CertificateError};
 
@@ -25,14 +26,11 @@ pub(super) fn explain(error: &io::Error, peer: &str, secrets: &Redactions) -> Er
         None => ErrorKind::Connection,
     };
     let root = causes().last().unwrap_or(error);
-    let mut message = secrets.sanitize(&match kind {
+    let message = secrets.sanitize(&match kind {
         ErrorKind::Timeout => format!("request to {peer} timed out"),
         _ => format!("request to {peer} failed: {root}"),
     });
-    if let Some(help) = tls.and_then(help) {
-        message = format!("{message}\nhelp: {help}");
-    }
-    Error::new(kind, message)
+    Error::new(kind, Message::new(message).or_help(tls.and_then(help)))
 }
 
 /// The next error in the chain. Unlike `io::Error::source`, it does not skip the error that an

@@ -15,10 +15,11 @@ use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message::{Message, message};
 use keyhost_storage::Storage;
 use zeroize::Zeroizing;
 
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::services::Services;
 use action::CredentialsAction;
@@ -86,13 +87,13 @@ impl<'a> Credentials<'a> {
             CredentialsAction::Get(host) => match self.get(&parse(host)?)? {
                 None => "{}\n".to_owned(),
                 Some(object) => [
-                    str::from_utf8(object.secret().expose()).map_err(failure)?,
+                    str::from_utf8(object.secret().expose()).map_err(plain_failure)?,
                     "\n",
                 ]
                 .concat(),
             },
             CredentialsAction::Store(host, object) => {
-                let object = CredentialsObject::parse(object.as_bytes()).map_err(failure)?;
+                let object = CredentialsObject::parse(object.as_bytes()).map_err(plain_failure)?;
                 self.store(&parse(host)?, &object)?;
                 String::new()
             }
@@ -109,17 +110,19 @@ impl<'a> Credentials<'a> {
         let helper = self.services.load(self.address)?;
         let response = helper.component.get(&helper.given(), host);
         let response = response.map_err(|cause| self.refused("get", host, cause))?;
-        let unusable = |problem: String| Error::Token {
+        let unusable = |problem: Message| Error::Token {
             host: host.clone(),
-            problem,
+            problem: problem.to_string(),
         };
         let object = match response.answer {
             Answer::Unknown => return Ok(None),
             Answer::Stored if !self.has_token(host)? => {
                 if self.legacy(legacy::DEFAULT_NAME).contains(host)? {
-                    let problem = "read\n  an earlier version of keyhost stored it\n\
-                         help: run `keyhost credentials migrate`";
-                    return Err(unusable(problem.to_owned()));
+                    let problem = message!(
+                        "read\n  an earlier version of keyhost stored it",
+                        help = "run `keyhost credentials migrate`"
+                    );
+                    return Err(unusable(problem));
                 }
                 return Ok(None);
             }
@@ -134,12 +137,12 @@ impl<'a> Credentials<'a> {
             }
             Answer::Fetched(text) => {
                 let token = helper.secret_strings(response.made).compute(text);
-                let token = token.map_err(|cause| unusable(format!("computed\n  {cause}")))?;
+                let token = token.map_err(|cause| unusable(message!("computed", cause = cause)))?;
                 Some(CredentialsObject::from_token(&token))
             }
         };
         let object = object.transpose();
-        object.map_err(|cause| unusable(format!("used\n  {cause}")))
+        object.map_err(|cause| unusable(message!("used\n  {cause}")))
     }
 
     /// Stores a host's credentials, replacing any previous ones.

@@ -11,6 +11,7 @@ use std::io::{self, Read};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_secrets::file;
+use keyhost_secrets::message::{Explain, Message, message};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::error::Category;
@@ -29,19 +30,16 @@ const MAXIMUM_INPUT_SIZE: usize = 4 << 20;
 
 /// An unusable request from OpenTofu.
 #[derive(Debug, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum ExternalError {
     /// Reading failed.
-    #[error("standard input cannot be read\n  {0}")]
     Read(io::Error),
     /// There was no input.
-    #[error("standard input is empty; expected null or the stored metadata")]
     Empty,
     /// The input exceeds the size limit.
-    #[error("standard input is longer than {} MiB", MAXIMUM_INPUT_SIZE >> 20)]
     TooLong,
     /// The input is not JSON.
-    #[error("invalid JSON on standard input at line {line}, column {column}")]
     Syntax {
         /// The line.
         line: usize,
@@ -49,14 +47,32 @@ pub enum ExternalError {
         column: usize,
     },
     /// The input is JSON, but not a request.
-    #[error("invalid request on standard input\n  {0}")]
     Shape(&'static str),
     /// The metadata was not written by keyhost.
-    #[error(
-        "the stored metadata was not written by keyhost\n  {0}\n\
-         help: check whether another external key provider encrypted this data"
-    )]
     Foreign(String),
+}
+
+impl Explain for ExternalError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Read(error) => message!("standard input cannot be read\n  {error}"),
+            Self::Empty => {
+                message!("standard input is empty; expected null or the stored metadata")
+            }
+            Self::TooLong => message!(
+                "standard input is longer than {} MiB",
+                MAXIMUM_INPUT_SIZE >> 20
+            ),
+            Self::Syntax { line, column } => {
+                message!("invalid JSON on standard input at line {line}, column {column}")
+            }
+            Self::Shape(cause) => message!("invalid request on standard input\n  {cause}"),
+            Self::Foreign(cause) => message!(
+                "the stored metadata was not written by keyhost\n  {cause}",
+                help = "check whether another external key provider encrypted this data"
+            ),
+        }
+    }
 }
 
 /// OpenTofu's request. `external_data` stays unparsed until its size and shape are known, because a

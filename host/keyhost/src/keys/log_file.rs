@@ -9,7 +9,8 @@ use std::sync::Once;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use chrono::DateTime;
-use keyhost_secrets::{env_path, message, shown_text};
+use keyhost_secrets::message::Message;
+use keyhost_secrets::{env_path, shown_text};
 use rustix::fs::OFlags;
 
 /// The environment variable that names the file.
@@ -33,7 +34,7 @@ pub fn append(text: &str, warn: impl FnOnce(&str)) {
 }
 
 fn write(path: &Path, text: &str) -> io::Result<()> {
-    let text = message::one_line(text);
+    let text = Message::parse(text).one_line();
     let line = format!("{} {} {text}\n", time(), process::id());
     let mut file = open(path)?;
     if file.metadata()?.len() + line.len() as u64 > MAXIMUM_SIZE {

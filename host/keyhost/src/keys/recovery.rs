@@ -15,6 +15,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_native::Prompter;
 #[cfg(feature = "age")]
 use keyhost_native::age::{Identities, Recipients};
+use keyhost_secrets::message::{Explain, Message, message};
 #[cfg(not(feature = "age"))]
 use unavailable::{Identities, Recipients};
 
@@ -71,17 +72,17 @@ impl RecoveryIdentity {
         &self,
         stored: &StoredMetadata,
         prompter: &Arc<dyn Prompter>,
-    ) -> std::result::Result<DecryptionKey, String> {
+    ) -> std::result::Result<DecryptionKey, Message> {
         let entry = stored
             .get(RECOVERY_KEY)
             .filter(|entry| !Trace::lacks_key(entry))
-            .ok_or("the data was encrypted without a recovery key")?;
-        check_size(entry)?;
+            .ok_or_else(|| message!("the data was encrypted without a recovery key"))?;
+        check_size(entry).map_err(Message::new)?;
         self.keys.get_or_try_insert(entry, || {
             let key = self
                 .identities
                 .unwrap_key_with(entry, prompter)
-                .map_err(|error| error.to_string())?;
+                .map_err(|error| error.explain())?;
             Ok(DecryptionKey {
                 key,
                 metadata_keys: vec![RECOVERY_KEY.to_owned()],
@@ -150,6 +151,6 @@ pub(crate) fn check_size(entry: &str) -> std::result::Result<(), String> {
     Ok(())
 }
 
-pub(crate) fn invalid(reason: impl std::fmt::Display) -> Error {
-    ConfigError::new(format!("cannot use the recovery block\n  {reason}")).into()
+pub(crate) fn invalid(reason: impl Explain) -> Error {
+    ConfigError::from(message!("cannot use the recovery block", cause = reason)).into()
 }

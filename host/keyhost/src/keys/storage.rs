@@ -7,6 +7,8 @@ use keyhost_config::Config;
 use keyhost_config::source::ConfigError;
 use keyhost_config::storage::StorageConfig;
 use keyhost_secrets::env_path;
+#[cfg(feature = "redis")]
+use keyhost_secrets::message::Explain;
 use keyhost_storage::{EmbeddedStorage, NowhereStorage, Storage};
 #[cfg(feature = "redis")]
 use keyhost_storage::{RedisStorage, StorageError};
@@ -28,7 +30,7 @@ pub fn configured(config: &Config) -> Result<Arc<dyn Storage>, ConfigError> {
             url,
             ca_certificate,
         } => {
-            let invalid = |error: StorageError| ConfigError::new(error.to_string());
+            let invalid = |error: StorageError| ConfigError::from(error.explain());
             let url = String::from_utf8_lossy(url.expose());
             let mut redis = RedisStorage::new(&url).map_err(invalid)?;
             if let Some(client) = config.storage_client_certificate() {

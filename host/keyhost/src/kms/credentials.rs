@@ -10,6 +10,7 @@ use keyhost_http::Client;
 use keyhost_native::Settings;
 use keyhost_native::cloud::{self, TokenSource};
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
@@ -106,12 +107,12 @@ impl Credentials {
         &self,
         client: &Client,
         rejected: Option<&Secret>,
-    ) -> Result<Option<Secret>, String> {
+    ) -> Result<Option<Secret>, Message> {
         let (source, cached) = match self {
             Self::None | Self::Basic(_) | Self::Signer(_) => return Ok(None),
             Self::Token(token) => return Ok(Some(token.clone())),
             Self::Cloud(source) => {
-                return source.token().map(Some).map_err(|error| error.to_string());
+                return source.token().map(Some).map_err(|error| error.explain());
             }
             Self::Renewable(source, cached) => (source, cached),
         };
@@ -124,8 +125,9 @@ impl Credentials {
             *cached = Some(match source {
                 Source::Login(login) => login.send(client)?,
                 Source::Command(words, directory) => Token {
-                    value: run_token_command(words, directory)
-                        .map_err(|cause| format!("token_command: {cause}"))?,
+                    value: run_token_command(words, directory).map_err(|cause| {
+                        message!("token_command: ", then = Message::parse(&cause))
+                    })?,
                     renew_at: None,
                 },
             });

@@ -1,6 +1,7 @@
 //! Errors of KMS providers. None contains a credential or a key.
 
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text;
 
 /// A rule that the host enforces on KMS components.
@@ -68,28 +69,40 @@ impl Rule {
 
 /// Why a key could not be wrapped or unwrapped.
 #[derive(Clone, Debug, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum Error {
     /// The component returned an error or was stopped.
     #[error(transparent)]
     Component(#[from] CallError),
     /// The component or the service violated one of the host's rules.
-    #[error("{1} (rule {id})", id = .0.check_id())]
     Violation(Rule, String),
     /// The block is invalid.
-    #[error("{0}")]
     Configuration(String),
     /// The stored metadata is invalid.
-    #[error("{0}")]
     Metadata(String),
     /// The request could not be prepared, authenticated or sent, or its response did not
     /// arrive.
-    #[error("{0}")]
     Transport(String),
     /// The service returned an error status, and possibly a reason.
-    #[error("the service returned HTTP {0}{reason}", reason = .1.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default())]
     Status(u16, Option<String>),
     /// The service's response is unusable.
-    #[error("invalid response from the service: {0}")]
     Response(String),
+}
+
+impl Explain for Error {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Component(error) => error.explain(),
+            Self::Violation(rule, text) => message!("{text} (rule {})", rule.check_id()),
+            Self::Configuration(text) => Message::parse(text),
+            Self::Metadata(text) => Message::parse(text),
+            Self::Transport(text) => Message::parse(text),
+            Self::Status(status, None) => message!("the service returned HTTP {status}"),
+            Self::Status(status, Some(reason)) => {
+                message!("the service returned HTTP {status}: {reason}")
+            }
+            Self::Response(reason) => message!("invalid response from the service: {reason}"),
+        }
+    }
 }

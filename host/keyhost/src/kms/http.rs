@@ -165,7 +165,7 @@ impl Transport for HttpTransport {
         let token = |rejected| {
             self.credentials
                 .token(&self.client, rejected)
-                .map_err(Error::Transport)
+                .map_err(failed)
         };
         let first = token(None)?;
         let response = self.send(url, body, first.as_ref())?;

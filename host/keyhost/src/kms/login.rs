@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use keyhost_http::{Client, Field, Request};
 use keyhost_native::Settings;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value};
@@ -69,7 +70,10 @@ impl Login {
             is_confidential(url) && url.username().is_empty() && url.password().is_none()
         });
         let url = url.ok_or_else(|| {
-            login.invalid("url", "must start with https:// and have no user name; http:// is allowed only on loopback")
+            login.invalid(
+                "url",
+                "must start with https:// and have no user name; http:// is allowed only on loopback",
+            )
         })?;
         let jwt = login
             .get("jwt")
@@ -114,14 +118,16 @@ impl Login {
         shown_text::sanitize(&self.url[..Position::AfterPath])
     }
 
-    pub(super) fn send(&self, client: &Client) -> Result<Token, String> {
+    pub(super) fn send(&self, client: &Client) -> Result<Token, Message> {
         let now = SystemTime::now();
         let (request, secrets) = self
             .request(now)
-            .map_err(|cause| format!("cannot log in: {cause}"))?;
+            .map_err(|cause| message!("cannot log in: {cause}"))?;
         let response = client.send(&request).map_err(|error| {
-            format!(
-                "cannot log in: {error}\nhelp: check `login.url`, and the proxy and TLS settings"
+            message!(
+                "cannot log in: ",
+                then = error,
+                help = "check `login.url`, and the proxy and TLS settings"
             )
         })?;
         let header = match &self.token {
@@ -187,7 +193,7 @@ impl Login {
         response: &Response,
         header: Option<Secret>,
         sent: SystemTime,
-    ) -> Result<Token, String> {
+    ) -> Result<Token, Message> {
         let body = response.success(Hidden::Login).map_err(|error| {
             let help = match response.status {
                 300..400 => {
@@ -196,13 +202,14 @@ impl Login {
                 429 | 500.. => "the service is overloaded or unavailable; try again later",
                 _ => "check the address and the credentials in `login`",
             };
-            format!("cannot log in: {error}\nhelp: {help}")
+            message!("cannot log in: ", then = error, help = "{help}")
         })?;
         let find = |path: &str| path.split('.').try_fold(body, field).ok();
         let missing = |what: &str, name: &str, setting: &str| {
             let name = shown_text::sanitize(name);
-            format!(
-                "the response to the login has no {what} in `{name}`\nhelp: check `login.{setting}` against the service's API reference"
+            message!(
+                "the response to the login has no {what} in `{name}`",
+                help = "check `login.{setting}` against the service's API reference"
             )
         };
         let value = match &self.token {
@@ -253,7 +260,7 @@ pub(super) fn parse_all(attribute: &Value, body: &[u8]) -> Result<(), String> {
         let response = Response::new(status, body.into(), secrets.clone());
         login.token(&response, None, now).err().unwrap_or_default()
     });
-    Err(errors.concat())
+    Err(errors.iter().map(Message::to_string).collect())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_native::{Error as ProviderError, KeyProvider, NewKey, Result, Settings};
 use keyhost_sandbox::plugins::error::CallError;
-use keyhost_secrets::message::with_help;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 
 use super::attributes;
@@ -75,7 +75,7 @@ fn setup_error(error: Error) -> ProviderError {
     match error {
         Error::Component(CallError::Guest { message, .. }) => ProviderError::Configuration(message),
         Error::Component(error) => {
-            ProviderError::Failed(with_help(&error.to_string(), Some(TRAP_HELP)))
+            ProviderError::Failed(error.explain().or_help(Some(TRAP_HELP)).to_string())
         }
         error => ProviderError::Configuration(error.to_string()),
     }
@@ -83,11 +83,16 @@ fn setup_error(error: Error) -> ProviderError {
 
 fn require_grant(protocol: &Protocol, grants: &BlockGrants) -> Result<()> {
     grants.check(protocol).map_err(|cause| {
-        ProviderError::Configuration(format!(
-            "sending the data key to {} is not approved\n  {cause}\nhelp: run `keyhost pin {}`, and review the grant that it writes",
-            protocol.destination(),
-            protocol.component.name(),
-        ))
+        ProviderError::Configuration(
+            message!(
+                "sending the data key to {} is not approved",
+                protocol.destination(),
+                cause = cause,
+                help = "run `keyhost pin {}`, and review the grant that it writes",
+                protocol.component.name()
+            )
+            .to_string(),
+        )
     })
 }
 
@@ -156,13 +161,15 @@ impl KmsProvider {
             }
         };
         let identity = self.transport.identity();
-        let message = format!(
-            "cannot {operation} the data key with {url}\n  {error}\n  identity: {identity}"
+        let message = message!(
+            "cannot {operation} the data key with {url}",
+            cause = error,
+            cause = format!("identity: {identity}")
         );
         // Never return `AccessDenied`, which would let the user encrypt without a successful
         // unwrap. The component wrote the metadata, so only an unwrap proves that the key can be
         // recovered from it.
-        ProviderError::Failed(with_help(&message, Some(help)))
+        ProviderError::Failed(message.or_help(Some(help)).to_string())
     }
 }
 

@@ -1,5 +1,6 @@
 //! RSA signatures, for JWTs and Oracle's requests.
 
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use ring::rand::SystemRandom;
 use ring::signature::{RsaEncoding, RsaKeyPair};
@@ -15,20 +16,23 @@ impl RsaKey {
     /// Reads a PKCS #8 or PKCS #1 key from PEM, and ignores the text around it. Error messages
     /// refer to the key as `name`.
     pub(super) fn from_pem(name: &str, pem: &Secret) -> Result<Self, Error> {
-        let invalid = |cause: &str| Error::Configuration(format!("{name} {cause}"));
+        let invalid =
+            |cause: Message| Error::Configuration(message!("{name} ", then = cause).to_string());
         if memchr::memmem::find(pem.expose(), b"ENCRYPTED").is_some() {
-            return Err(invalid(
-                "is encrypted\nhelp: read it through a variable whose `command` decrypts it, such as `openssl pkey -in FILE`",
-            ));
+            return Err(invalid(message!(
+                "is encrypted",
+                help = "read it through a variable whose `command` decrypts it, such as `openssl pkey -in FILE`"
+            )));
         }
         let pem = pem
             .expose()
             .strip_prefix(b"\xef\xbb\xbf")
             .unwrap_or(pem.expose());
         if pem.trim_ascii_start().starts_with(b"{") {
-            return Err(invalid(
-                "is JSON\nhelp: pass the PEM inside it, as in `private_key = jsondecode(file(PATH)).private_key`",
-            ));
+            return Err(invalid(message!(
+                "is JSON",
+                help = "pass the PEM inside it, as in `private_key = jsondecode(file(PATH)).private_key`"
+            )));
         }
         // Normalize the lines: a key in HCL is often indented, and a key copied from JSON has a
         // literal `\n` for each line break.
@@ -39,14 +43,14 @@ impl RsaKey {
             .map(str::trim);
         let pem = Secret::from(lines.collect::<Vec<_>>().join("\n"));
         let mut der = PrivateKeyDer::from_pem_slice(pem.expose())
-            .map_err(|_| invalid("is not a private key in PEM"))?;
+            .map_err(|_| invalid(message!("is not a private key in PEM")))?;
         let pair = match &der {
             PrivateKeyDer::Pkcs1(key) => RsaKeyPair::from_der(key.secret_pkcs1_der()),
             other => RsaKeyPair::from_pkcs8(other.secret_der()),
         };
         der.zeroize();
         pair.map(Self)
-            .map_err(|_| invalid("is not an RSA key of 2048, 3072 or 4096 bits"))
+            .map_err(|_| invalid(message!("is not an RSA key of 2048, 3072 or 4096 bits")))
     }
 
     pub(super) fn sign(

@@ -1,5 +1,7 @@
 //! Authentication schemes, and the hosts that a vendor's credentials may go to.
 
+use keyhost_secrets::message::message;
+
 use super::description::either;
 use super::error::{Error, Rule};
 use super::interface::Interface;
@@ -110,9 +112,13 @@ impl Scheme {
             _ => true,
         };
         match self.vendor() {
-            Some(vendor) if !is_known => Err(Error::Configuration(format!(
-                "{host} is not a host of {vendor}\nhelp: to send your cloud credentials there anyway, set `endpoint_override` to its URL"
-            ))),
+            Some(vendor) if !is_known => Err(Error::Configuration(
+                message!(
+                    "{host} is not a host of {vendor}",
+                    help = "to send your cloud credentials there anyway, set `endpoint_override` to its URL"
+                )
+                .to_string(),
+            )),
             _ => Ok(()),
         }
     }

@@ -2,6 +2,7 @@
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
 
@@ -66,8 +67,7 @@ impl Upgrade {
                     return Err(error);
                 }
                 Err(error) => {
-                    let error = error.to_string();
-                    let cause = error.split("\nhelp: ").next().unwrap_or_default();
+                    let cause = error.explain().without_help();
                     upgrade.summary +=
                         &format!("The new requests of {address} are unknown:\n  {cause}\n");
                     upgrade.needs_edit |= before.is_some();

@@ -10,6 +10,7 @@ pub(crate) mod dispatch;
 pub(crate) mod outdated;
 pub(crate) mod protocol;
 pub(crate) mod readers;
+pub(crate) mod refusals;
 pub(crate) mod server;
 pub(crate) mod session;
 pub(crate) mod sessions;
@@ -24,6 +25,7 @@ mod relatives;
 mod scope;
 mod secrets;
 mod terminal;
+mod undecryptable;
 mod unlock;
 
 pub use client::Client;

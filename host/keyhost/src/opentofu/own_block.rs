@@ -7,6 +7,7 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::{Outline, OwnMethod};
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::{Message, message};
 
 use super::agent::Agent;
 use super::unit::resolver::Unit;
@@ -17,7 +18,7 @@ use crate::keys::migration::Migration;
 use crate::keys::state::fallbacks;
 
 /// Describes how a module's own block undermines the team key of its state, if it does.
-pub(super) fn problem(agent: &Agent, unit: &Unit) -> Option<String> {
+pub(super) fn problem(agent: &Agent, unit: &Unit) -> Option<Message> {
     let session = agent.session(&unit.loaded);
     if !session.has_team() {
         return None;
@@ -47,10 +48,10 @@ pub(super) fn problem(agent: &Agent, unit: &Unit) -> Option<String> {
         !methods.iter().all(is_accepted)
     };
     let (name, _) = targets.iter().find(is_stale)?;
-    Some(format!(
-        "the module's own `encryption` block accepts {} from outside the team\n\
-         help: delete that block, or regenerate it with `keyhost init --print hcl`",
-        fallbacks::data_of(name)
+    Some(message!(
+        "the module's own `encryption` block accepts {} from outside the team",
+        fallbacks::data_of(name),
+        help = "delete that block, or regenerate it with `keyhost init --print hcl`"
     ))
 }
 

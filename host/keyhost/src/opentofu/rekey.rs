@@ -16,10 +16,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use keyhost_config::target::TargetName;
-use keyhost_secrets::shown_text;
 
 use super::agent::Session;
 use super::tofu::local_copy::LocalCopy;
+use super::tofu::snapshot::Snapshot;
 use super::tofu::spare_copy::SpareCopy;
 use super::tofu::{Module, OtherMethod, TofuError};
 use crate::error::{Error, Result};
@@ -53,9 +53,27 @@ pub struct Rekeyed {
     /// Whether the state has a team key, and the configuration has a fallback that accepts data
     /// from outside the team.
     pub has_forgeable_fallback: bool,
+    /// Whether the state is known to have been unencrypted before.
+    #[doc(hidden)]
+    pub was_unencrypted: bool,
     /// The KMS key versions that the team's key file needs, which a rekey does not change.
     #[doc(hidden)]
     pub member_versions: Vec<MemberVersion>,
+}
+
+/// What a [`Rekeyed`] says about the state as it was first read.
+struct Before {
+    readers: Readers,
+    is_unencrypted: bool,
+}
+
+impl Before {
+    fn of(snapshot: &Snapshot) -> Self {
+        Self {
+            readers: snapshot.readers.clone(),
+            is_unencrypted: !snapshot.may_be_encrypted,
+        }
+    }
 }
 
 impl Module<'_> {
@@ -94,11 +112,11 @@ impl Module<'_> {
         };
         module.require_encryption(workspace, &goal)?;
         module.write(workspace, &goal, &snapshot, lock_timeout)?;
-        (module.read_back(workspace, &goal, lock_timeout))
-            .map_err(|error| RekeyError::UnreadableCopy(error.to_string()))?;
+        (module.read_back(workspace, &goal, lock_timeout)).map_err(RekeyError::unreadable_copy)?;
         copy.check_in_source(&self.verifying(&goal))?;
         copy.commit(matches!(goal, Goal::Other(OtherMethod::Unencrypted)))?;
-        self.result(workspace, &goal, snapshot.readers).map(Some)
+        self.result(workspace, &goal, Before::of(&snapshot))
+            .map(Some)
     }
 
     fn rekey_remote(
@@ -110,7 +128,7 @@ impl Module<'_> {
         let Some(mut snapshot) = self.snapshot(workspace, lock_timeout)? else {
             return Ok(None);
         };
-        let (goal, before) = (goal?, snapshot.readers.clone());
+        let (goal, before) = (goal?, Before::of(&snapshot));
         self.require_encryption(workspace, &goal)?;
         let mut attempts = 1;
         loop {
@@ -123,7 +141,9 @@ impl Module<'_> {
             let (error, may_retry) = match self.write(workspace, &goal, &snapshot, lock_timeout) {
                 Ok(Write::NoState) => return Ok(None),
                 Ok(Write::Done) => match self.read_back(workspace, &goal, lock_timeout) {
-                    Ok(()) => return self.result(workspace, &goal, before).map(Some),
+                    Ok(()) => {
+                        return self.result(workspace, &goal, before).map(Some);
+                    }
                     Err(error) => (error, true),
                 },
                 Ok(Write::Withheld) => (RekeyError::NotVerified.into(), true),
@@ -134,14 +154,10 @@ impl Module<'_> {
             snapshot = match self.snapshot(workspace, lock_timeout) {
                 Ok(Some(current)) if may_retry && attempts < ATTEMPTS => current,
                 Ok(Some(_)) => return Err(error),
-                Err(error @ Error::Rekey(RekeyError::DropsFields(_))) => return Err(error),
+                Err(error @ Error::Rekey(RekeyError::DropsFields { .. })) => return Err(error),
                 Ok(None) | Err(_) => {
-                    return Err(RekeyError::Unconfirmed {
-                        cause: error.to_string(),
-                        copy: shown_text::path(&spare.keep()),
-                        location: self.location(workspace),
-                    }
-                    .into());
+                    let location = self.location(workspace);
+                    return Err(RekeyError::unconfirmed(&error, &spare.keep(), location).into());
                 }
             };
             attempts += 1;
@@ -162,7 +178,7 @@ impl Module<'_> {
         let Some(snapshot) = self.snapshot(workspace, self.lock_timeout)? else {
             return Ok(None);
         };
-        (self.result(workspace, &self.goal(workspace)?, snapshot.readers)).map(Some)
+        (self.result(workspace, &self.goal(workspace)?, Before::of(&snapshot))).map(Some)
     }
 
     /// Fails if the backend is known not to lock. Call it before [`Module::rekey`], which
@@ -174,7 +190,7 @@ impl Module<'_> {
         }
     }
 
-    fn result(&self, workspace: &str, goal: &Goal, before: Readers) -> Result<Rekeyed> {
+    fn result(&self, workspace: &str, goal: &Goal, before: Before) -> Result<Rekeyed> {
         let (after, migrated_to) = match goal {
             Goal::Key(key) => (Readers::of(&key.metadata), None),
             Goal::Other(method) => (Readers::default(), Some(method.clone())),
@@ -192,9 +208,10 @@ impl Module<'_> {
             has_forgeable_fallback: team.is_some()
                 && fallbacks::forgeable(providers).is_ok_and(|found| !found.is_empty()),
             needs_retire: team.is_some_and(|it| it.file.contents.accepted().next().is_some()),
-            before,
+            before: before.readers,
             after,
             migrated_to,
+            was_unencrypted: before.is_unencrypted,
         })
     }
 }

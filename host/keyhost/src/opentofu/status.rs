@@ -15,7 +15,6 @@ use crate::keys::state::drift::Drift;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::Session;
 use crate::opentofu::own_block;
-use crate::opentofu::tofu::messages::UNENCRYPTED;
 use crate::opentofu::tofu::observed::Observed;
 use crate::opentofu::tofu::{Access, Migration, Module};
 
@@ -116,7 +115,8 @@ impl Module<'_> {
         if !self.runner.encryption.is_drill {
             let forgeable = fallbacks::forgeable(providers)?;
             let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
-            problems.extend(own_block::problem(self.runner.agent(), &unit));
+            problems
+                .extend(own_block::problem(self.runner.agent(), &unit).map(|it| it.to_string()));
             status.fallback_problems = problems.len();
             status.problems.extend(problems);
         }
@@ -179,10 +179,7 @@ impl Module<'_> {
                 read,
             ));
         }
-        if !read.process.succeeded
-            && read.failure.is_none()
-            && !read.process.failed_with(UNENCRYPTED)
-        {
+        if !read.process.succeeded && read.failure.is_none() && !read.has_unencrypted_state() {
             return Err(read.error("tofu failed to read the state").into());
         }
         let providers = read.stored.keys().filter(|key| *key != RECOVERY_KEY);

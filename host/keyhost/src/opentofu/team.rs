@@ -23,6 +23,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
@@ -61,19 +62,26 @@ impl<'a> TeamKey<'a> {
             .or(providers.blocks.team_of(&TargetName::State));
         let message = match (chosen, &all[..]) {
             (Some(address), _) if all.contains(&address) => return Self::new(providers, &address),
-            (Some(address), _) => format!("the configuration has no team key {address}"),
+            (Some(address), _) => message!("the configuration has no team key {address}"),
             (None, [only]) => return Self::new(providers, only),
             (None, []) if providers.config.has_target(&TargetName::State) => {
-                "the configuration has no team key\nhelp: run `keyhost team convert`".to_owned()
+                message!(
+                    "the configuration has no team key",
+                    help = "run `keyhost team convert`"
+                )
             }
             (None, []) => {
-                "the configuration has no team key\nhelp: run `keyhost team init`".to_owned()
+                message!(
+                    "the configuration has no team key",
+                    help = "run `keyhost team init`"
+                )
             }
-            (None, [first, ..]) => format!(
-                "the configuration has several team keys\nhelp: choose one, as in `--key {first}`"
+            (None, [first, ..]) => message!(
+                "the configuration has several team keys",
+                help = "choose one, as in `--key {first}`"
             ),
         };
-        Err(ConfigError::new(message).into())
+        Err(ConfigError::from(message).into())
     }
 
     /// Whether the configuration has a team key.

@@ -16,6 +16,7 @@ use std::{env, iter};
 
 use age::DecryptError;
 use keyhost_secrets::env_path::home;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::members::SECRET_PREFIX;
@@ -44,8 +45,8 @@ const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 pub struct Identities {
     /// The lock also serializes passphrase prompts and access to hardware keys.
     sources: Mutex<Vec<(Source, Option<KeyFile>)>>,
-    /// Appended to the error if no key matches.
-    advice: &'static str,
+    /// The advice if no key matches.
+    advice: Option<&'static str>,
     /// Whether the user named no key, so that `~/.ssh` is searched.
     is_default: bool,
 }
@@ -57,7 +58,7 @@ pub(super) type Attempt<T> = std::result::Result<Result<T>, DecryptError>;
 impl Identities {
     /// Uses only the keys in one file, which may be a pipe.
     pub fn from_file(path: PathBuf) -> Self {
-        Self::new(vec![Source::File(path)], "")
+        Self::new(vec![Source::File(path)], None)
     }
 
     /// The keys from the environment and the configuration, or else those in `~/.ssh`.
@@ -76,14 +77,14 @@ impl Identities {
             let files = DEFAULT_FILES.iter().map(|file| home.join(file));
             sources.extend(files.filter(|file| file.exists()).map(Source::File));
         }
-        let advice = "\nhelp: ask a recipient to add your public key and run `keyhost rekey`";
+        let advice = Some("ask a recipient to add your public key and run `keyhost rekey`");
         Self {
             is_default,
             ..Self::new(sources, advice)
         }
     }
 
-    fn new(sources: Vec<Source>, advice: &'static str) -> Self {
+    fn new(sources: Vec<Source>, advice: Option<&'static str>) -> Self {
         let sources = sources.into_iter().map(|source| (source, None));
         Self {
             sources: Mutex::new(sources.collect()),
@@ -106,11 +107,14 @@ impl Identities {
     pub fn load_with(&self, prompter: &Arc<dyn Prompter>) -> Result<()> {
         let mut sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
         for (source, loaded) in sources.iter_mut().filter(|(_, loaded)| loaded.is_none()) {
-            let unusable =
-                |reason| Error::AccessDenied(format!("cannot use {}: {reason}", source.name()));
+            let unusable = |reason: Message| {
+                Error::AccessDenied(
+                    message!("cannot use {}: ", source.name(), then = reason).to_string(),
+                )
+            };
             let file = source.load(prompter).map_err(unusable)?;
             if file.keys.is_empty() {
-                return Err(unusable(file.skipped.join("; ")));
+                return Err(unusable(Message::new(file.skipped.join("; "))));
             }
             *loaded = Some(file);
         }
@@ -141,9 +145,12 @@ impl Identities {
         }
     }
 
-    /// Replaces the advice that is appended to the error if no key matches.
-    pub(super) fn with_advice(self, advice: &'static str) -> Self {
-        Self { advice, ..self }
+    /// Leaves out the advice on becoming a recipient.
+    pub(super) fn without_advice(self) -> Self {
+        Self {
+            advice: None,
+            ..self
+        }
     }
 
     /// Whether the user has the public half of an SSH key with one of `tags`, but no private one.
@@ -177,7 +184,7 @@ impl Identities {
                     Some(Ok(bytes)) if !KeyFile::is_encrypted(bytes.expose()) => {
                         search.load(&name, || Ok(bytes), loaded);
                     }
-                    Some(Err(reason)) => search.report(&name, reason.into()),
+                    Some(Err(reason)) => search.report(&name, Unusable::Other(reason)),
                     _ => {
                         deferred.push((source, loaded, true));
                         continue;

@@ -128,7 +128,7 @@ pub struct PrivateKeys(Identities);
 impl PrivateKeys {
     /// Finds the keys as the `age` provider does, given its `identity` and `identity_file`.
     pub fn of_user(value: Option<Secret>, file: Option<PathBuf>) -> Self {
-        Self(Identities::of_user(value, file).with_advice(""))
+        Self(Identities::of_user(value, file).without_advice())
     }
 
     /// Decrypts the team's secret from one of `files`, which are the members' age files.

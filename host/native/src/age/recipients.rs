@@ -8,6 +8,7 @@ use std::sync::Arc;
 use age::armor::{ArmoredWriter, Format};
 use age::cli_common::{StdinGuard, UiCallbacks, read_recipients};
 use age::{Encryptor, plugin, tag, tagpq, x25519};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -55,7 +56,9 @@ impl Recipients {
         Err(Error::Configuration(match (list.skipped.first(), file) {
             (Some(reason), _) => format!("no usable recipients: {reason}"),
             (None, Some(path)) => format!("{} has no public keys", shown_text::path(path)),
-            (None, None) => "no recipients\nhelp: set recipients or recipients_file".to_owned(),
+            (None, None) => {
+                message!("no recipients", help = "set recipients or recipients_file").to_string()
+            }
         }))
     }
 

@@ -12,6 +12,7 @@ use aws_credential_types::provider::SharedCredentialsProvider;
 use aws_runtime::env_config::file::EnvConfigFiles;
 use aws_types::os_shim_internal::{Env, Fs};
 use keyhost_http::{Client, Proxies, Tls};
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use tokio::runtime::{Builder, Runtime};
 
@@ -67,9 +68,11 @@ impl Account {
         }
         let config = runtime.block_on(loader.load());
         let region = config.region().cloned().ok_or_else(|| {
-            let message =
-                "no AWS region is configured\nhelp: set the attribute region, or AWS_REGION";
-            Error::Configuration(message.to_owned())
+            let message = message!(
+                "no AWS region is configured",
+                help = "set the attribute region, or AWS_REGION"
+            );
+            Error::Configuration(message.to_string())
         })?;
         let name = region.to_string();
         // As in OpenTofu, the block takes precedence over the environment.

@@ -9,6 +9,7 @@ use aws_sdk_sts::Client;
 use aws_sdk_sts::config::Builder;
 use aws_sdk_sts::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_sts::types::{self, PolicyDescriptorType, Tag};
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
 use super::role::{Role, WebToken};
@@ -118,7 +119,9 @@ async fn base_credentials(config: &SdkConfig) -> Result<Credentials> {
     provider.provide_credentials().await.map_err(|error| {
         if matches!(error, CredentialsError::CredentialsNotLoaded(_)) {
             let help = "run `aws login`, `aws configure` or `aws sso login`, or set AWS_PROFILE";
-            return Error::Failed(format!("found no AWS credentials\nhelp: {help}"));
+            return Error::Failed(
+                message!("found no AWS credentials", help = "{help}").to_string(),
+            );
         }
         let causes = shown_text::sanitize(&causes(&error)[1..].join(": "));
         Error::Failed(format!("cannot load AWS credentials\n  {causes}"))

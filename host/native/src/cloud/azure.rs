@@ -70,7 +70,10 @@ pub fn configure(settings: &Settings, kms_host: &str) -> Result<Box<dyn TokenSou
     return Ok(Box::new(credentials::Credentials::new(settings, kms_host)?));
     #[cfg(not(feature = "azure"))]
     Err(crate::provider::Error::Configuration(
-        "this build does not support Azure credentials\nhelp: enable the Cargo feature `azure`"
-            .to_owned(),
+        keyhost_secrets::message::message!(
+            "this build does not support Azure credentials",
+            help = "enable the Cargo feature `azure`"
+        )
+        .to_string(),
     ))
 }

@@ -54,7 +54,10 @@ pub fn configure(settings: &Settings, _kms_host: &str) -> Result<Box<dyn TokenSo
     return impersonation::wrap(settings, discovery::find(settings)?);
     #[cfg(not(feature = "google"))]
     Err(crate::provider::Error::Configuration(
-        "this build does not support Google credentials\nhelp: enable the Cargo feature `google`"
-            .to_owned(),
+        keyhost_secrets::message::message!(
+            "this build does not support Google credentials",
+            help = "enable the Cargo feature `google`"
+        )
+        .to_string(),
     ))
 }

@@ -5,6 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use keyhost_http::{Client, Request, Response, StatusCode, path_segment, without_userinfo};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
@@ -125,14 +126,20 @@ impl Server {
         }
         let (identity, reason) = (self.login.identity(), reason(response));
         Err(match (response.status.as_u16(), &self.login) {
-            (401 | 403, Login::Anonymous) => Error::AccessDenied(format!(
-                "{self} denied access to {path}, and there is no token\n  {reason}\n\
-                 help: run `bao login`, set BAO_TOKEN, or set a role to log in with"
-            )),
-            (403, _) => Error::AccessDenied(format!(
-                "{self} denied {identity} access to {path}\n  {reason}\n\
-                 help: check that the token is valid and that its policy allows \"update\" on that path"
-            )),
+            (401 | 403, Login::Anonymous) => Error::AccessDenied(
+                message!(
+                    "{self} denied access to {path}, and there is no token\n  {reason}",
+                    help = "run `bao login`, set BAO_TOKEN, or set a role to log in with"
+                )
+                .to_string(),
+            ),
+            (403, _) => Error::AccessDenied(
+                message!(
+                    "{self} denied {identity} access to {path}\n  {reason}",
+                    help = "check that the token is valid and that its policy allows \"update\" on that path"
+                )
+                .to_string(),
+            ),
             _ => Error::Failed(format!("{self} refused {path} for {identity}\n  {reason}")),
         })
     }

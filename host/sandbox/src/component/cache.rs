@@ -164,8 +164,8 @@ pub(super) fn compile(wasm: &[u8]) -> wasmtime::Result<Vec<u8>> {
 #[cfg(not(feature = "compiler"))]
 fn compile(_: &[u8]) -> wasmtime::Result<Vec<u8>> {
     wasmtime::bail!(
-        "the component is not precompiled, and this build of keyhost has no compiler\n\
-         help: run `keyhost precompile` with a full build of this version on the same CPU type, and copy its cache directory"
+        "the component is not precompiled, and this build of keyhost has no compiler; \
+         run `keyhost precompile` with a full build of this version on the same CPU type, and copy its cache directory"
     )
 }
 

@@ -172,8 +172,8 @@ impl Estimator {
             return Ok(());
         };
         bail!(
-            "compiling up to byte {offset} would take more {resource} than is allowed for a file of {} bytes\n\
-             help: make the component smaller or simpler",
+            "compiling up to byte {offset} would take more {resource} than is allowed for a file of {} bytes; \
+             make the component smaller or simpler",
             self.length
         )
     }

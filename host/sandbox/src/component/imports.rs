@@ -3,6 +3,7 @@
 use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::{CONTRACT, PluginKind};
 use keyhost_policy::kms;
+use keyhost_secrets::message::{Explain, Message, message};
 use wasmparser::{BinaryReaderError, Encoding, Parser, Payload};
 
 use crate::wasi;
@@ -44,47 +45,65 @@ pub const MAGIC: &[u8] = b"\0asm";
 
 /// Why a file is not a usable plugin. The message is worded to follow the file's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum InterfaceError {
     /// Not WebAssembly, or damaged.
-    #[error("is not a WebAssembly component: {0}")]
     Malformed(String),
     /// A core module.
-    #[error(
-        "is a core WebAssembly module, not a component\n\
-         help: convert it with `keyhost componentize`"
-    )]
     CoreModule,
     /// The component does not implement the required world.
-    #[error("cannot be used as the {0}, because it does not export {export}", export = .0.export())]
     OtherWorld(PluginKind),
     /// The component is built for another version of the plugin API.
-    #[error(
-        "is built for version {0} of the contract, and this keyhost has {CONTRACT}\n\
-         help: remove its `component` block if keyhost bundles it, or rebuild it with this \
-         keyhost's `wit`; docs/upgrading.md has the steps"
-    )]
     OtherVersion(String),
     /// The component implements none of keyhost's worlds.
-    #[error("is not a plugin: it exports none of keyhost's interfaces")]
     NoPlugin,
     /// An import requires an unsupported version of WASI.
-    #[error(
-        "requires {0}, but this keyhost supports WASI {WASI}\n\
-         help: rebuild the component, or update keyhost"
-    )]
     OtherWasi(String),
     /// The component does not export all functions of its kind.
-    #[error("does not export {names}\nhelp: rebuild it with this keyhost's `wit`", names = .0.join(", "))]
     Incomplete(Vec<String>),
     /// The component has an import that the operator did not grant.
-    #[error("imports {import}, which is not granted\nhelp: {hint}")]
     NotGranted {
         /// The import.
         import: String,
         /// How to grant it.
         hint: String,
     },
+}
+
+impl Explain for InterfaceError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Malformed(reason) => message!("is not a WebAssembly component: {reason}"),
+            Self::CoreModule => message!(
+                "is a core WebAssembly module, not a component",
+                help = "convert it with `keyhost componentize`"
+            ),
+            Self::OtherWorld(kind) => message!(
+                "cannot be used as the {kind}, because it does not export {}",
+                kind.export()
+            ),
+            Self::OtherVersion(version) => message!(
+                "is built for version {version} of the contract, and this keyhost has {CONTRACT}",
+                help = "remove its `component` block if keyhost bundles it, or rebuild it with this keyhost's `wit`; docs/upgrading.md has the steps"
+            ),
+            Self::NoPlugin => message!("is not a plugin: it exports none of keyhost's interfaces"),
+            Self::OtherWasi(import) => message!(
+                "requires {import}, but this keyhost supports WASI {WASI}",
+                help = "rebuild the component, or update keyhost"
+            ),
+            Self::Incomplete(names) => message!(
+                "does not export {}",
+                names.join(", "),
+                help = "rebuild it with this keyhost's `wit`"
+            ),
+            Self::NotGranted { import, hint } => {
+                // `hint` has the text of all help lines, without the first label.
+                let message = message!("imports {import}, which is not granted", help = "{hint}");
+                Message::parse(&message.to_string())
+            }
+        }
+    }
 }
 
 /// The names that a component imports and exports.
@@ -260,9 +279,11 @@ impl Interface {
             hints
                 .push("to encrypt with keys of its own, it also needs `choose_keys = true`".into());
         }
+        let mut hints = hints.into_iter();
+        let first = hints.next().unwrap_or_default();
         Err(InterfaceError::NotGranted {
             import: (*import).clone(),
-            hint: hints.join("\nhelp: "),
+            hint: hints.fold(Message::new(first), Message::help).to_string(),
         })
     }
 

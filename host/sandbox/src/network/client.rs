@@ -9,6 +9,7 @@ use http::{Request, Response};
 use http_body_util::BodyExt;
 use keyhost_http::{Client, ErrorKind, Proxies};
 use keyhost_policy::host_name::HostName;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text;
 use wasmtime_wasi_http::{Error, WasiBody};
 
@@ -33,6 +34,15 @@ pub(super) enum RequestError {
     Incomplete { host: String },
     #[error(transparent)]
     Failed(keyhost_http::Error),
+}
+
+impl Explain for RequestError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Failed(error) => error.explain(),
+            other => Message::new(other),
+        }
+    }
 }
 
 impl From<RequestError> for Error {

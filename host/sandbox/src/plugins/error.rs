@@ -4,6 +4,7 @@ use std::fmt;
 
 use keyhost_policy::descriptor::InvalidDescriptor;
 use keyhost_policy::limits::LimitExceeded;
+use keyhost_secrets::message::{Explain, Message, message};
 use wasmtime::Store;
 
 use crate::call_state::State;
@@ -37,11 +38,11 @@ impl fmt::Display for ErrorKind {
 
 /// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum CallError {
     /// The component returned an error, or a response that violates the plugin API's rules. Secrets
     /// in the message are redacted.
-    #[error("{kind}{message}")]
     Guest {
         /// The kind.
         kind: ErrorKind,
@@ -54,6 +55,16 @@ pub enum CallError {
     /// The component's descriptor violates the contract.
     #[error(transparent)]
     Descriptor(#[from] InvalidDescriptor),
+}
+
+impl Explain for CallError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Guest { kind, message } => message!("{kind}", then = Message::parse(message)),
+            Self::Fault(error) => error.explain(),
+            Self::Descriptor(error) => Message::new(error),
+        }
+    }
 }
 
 impl CallError {

@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use redb::Error;
 
@@ -28,7 +29,10 @@ pub(super) fn to_storage_error(path: &Path, error: Error) -> StorageError {
         Error::LockProtocolMismatch => {
             return failed(
                 path,
-                "another version of keyhost has the file open\nhelp: stop that process",
+                message!(
+                    "another version of keyhost has the file open",
+                    help = "stop that process"
+                ),
             );
         }
         other => return failed(path, other),

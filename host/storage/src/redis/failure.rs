@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use keyhost_secrets::message::{Message, message};
 use redis::{ErrorKind, RedisError};
 
 use crate::error::StorageError;
@@ -13,9 +14,10 @@ pub(super) fn to_storage_error(
     timeout: Duration,
     error: &RedisError,
 ) -> StorageError {
-    let unavailable = |reason: String| StorageError::Unavailable(location.to_owned(), reason);
+    let unavailable =
+        |reason: Message| StorageError::Unavailable(location.to_owned(), reason.to_string());
     if error.kind() == ErrorKind::AuthenticationFailed {
-        return unavailable(AUTHENTICATION_FAILED.to_owned());
+        return unavailable(authentication_failed());
     }
     if error.kind() == ErrorKind::Io {
         return unavailable(connection_reason(timeout, error));
@@ -26,90 +28,125 @@ pub(super) fn to_storage_error(
     if message.contains("refused to switch database")
         && !message.contains("Authentication required")
     {
-        return unavailable(SELECT_FAILED.to_owned());
+        return unavailable(select_failed());
     }
     if message.contains("KeyMismatch") {
-        return unavailable("client_key does not belong to client_certificate".to_owned());
+        return unavailable(message!("client_key does not belong to client_certificate"));
     }
     match error.code() {
-        Some("NOAUTH" | "WRONGPASS") => unavailable(AUTHENTICATION_FAILED.to_owned()),
-        Some("LOADING") => {
-            unavailable("the server is still loading its data\nhelp: try again shortly".to_owned())
-        }
+        Some("NOAUTH" | "WRONGPASS") => unavailable(authentication_failed()),
+        Some("LOADING") => unavailable(message!(
+            "the server is still loading its data",
+            help = "try again shortly"
+        )),
         code => {
             let reason = code.map_or_else(|| client_reason(error), server_reason);
-            StorageError::Failed(location.to_owned(), reason)
+            StorageError::Failed(location.to_owned(), reason.to_string())
         }
     }
 }
 
-const SELECT_FAILED: &str = "cannot select the database\n\
-    help: check the database number in the URL, and that the user may run SELECT";
+fn select_failed() -> Message {
+    message!(
+        "cannot select the database",
+        help = "check the database number in the URL, and that the user may run SELECT"
+    )
+}
 
-const CLIENT_CERTIFICATE: &str = "the server requires a client certificate that it trusts\n\
-    help: set client_certificate and client_key in the storage block";
+fn client_certificate_required() -> Message {
+    message!(
+        "the server requires a client certificate that it trusts",
+        help = "set client_certificate and client_key in the storage block"
+    )
+}
 
-const AUTHENTICATION_FAILED: &str =
-    "authentication failed\nhelp: check the user name and password in the storage block";
+fn authentication_failed() -> Message {
+    message!(
+        "authentication failed",
+        help = "check the user name and password in the storage block"
+    )
+}
 
-fn connection_reason(timeout: Duration, error: &RedisError) -> String {
+fn connection_reason(timeout: Duration, error: &RedisError) -> Message {
     if error.is_connection_refusal() {
-        return "connection refused\nhelp: check the host and port, and that the server is running"
-            .to_owned();
+        return message!(
+            "connection refused",
+            help = "check the host and port, and that the server is running"
+        );
     }
     if error.is_timeout() {
-        return format!(
-            "timed out after {} s\n\
-             help: check the host, port and network, and whether the server uses TLS",
-            timeout.as_secs_f32()
+        return message!(
+            "timed out after {} s",
+            timeout.as_secs_f32(),
+            help = "check the host, port and network, and whether the server uses TLS"
         );
     }
     if error.is_connection_dropped() {
-        return "the server closed the connection\n\
-             help: use rediss:// for TLS and redis:// otherwise; with TLS, the server may also require client_certificate and client_key"
-            .to_owned();
+        return message!(
+            "the server closed the connection",
+            help = "use rediss:// for TLS and redis:// otherwise; with TLS, the server may also require client_certificate and client_key"
+        );
     }
     // This message comes from the operating system or from TLS, so it contains no request data.
     let text = error.to_string();
     if text.contains("CertificateRequired") || text.contains("UnknownCA") {
-        return CLIENT_CERTIFICATE.to_owned();
+        return client_certificate_required();
     }
     if text.contains("certificate") {
-        return format!(
-            "the server's certificate was rejected ({text})\n\
-             help: check the host name, or configure the server's CA certificate"
+        return message!(
+            "the server's certificate was rejected ({text})",
+            help = "check the host name, or configure the server's CA certificate"
         );
     }
-    format!("{text}\nhelp: check the host and port, and whether the server uses TLS")
+    message!(
+        "{text}",
+        help = "check the host and port, and whether the server uses TLS"
+    )
 }
 
-fn server_reason(code: &str) -> String {
+fn server_reason(code: &str) -> Message {
     match code {
-        "NOPERM" => "permission denied\n\
-             help: the user needs PING, GET, GETRANGE, SET, DEL, EXISTS and SCAN for keyhost:*"
-            .to_owned(),
-        "OOM" => "the server is out of memory".to_owned(),
-        "MISCONF" => "the server cannot write to its disk".to_owned(),
-        "READONLY" => "the server is a read-only replica\nhelp: use the primary".to_owned(),
+        "NOPERM" => message!(
+            "permission denied",
+            help = "the user needs PING, GET, GETRANGE, SET, DEL, EXISTS and SCAN for keyhost:*"
+        ),
+        "OOM" => message!("the server is out of memory"),
+        "MISCONF" => message!("the server cannot write to its disk"),
+        "READONLY" => message!(
+            "the server is a read-only replica",
+            help = "use the primary"
+        ),
         "MOVED" | "ASK" | "CLUSTERDOWN" | "CROSSSLOT" => {
-            "Redis Cluster is not supported\nhelp: use a standalone server".to_owned()
+            message!(
+                "Redis Cluster is not supported",
+                help = "use a standalone server"
+            )
         }
         "ERR" => {
-            "the server returned an error, or is not Redis\nhelp: check the server's log".to_owned()
+            message!(
+                "the server returned an error, or is not Redis",
+                help = "check the server's log"
+            )
         }
-        "WRONGTYPE" => "another program uses a key under keyhost:".to_owned(),
+        "WRONGTYPE" => message!("another program uses a key under keyhost:"),
         code if code.len() <= 16 && code.bytes().all(|byte| byte.is_ascii_uppercase()) => {
-            format!("the server returned {code}\nhelp: check the server's log")
+            message!(
+                "the server returned {code}",
+                help = "check the server's log"
+            )
         }
-        _ => "the server returned an error\nhelp: check the server's log".to_owned(),
+        _ => message!(
+            "the server returned an error",
+            help = "check the server's log"
+        ),
     }
 }
 
-fn client_reason(error: &RedisError) -> String {
+fn client_reason(error: &RedisError) -> Message {
     match error.kind() {
         ErrorKind::Parse | ErrorKind::UnexpectedReturnType => {
-            "the server does not use the Redis protocol".to_owned()
+            message!("the server does not use the Redis protocol")
         }
-        _ => format!("the connection failed: {}", error.category()),
+        _ => message!("the connection failed: {}", error.category()),
     }
 }

@@ -7,8 +7,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use keyhost_secrets::env_path;
+use keyhost_secrets::message::message;
 
 use crate::files;
 
@@ -24,11 +25,11 @@ pub(super) fn plugin_directory() -> anyhow::Result<PathBuf> {
             return Ok(data.join("plugins"));
         }
         if has_configuration(&config) {
-            bail!(
-                "creating ~/{HOME_DIRECTORY} would make tofu ignore the files in {}\n\
-                 help: export XDG_DATA_HOME=~/.local/share in your shell profile, or move the files to ~/{HOME_DIRECTORY}",
-                files::shown(&config)
-            );
+            bail!(message!(
+                "creating ~/{HOME_DIRECTORY} would make tofu ignore the files in {}",
+                files::shown(&config),
+                help = "export XDG_DATA_HOME=~/.local/share in your shell profile, or move the files to ~/{HOME_DIRECTORY}"
+            ));
         }
     }
     Ok(shared.join("plugins"))
@@ -73,5 +74,6 @@ fn xdg_directory(name: &str) -> Option<PathBuf> {
 }
 
 fn home() -> anyhow::Result<PathBuf> {
-    env_path::get("HOME").context("HOME is not set\nhelp: pass --directory DIRECTORY")
+    env_path::get("HOME")
+        .ok_or_else(|| message!("HOME is not set", help = "pass --directory DIRECTORY").into())
 }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use keyhost_config::template::quote_literal;
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 
 use super::client_files;
 use crate::cli::{Global, Install};
@@ -49,9 +50,9 @@ pub(crate) fn run(global: &Global, helper: Option<&str>, command: &Install) -> a
     // Report configuration problems now, because the client would later show a different error, or
     // none at all.
     match global.load_config() {
-        Err(error) => stderr::warning(&format!(
-            "the helper is not ready\n  {}",
-            text::lines(&error)
+        Err(error) => stderr::warning(&message!(
+            "the helper is not ready",
+            cause = text::explain(&error)
         )),
         Ok(config)
             if config
@@ -140,11 +141,17 @@ fn is_installed(link: &Path, help: &str) -> anyhow::Result<bool> {
         return Ok(false);
     }
     let Ok(target) = fs::read_link(link) else {
-        bail!("{shown} exists and is not a symbolic link\nhelp: {help}");
+        bail!(message!(
+            "{shown} exists and is not a symbolic link",
+            help = "{help}"
+        ));
     };
     let name = target.file_name().unwrap_or_default();
     if !name.as_encoded_bytes().starts_with(b"keyhost") {
-        bail!("{shown} links to another program\nhelp: {help}");
+        bail!(message!(
+            "{shown} links to another program",
+            help = "{help}"
+        ));
     }
     Ok(true)
 }

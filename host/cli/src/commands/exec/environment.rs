@@ -7,6 +7,7 @@ use std::process::Command;
 use anyhow::{Context, ensure};
 use keyhost::ephemeral::EphemeralResource;
 use keyhost::ephemeral::lease::OpenResource;
+use keyhost_secrets::message::message;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use zeroize::Zeroizing;
@@ -78,8 +79,10 @@ impl Values {
             let text = self.find(path)?.text();
             ensure!(
                 !text.contains('\0'),
-                "cannot set {variable}, because {path} contains a NUL byte\n\
-                 help: use --file-descriptor"
+                message!(
+                    "cannot set {variable}, because {path} contains a NUL byte",
+                    help = "use --file-descriptor"
+                )
             );
             child.env(variable, text.as_str());
         }
@@ -100,13 +103,13 @@ impl Values {
         let names = self.names();
         let message = match (found.next(), found.next()) {
             (Some(value), None) => return Ok(value),
-            (None, _) => format!("unknown output {path}\nhelp: the outputs are {names}"),
-            (Some(_), Some(_)) => format!(
-                "several resources have an output named {path}\n\
-                 help: write ADDRESS.{path}; the outputs are {names}"
+            (None, _) => message!("unknown output {path}", help = "the outputs are {names}"),
+            (Some(_), Some(_)) => message!(
+                "several resources have an output named {path}",
+                help = "write ADDRESS.{path}; the outputs are {names}"
             ),
         };
-        Err(UsageError(message).into())
+        Err(UsageError::new(message).into())
     }
 
     fn names(&self) -> String {
@@ -118,7 +121,10 @@ impl Values {
 
     #[cfg(not(target_os = "linux"))]
     pub(super) fn as_file(&self, _: &mut Command) -> anyhow::Result<File> {
-        anyhow::bail!("--file-descriptor requires Linux\nhelp: use --env")
+        anyhow::bail!(message!(
+            "--file-descriptor requires Linux",
+            help = "use --env"
+        ))
     }
 
     /// Writes all values as JSON to a sealed in-memory file, and passes its path to the command.

@@ -10,6 +10,7 @@ use keyhost::ephemeral::EphemeralResources;
 use keyhost::ephemeral::lease::CLOSE_SECONDS;
 use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
+use keyhost_secrets::message::message;
 use serde_json::{Map, Value};
 
 use super::Event;
@@ -119,7 +120,7 @@ impl<'a> LeaseManager<'a> {
         }
         let mut leases = Leases::new(
             WallClock::system(),
-            Box::new(|error| stderr::warning(&error.to_string())),
+            Box::new(|error| stderr::warning(&error)),
         );
         let latest = std::mem::take(&mut self.latest);
         let names: Vec<_> = latest.iter().map(|lease| lease.address.as_str()).collect();
@@ -128,9 +129,9 @@ impl<'a> LeaseManager<'a> {
             "the lease supervisor exited; taking over the leases of {names}"
         ));
         if let Err(error) = self.resume(&latest, &mut leases) {
-            stderr::warning(&format!(
-                "cannot take over the leases of {names}, which stay open until they expire\n  {}",
-                text::lines(&error)
+            stderr::warning(&message!(
+                "cannot take over the leases of {names}, which stay open until they expire",
+                cause = text::explain(&error)
             ));
             self.has_lost_lease = true;
         }
@@ -176,7 +177,7 @@ impl<'a> LeaseManager<'a> {
         };
         let errors = leases.close_all();
         for error in &errors {
-            stderr::warning(&error.to_string());
+            stderr::warning(&error);
         }
         errors.is_empty() && !self.has_lost_lease
     }

@@ -172,7 +172,7 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     let report = Box::new(|error: &keyhost::Error| {
         // The parent reports expired leases, so that they are reported even if this process hangs.
         if !matches!(error, keyhost::Error::Ended { .. }) {
-            stderr::warning(&error.to_string());
+            stderr::warning(&error);
         }
     });
     let mut leases = Leases::new(WallClock::system(), report);
@@ -205,7 +205,7 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     }
     let errors = leases.close_all();
     for error in &errors {
-        stderr::warning(&error.to_string());
+        stderr::warning(&error);
     }
     match errors.is_empty() {
         true => Ok(()),

@@ -7,6 +7,7 @@ use std::{fs, io};
 use anyhow::{Context, ensure};
 use keyhost_secrets::crypto::random;
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
@@ -28,9 +29,11 @@ pub(super) fn create(config: &Path, keyhost: &str) -> anyhow::Result<String> {
     // secret.
     ensure!(
         fs::symlink_metadata(&secret).is_err(),
-        "{0} already exists, and states may be encrypted with it\n\
-         help: to keep using it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, it is not secret, so move it away",
-        files::shown(&secret)
+        message!(
+            "{} already exists, and states may be encrypted with it",
+            files::shown(&secret),
+            help = "to keep using it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, it is not secret, so move it away"
+        )
     );
     // Add the file to .gitignore before creating it, so that it can never be committed by accident.
     let ignored = ignore(config)?;
@@ -49,15 +52,21 @@ fn ignore(config: &Path) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
     ensure!(
         !is_tracked(&secret),
-        "{} is tracked by git\nhelp: run `git rm --cached {}` first",
-        files::shown(&secret),
-        files::in_shell(&secret)
+        message!(
+            "{} is tracked by git",
+            files::shown(&secret),
+            help = "run `git rm --cached {}` first",
+            files::in_shell(&secret)
+        )
     );
     let path = config.with_file_name(".gitignore");
     ensure!(
         !path.is_symlink(),
-        "{} is a symbolic link\nhelp: add {FILE} to it yourself",
-        files::shown(&path)
+        message!(
+            "{} is a symbolic link",
+            files::shown(&path),
+            help = "add {FILE} to it yourself"
+        )
     );
     let mut ignored = match file::read(&path, MAXIMUM_GITIGNORE_SIZE) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -93,13 +102,18 @@ pub(in crate::commands) fn check(secret: &Path) -> anyhow::Result<()> {
     let name = files::shown(secret);
     ensure!(
         !is_tracked(secret),
-        "{name} is tracked by git\n\
-         help: run `git rm --cached {}`; if it was pushed, rotate the passphrase",
-        files::in_shell(secret)
+        message!(
+            "{name} is tracked by git",
+            help = "run `git rm --cached {}`; if it was pushed, rotate the passphrase",
+            files::in_shell(secret)
+        )
     );
     ensure!(
         !is_listed(secret, &["--others", "--exclude-standard"]),
-        "{name} is not ignored by git\nhelp: add it to .gitignore"
+        message!(
+            "{name} is not ignored by git",
+            help = "add it to .gitignore"
+        )
     );
     Ok(())
 }

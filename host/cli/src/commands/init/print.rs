@@ -6,6 +6,7 @@ use anyhow::ensure;
 use keyhost::tofu::{self, Form, guard};
 use keyhost::unit;
 use keyhost_config::lookup;
+use keyhost_secrets::message::message;
 
 use crate::cli::{Global, InitPrint};
 use crate::files;
@@ -32,7 +33,10 @@ pub(super) fn run(global: &Global, format: InitPrint) -> anyhow::Result<()> {
     };
     ensure!(
         !files::is_standard_stream(&global.config_path()),
-        "tofu cannot use a configuration from standard input\nhelp: save it to a file"
+        message!(
+            "tofu cannot use a configuration from standard input",
+            help = "save it to a file"
+        )
     );
     let config = global.load_config()?;
     unit::check_printed_values(&config, &global.config_path(), &global.inputs()?)?;

@@ -4,6 +4,7 @@ use keyhost_config::components::store_directory;
 use keyhost_config::source::ConfigError;
 use keyhost_oci::{Credentials, ErrorKind, Policy, Store};
 use keyhost_policy::limits::Limit;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 
 use super::progress;
@@ -14,8 +15,11 @@ use crate::files;
 
 pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
     if command.components.iter().any(|name| name.contains('/')) {
-        let message = "`pull` takes the types of configured components\nhelp: use `keyhost add` for a new reference";
-        return Err(UsageError(message.to_owned()).into());
+        let message = message!(
+            "`pull` takes the types of configured components",
+            help = "use `keyhost add` for a new reference"
+        );
+        return Err(UsageError::new(message).into());
     }
     let config = global.load_config()?;
     let (store, credentials) = (
@@ -45,7 +49,7 @@ pub(super) fn run(global: &Global, command: &Pull) -> anyhow::Result<()> {
                 );
                 downloads.push(pulled.map_err(|error| {
                     let error = match error.kind() {
-                        ErrorKind::InvalidInput => ConfigError::new(error.to_string()).into(),
+                        ErrorKind::InvalidInput => ConfigError::from(error.explain()).into(),
                         _ => anyhow::Error::from(error),
                     };
                     error.context(format!(

@@ -78,7 +78,7 @@ fn created(path: &Path) -> anyhow::Result<i64> {
         .filter(|seconds| !seconds.is_empty())
     {
         Some(seconds) => seconds.parse().map_err(|_| {
-            UsageError("SOURCE_DATE_EPOCH must be a number of seconds since 1970".to_owned()).into()
+            UsageError::new("SOURCE_DATE_EPOCH must be a number of seconds since 1970").into()
         }),
         None => Ok(fs::metadata(path)?.mtime()),
     }

@@ -30,9 +30,7 @@ impl<'a> Batch<'a> {
     pub(super) fn new(files: &'a [PathBuf], jobs: Option<usize>) -> Result<Self, UsageError> {
         let streams = files.iter().filter(|path| files::is_standard_stream(path));
         if streams.count() > 1 {
-            return Err(UsageError(
-                "standard input (-) can be used only once".to_owned(),
-            ));
+            return Err(UsageError::new("standard input (-) can be used only once"));
         }
         Ok(Self { files, jobs })
     }

@@ -1,6 +1,7 @@
 use anyhow::{Context, bail};
 use keyhost::envelope::{self, Contents};
 use keyhost::state::Sealed;
+use keyhost_secrets::message::message;
 
 use super::check_option;
 use super::rewrite::{self, Outcome};
@@ -22,10 +23,10 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
         let plaintext = match contents {
             Contents::Plain(_, plaintext) => plaintext,
             Contents::Encrypted(envelope) if envelope.is_hollow() => {
-                bail!(
-                    "the file is marked as encrypted, but has no encrypted data\n\
-                         help: restore it from a backup"
-                )
+                bail!(message!(
+                    "the file is marked as encrypted, but has no encrypted data",
+                    help = "restore it from a backup"
+                ))
             }
             // Skip encrypted files, so that an interrupted command can be repeated.
             Contents::Encrypted(envelope) if destination.in_place => {
@@ -36,10 +37,10 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
                 return Ok((Sealed::Envelope(envelope), outcome));
             }
             Contents::Encrypted(_) => {
-                bail!(
-                    "the file is already encrypted\n\
-                         help: to re-encrypt it with a new key, use `keyhost state rotate`"
-                )
+                bail!(message!(
+                    "the file is already encrypted",
+                    help = "to re-encrypt it with a new key, use `keyhost state rotate`"
+                ))
             }
         };
         let (encryption, kind) = target?;
@@ -47,10 +48,10 @@ pub(crate) fn run(global: &Global, command: &StateEncrypt) -> anyhow::Result<()>
         // OpenTofu allows `unencrypted` as the primary method, but here it is an error, because the
         // user explicitly asked for encryption.
         if matches!(sealed, Sealed::Unencrypted(_)) {
-            bail!(
-                "the primary method is `unencrypted`\n\
-                     help: use an encrypting method, and move `unencrypted` into a fallback block"
-            );
+            bail!(message!(
+                "the primary method is `unencrypted`",
+                help = "use an encrypting method, and move `unencrypted` into a fallback block"
+            ));
         }
         let outcome = Outcome {
             changed: true,

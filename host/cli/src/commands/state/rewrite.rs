@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use keyhost::file::LockedFile;
 use keyhost::state::Sealed;
+use keyhost_secrets::message::message;
 
 use super::batch::{Batch, Bytes, with_bytes};
 use super::targets::Targets;
@@ -34,7 +35,7 @@ pub(super) fn run(
     change: impl Fn(&Targets<'_>, Bytes) -> anyhow::Result<(Sealed, Outcome)> + Sync,
 ) -> anyhow::Result<()> {
     if !destination.in_place && files.files.len() > 1 {
-        return Err(UsageError("multiple files require --in-place".to_owned()).into());
+        return Err(UsageError::new("multiple files require --in-place").into());
     }
     let paths = without_duplicates(&files.files);
     let mut batch = Batch::new(&paths, files.jobs)?;
@@ -50,8 +51,10 @@ pub(super) fn run(
             {
                 ensure!(
                     !files::parent(path).ends_with(".terraform"),
-                    "the file holds tofu's backend settings, not a state\n\
-                     help: leave out the files in .terraform"
+                    message!(
+                        "the file holds tofu's backend settings, not a state",
+                        help = "leave out the files in .terraform"
+                    )
                 );
                 let written = destination
                     .in_place

@@ -1,6 +1,7 @@
 use keyhost::envelope::{Contents, Kind};
 use keyhost::state::indent::write_indented;
 use keyhost::{StateEncryption, TargetName};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
@@ -20,7 +21,10 @@ pub(crate) fn run(global: &Global, command: &StateTextconv) -> anyhow::Result<()
         Ok(plaintext) => print(plaintext.expose()),
         Err(error) => {
             let name = files::name(&command.file);
-            stderr::warning(&format!("cannot decrypt {name}\n  {}", text::lines(&error)));
+            stderr::warning(&message!(
+                "cannot decrypt {name}",
+                cause = text::explain(&error)
+            ));
             let digest = hex::encode(Digest::of(&bytes).as_bytes());
             files::print(format!("encrypted state, SHA-256 {digest}\n"))
         }

@@ -1,5 +1,6 @@
 use anyhow::ensure;
 use keyhost::envelope::Contents;
+use keyhost_secrets::message::message;
 use serde_json::json;
 
 use super::batch::{Batch, with_contents};
@@ -21,9 +22,11 @@ pub(crate) fn run(global: &Global, command: &StateVerify) -> anyhow::Result<()> 
             let opened = encryption.open(contents, kind)?;
             ensure!(
                 !opened.is_altered,
-                "{} decrypts the file, but tofu might fail to, because the method was renamed or the metadata was modified\n\
-                 help: re-encrypt it with `keyhost state rotate`",
-                opened.method
+                message!(
+                    "{} decrypts the file, but tofu might fail to, because the method was renamed or the metadata was modified",
+                    opened.method,
+                    help = "re-encrypt it with `keyhost state rotate`"
+                )
             );
             let (target, method) = (&encryption.target().name, &opened.method);
             let how = match (encrypted, opened.by_fallback) {

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use keyhost_config::syntax::Syntax;
+use keyhost_secrets::message::message;
 
 use crate::files::{self, Access};
 
@@ -19,9 +20,11 @@ impl<'a> Editable<'a> {
             Syntax::of(path) == Syntax::Hcl
                 && !files::is_standard_stream(path)
                 && (path.is_file() || path.symlink_metadata().is_err()),
-            "keyhost cannot edit {}, because it is not an HCL file\n\
-             help: make the change by hand; `keyhost team init` creates the file of a `key_provider \"team\"` block",
-            files::name(path)
+            message!(
+                "keyhost cannot edit {}, because it is not an HCL file",
+                files::name(path),
+                help = "make the change by hand; `keyhost team init` creates the file of a `key_provider \"team\"` block"
+            )
         );
         Ok(())
     }
@@ -36,8 +39,11 @@ impl<'a> Editable<'a> {
     pub(super) fn replace(&self, text: &str) -> anyhow::Result<()> {
         ensure!(
             *files::read(self.path)? == self.text.as_bytes(),
-            "{} changed in the meantime\nhelp: run the command again",
-            files::shown(self.path)
+            message!(
+                "{} changed in the meantime",
+                files::shown(self.path),
+                help = "run the command again"
+            )
         );
         files::replace(self.path, text.as_bytes(), Access::Kept(0o644))
     }

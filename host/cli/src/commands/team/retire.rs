@@ -2,6 +2,7 @@
 
 use keyhost::team::{Cleanup, Retirement, TeamKey};
 use keyhost::tofu::Migration;
+use keyhost_secrets::message::message;
 
 use super::editable::Editable;
 use crate::cli::Global;
@@ -15,9 +16,11 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
         ([], named) => vec![Retirement::repository(&config, named.is_none())],
         (directories, Some(_)) => directories.to_vec(),
         (_, None) => {
-            let message = "`retire` examines the whole repository, unless --config names the configuration\n\
-                 help: leave out the directories";
-            return Err(UsageError(message.to_owned()).into());
+            let message = message!(
+                "`retire` examines the whole repository, unless --config names the configuration",
+                help = "leave out the directories"
+            );
+            return Err(UsageError::new(message).into());
         }
     };
     if command.directories.is_empty() && !Retirement::is_in_repository(&directories[0]) {
@@ -40,7 +43,7 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     for entry in entries {
         modules::note_skipped(&entry);
         let warning = retirement.examine(&mut inventory, entry);
-        warning.iter().for_each(|text| stderr::warning(text));
+        warning.iter().for_each(stderr::warning);
         modules::check_interrupt()?;
     }
     let states = modules::count(retirement.check()?);

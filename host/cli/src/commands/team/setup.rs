@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use keyhost::team::{NewMember, Setup, TeamKey, consequences};
 use keyhost::tofu::{find_root_modules, guard::own_method};
 use keyhost_config::Config;
@@ -15,6 +15,7 @@ use keyhost_config::source::Source;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::target::TargetName;
 use keyhost_config::template::quote;
+use keyhost_secrets::message::message;
 
 use super::editable::Editable;
 use super::{changes, members, providers, rekey_command};
@@ -93,8 +94,11 @@ fn extend_config(
     let name = files::shown(path);
     ensure!(
         !config.has_target(&TargetName::State),
-        "{name} already has a key\nhelp: run `{} team convert`",
-        global.keyhost()
+        message!(
+            "{name} already has a key",
+            help = "run `{} team convert`",
+            global.keyhost()
+        )
     );
     let file = Editable::read(path)?;
     let text = Setup::new(&providers(global, config), &file.text, &key_file(path))?.text;
@@ -107,7 +111,10 @@ fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<Str
     Editable::check(path)?;
     ensure!(
         global.named_config().is_some() || !path.with_extension("json").exists(),
-        "keyhost.json already exists\nhelp: pass `--config keyhost.json` to use it"
+        message!(
+            "keyhost.json already exists",
+            help = "pass `--config keyhost.json` to use it"
+        )
     );
     let text = TEMPLATE.replace("FILE", &key_file(path));
     let report = create_for(global, path, &text, keys)?;
@@ -124,21 +131,33 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
     );
     ensure!(
         !TeamKey::is_configured(&providers),
-        "{name} already has a team key\nhelp: to finish a conversion, run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`"
+        message!(
+            "{name} already has a team key",
+            help = "to finish a conversion, run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`"
+        )
     );
     ensure!(
         !config.is_overridden(),
-        "TF_ENCRYPTION overrides {name}\nhelp: unset it, so that the file's own key is converted"
+        message!(
+            "TF_ENCRYPTION overrides {name}",
+            help = "unset it, so that the file's own key is converted"
+        )
     );
     let file = Editable::read(&path)?;
     let mut setup = Setup::new(&providers, &file.text, &key_file(&path))?;
-    let fallback = setup.fallback.with_context(|| {
-        format!("{name} does not encrypt states\nhelp: run `{keyhost} team init`")
+    let fallback = setup.fallback.ok_or_else(|| {
+        message!(
+            "{name} does not encrypt states",
+            help = "run `{keyhost} team init`"
+        )
     })?;
     setup.members.extend(members(arguments)?);
     ensure!(
         !setup.members.is_empty(),
-        "{fallback} has no key provider that could be a member\nhelp: pass the members' public keys"
+        message!(
+            "{fallback} has no key provider that could be a member",
+            help = "pass the members' public keys"
+        )
     );
     let keys = Keys {
         members: setup.members,

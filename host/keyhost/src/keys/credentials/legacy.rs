@@ -7,6 +7,7 @@ use keyhost_config::reference::Address;
 use keyhost_policy::host_name::HostName;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::crypto::aead;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 
@@ -104,21 +105,23 @@ impl LegacyTokens<'_, '_> {
         let Some(ciphertext) = self.services.storage.get(&self.bucket(), host.as_str())? else {
             return Ok(None);
         };
-        let failed = |cause: &str| Error::Token {
+        let failed = |cause: Message| Error::Token {
             host: host.clone(),
-            problem: format!("migrated\n  {cause}"),
+            problem: message!("migrated", cause = cause).to_string(),
         };
         let associated_data = [PURPOSE, host.as_str().as_bytes()].concat();
         for key in keys.iter().filter(|key| key.len() == KEY_LENGTH) {
             let mut buffer = ciphertext.clone();
             if aead::open_in_place(key, &mut buffer, &associated_data).is_ok() {
                 let object = CredentialsObject::parse(Secret::new(buffer).expose());
-                return object.map(Some).map_err(|cause| failed(&cause.to_string()));
+                return object
+                    .map(Some)
+                    .map_err(|cause| failed(Message::new(cause)));
             }
         }
-        Err(failed(
-            "no configured key provider decrypts it\n\
-             help: restore the name and passphrase of the key provider that the old helper used",
-        ))
+        Err(failed(message!(
+            "no configured key provider decrypts it",
+            help = "restore the name and passphrase of the key provider that the old helper used"
+        )))
     }
 }

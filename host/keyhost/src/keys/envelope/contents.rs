@@ -3,6 +3,7 @@
 use std::fmt;
 
 use keyhost_secrets::crypto::aead;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -76,42 +77,64 @@ impl Contents {
 
 /// A file is not a valid state, plan or envelope.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum EnvelopeError {
     /// The file is not JSON, or has an invalid field.
-    #[error("the file is not a valid state\n  {0}")]
     Malformed(String),
     /// The file is empty, or has only whitespace.
-    #[error("the file is empty")]
     Empty,
     /// The file starts with a UTF-8 byte order mark, which OpenTofu rejects.
-    #[error("the file starts with a byte order mark\nhelp: save it as UTF-8 without one")]
     ByteOrderMark,
     /// The file is JSON, but neither a state nor an envelope.
-    #[error("the file is neither an encrypted nor an unencrypted state")]
     NotAState,
     /// An envelope also has fields of an unencrypted state. It is refused because clients disagree
     /// on which part to use.
-    #[error(
-        "the file has both encrypted data and plaintext state fields\n\
-         help: this can result from a merge; review both parts and remove one"
-    )]
     Mixed,
     /// The format version is not supported.
-    #[error("unsupported encryption_version; expected \"{VERSION}\"")]
     Version,
     /// The named field of the envelope does not match the decrypted state.
-    #[error(
-        "the file's {0} does not match the encrypted state\n\
-         help: the file was modified after encryption; restore it from a backup"
-    )]
     Mismatch(&'static str),
     /// The plaintext is not of the expected kind.
-    #[error("the file is not a {0}\nhelp: check the path and --target")]
     Content(Kind),
     /// The file is UTF-16, as Windows PowerShell writes redirected output.
-    #[error("the file is encoded as UTF-16\nhelp: convert it to UTF-8")]
     Utf16,
+}
+
+impl Explain for EnvelopeError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Malformed(cause) => message!(
+                "the file is not a valid state",
+                cause = Message::parse(cause)
+            ),
+            Self::Empty => message!("the file is empty"),
+            Self::ByteOrderMark => message!(
+                "the file starts with a byte order mark",
+                help = "save it as UTF-8 without one"
+            ),
+            Self::NotAState => {
+                message!("the file is neither an encrypted nor an unencrypted state")
+            }
+            Self::Mixed => message!(
+                "the file has both encrypted data and plaintext state fields",
+                help = "this can result from a merge; review both parts and remove one"
+            ),
+            Self::Version => message!("unsupported encryption_version; expected \"{VERSION}\""),
+            Self::Mismatch(field) => message!(
+                "the file's {field} does not match the encrypted state",
+                help = "the file was modified after encryption; restore it from a backup"
+            ),
+            Self::Content(kind) => message!(
+                "the file is not a {kind}",
+                help = "check the path and --target"
+            ),
+            Self::Utf16 => message!(
+                "the file is encoded as UTF-16",
+                help = "convert it to UTF-8"
+            ),
+        }
+    }
 }
 
 impl Envelope {

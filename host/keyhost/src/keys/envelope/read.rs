@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use serde::Deserialize;
 use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
@@ -308,7 +309,10 @@ pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
 }
 
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
-    let mut document = Document::read(bytes).map_err(malformed)?;
+    let mut document = Document::read(bytes).map_err(|error| match has_conflict_marker(bytes) {
+        true => conflict(),
+        false => malformed(error),
+    })?;
     let version = document.encryption_version.take().unwrap_or_default();
     if version.0.is_empty() {
         return match document.has_version {
@@ -332,6 +336,19 @@ fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {
             Cow::Owned(text) => EncodedData::Unescaped(text),
         },
     })
+}
+
+fn has_conflict_marker(bytes: &[u8]) -> bool {
+    let mut lines = bytes.split(|byte| *byte == b'\n');
+    lines.any(|line| line.starts_with(b"<<<<<<<"))
+}
+
+fn conflict() -> EnvelopeError {
+    let cause = message!(
+        "it has an unresolved merge conflict",
+        help = "two states cannot be merged line by line; keep one, as with `git checkout --ours FILE` or `--theirs`"
+    );
+    EnvelopeError::Malformed(cause.to_string())
 }
 
 /// Reports only the category and position of a parse error, because the parser's own message could

@@ -3,6 +3,8 @@
 
 use std::time::Instant;
 
+use keyhost_secrets::message::message;
+
 use super::lease::{EphemeralResource, OpenResource};
 use super::renewal::Schedule;
 use crate::error::{Error, Result};
@@ -43,9 +45,13 @@ impl Leases {
             && renewal.has_minimum_delay()
         {
             let user = resource.address();
-            (self.report)(&Error::Lease(format!(
-                "{user} requests a renewal every second\nhelp: give it a longer lifetime"
-            )));
+            (self.report)(&Error::Lease(
+                message!(
+                    "{user} requests a renewal every second",
+                    help = "give it a longer lifetime"
+                )
+                .to_string(),
+            ));
         }
         Ok(self.keep(resource))
     }

@@ -5,6 +5,7 @@ use std::io::{self, Seek};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
 
+use keyhost_secrets::message::message;
 use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::io::Errno;
 use zeroize::Zeroizing;
@@ -46,8 +47,10 @@ impl LockedFile {
     /// # Errors
     /// If the file is locked, unreadable or not a regular file.
     pub fn open(path: &Path) -> io::Result<Self> {
-        let message = "another process has locked the file\n\
-             help: if tofu is running, wait for it to finish";
+        let message = message!(
+            "another process has locked the file",
+            help = "if tofu is running, wait for it to finish"
+        );
         Self::open_with(path, try_lock_shared)?.ok_or_else(|| io::Error::other(message))
     }
 
@@ -188,10 +191,10 @@ impl LockedFile {
                 Ok(())
             }
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            _ => Err(io::Error::other(
-                "another process modified the file, so it was not replaced\n\
-                 help: run the command again",
-            )),
+            _ => Err(io::Error::other(message!(
+                "another process modified the file, so it was not replaced",
+                help = "run the command again"
+            ))),
         }
     }
 }

@@ -10,6 +10,7 @@ use keyhost_config::decode::{Decoded, KeySource};
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_policy::descriptor::Descriptor;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::threads;
@@ -96,11 +97,11 @@ impl<'a> Chain<'a> {
         for node in order.iter().filter_map(|address| nodes.remove(address)) {
             let (key, second) = (&node.metadata_key, &node.address);
             if let Some(first) = owners.insert(key.clone(), second.clone()) {
-                let message = format!(
-                    "{first} and {second} both store metadata under \"{key}\"\n\
-                     help: give one of them a different encrypted_metadata_alias"
+                let message = message!(
+                    "{first} and {second} both store metadata under \"{key}\"",
+                    help = "give one of them a different encrypted_metadata_alias"
                 );
-                return Err(ConfigError::new(message).into());
+                return Err(ConfigError::from(message).into());
             }
             let level = node
                 .references()

@@ -12,6 +12,7 @@ use std::process::Command;
 
 use keyhost_native::{Error, KeyProvider, NewKey, Result, Settings};
 use keyhost_policy::descriptor::{Attribute, AttributeType};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
@@ -52,9 +53,13 @@ pub(crate) fn configure(settings: Settings) -> Result<Box<dyn KeyProvider>> {
         .ok_or_else(|| Error::Configuration("`command` must start with a program".to_owned()))?;
     let depth = env::var(DEPTH_VARIABLE).map_or(0, |depth| depth.parse().unwrap_or(0));
     if depth >= MAXIMUM_DEPTH {
-        return Err(Error::Configuration(format!(
-            "external key providers are nested more than {MAXIMUM_DEPTH} deep\nhelp: check whether `command` asks keyhost for this same provider"
-        )));
+        return Err(Error::Configuration(
+            message!(
+                "external key providers are nested more than {MAXIMUM_DEPTH} deep",
+                help = "check whether `command` asks keyhost for this same provider"
+            )
+            .to_string(),
+        ));
     }
     Ok(Box::new(External {
         program: program.into(),

@@ -11,6 +11,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::Explain;
 use serde_json::Value;
 
 use super::cache::Cache;
@@ -89,15 +90,14 @@ pub(super) enum Unchecked {
     TimedOut,
     #[error("the KMS did not name its key version")]
     Unnamed,
-    /// The first line of the error.
+    /// The summary of the error.
     #[error("{0}")]
     Failed(String),
 }
 
 impl Unchecked {
-    fn failed(error: &dyn std::error::Error) -> Self {
-        let message = error.to_string();
-        Self::Failed(message.lines().next().unwrap_or_default().to_owned())
+    fn failed(error: &impl Explain) -> Self {
+        Self::Failed(error.explain().summary().to_owned())
     }
 }
 

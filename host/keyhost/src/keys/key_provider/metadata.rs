@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use keyhost_policy::limits::{Limit, LimitExceeded, Limits};
+use keyhost_secrets::message::{Explain, Message, message};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -42,10 +43,10 @@ impl Purpose {
 
 /// Why metadata cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum MetadataError {
     /// Metadata that decryption needs is missing.
-    #[error("missing metadata \"{key}\"; {}", describe_found(found))]
     Missing {
         /// The key that was looked for.
         key: String,
@@ -53,7 +54,6 @@ pub enum MetadataError {
         found: Vec<String>,
     },
     /// The metadata is not a valid JSON object.
-    #[error("the metadata {key} is {reason}")]
     Malformed {
         /// The key that the metadata is stored under.
         key: String,
@@ -61,7 +61,6 @@ pub enum MetadataError {
         reason: String,
     },
     /// The metadata is too large or too deeply nested.
-    #[error("the metadata {key}: {exceeded}")]
     Limit {
         /// The key that the metadata is stored under.
         key: String,
@@ -69,31 +68,45 @@ pub enum MetadataError {
         exceeded: LimitExceeded,
     },
     /// The metadata specifies so few iterations that its key would make passphrase guesses cheap.
-    #[error(
-        "`keyhost exec` refuses to share a weak key\n  the stored metadata specifies {0} iterations, but the minimum is {MINIMUM_ITERATIONS}\n\
-         help: if you trust the file, re-encrypt it with `keyhost state rotate`"
-    )]
     Cheap(u32),
     /// The metadata reuses the salt of an earlier key with another iteration count.
-    #[error(
-        "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
-    )]
     ReusedSalt,
     /// The metadata specifies a derivation other than PBKDF2, such as Argon2id, with so low a cost
     /// that its key would make passphrase guesses cheap.
-    #[error(
-        "`keyhost exec` refuses to share a weak key\n  {0}\n\
-         help: if you trust the file, re-encrypt it with `keyhost state rotate`"
-    )]
     Weak(Weakness),
+}
+
+impl Explain for MetadataError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Missing { key, found } => {
+                message!("missing metadata \"{key}\"; ", then = describe_found(found))
+            }
+            Self::Malformed { key, reason } => message!("the metadata {key} is {reason}"),
+            Self::Limit { key, exceeded } => message!("the metadata {key}: ", then = exceeded),
+            Self::Cheap(iterations) => message!(
+                "`keyhost exec` refuses to share a weak key\n  the stored metadata specifies {iterations} iterations, but the minimum is {MINIMUM_ITERATIONS}",
+                help = "if you trust the file, re-encrypt it with `keyhost state rotate`"
+            ),
+            Self::ReusedSalt => {
+                message!(
+                    "the stored metadata reuses a salt with a different iteration count; together, the two keys would make the passphrase cheap to guess"
+                )
+            }
+            Self::Weak(weakness) => message!(
+                "`keyhost exec` refuses to share a weak key\n  {weakness}",
+                help = "if you trust the file, re-encrypt it with `keyhost state rotate`"
+            ),
+        }
+    }
 }
 
 /// The maximum number of metadata keys that an error lists.
 const MAXIMUM_LISTED_KEYS: usize = 5;
 
-fn describe_found(found: &[String]) -> String {
+fn describe_found(found: &[String]) -> Message {
     if found.is_empty() {
-        return "no metadata is stored".to_owned();
+        return message!("no metadata is stored");
     }
     let help = match found
         .iter()
@@ -104,7 +117,7 @@ fn describe_found(found: &[String]) -> String {
             "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias"
         }
     };
-    format!("found only {}\nhelp: {help}", listed(found))
+    message!("found only {}", listed(found), help = "{help}")
 }
 
 /// Joins sanitized metadata keys for a message. A long list is truncated.

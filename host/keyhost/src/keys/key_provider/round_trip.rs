@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use keyhost_config::decode::KeySource;
 use keyhost_config::reference::Address;
 use keyhost_native::Error::{AccessDenied, Failed};
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::secret::Secret;
 
 use super::cache::lock;
@@ -77,12 +78,16 @@ pub(super) fn check(
             return Ok(one_way.or(denied).unwrap_or(Recovery::Verified));
         }
         Err(cause @ Error::Native { .. }) => return Err(Error::Unrecoverable(Box::new(cause))),
-        Ok(_) => "the provider returned a different key".to_owned(),
-        Err(cause) => cause.to_string(),
+        Ok(_) => message!("the provider returned a different key"),
+        Err(cause) => cause.explain(),
     };
     Err(Error::Contract {
         address: address.clone(),
-        breach: format!("the new key cannot be re-derived from its metadata\n  {cause}"),
+        breach: message!(
+            "the new key cannot be re-derived from its metadata",
+            cause = cause
+        )
+        .to_string(),
     })
 }
 

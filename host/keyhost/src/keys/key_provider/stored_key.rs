@@ -1,6 +1,7 @@
 //! The keys of existing data.
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::message;
 
 use super::chain::{Chain, Evaluation, Strength};
 use super::confirm::passphrase;
@@ -25,7 +26,7 @@ impl KeyProviders<'_> {
         if let Some(identity) = &self.recovery_identity {
             return identity
                 .unwrap_key(stored, &self.user.prompter())
-                .map_err(Error::Recovery);
+                .map_err(|reason| Error::Recovery(reason.to_string()));
         }
         if let Some(remote) = &self.remote
             && let Some(key) = remote.stored_key(address, stored)?
@@ -81,17 +82,24 @@ impl KeyProviders<'_> {
         };
         // Fall back to the configured provider, because `tofu` also reads states that have already
         // been re-encrypted for another recovery key.
-        identity.unwrap_key(stored, &self.user.prompter()).or_else(|reason| {
-            let key = self.shared_provider_key(address, stored);
-            let key = key.map_err(|_| Error::Recovery(reason.clone()))?;
-            let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
-            if !is_own && self.user.is_new_warning(reason.clone()) {
-                self.user.callbacks.warn(&format!(
-                    "the recovery identity does not decrypt the data, so keyhost used the configured key\n  {reason}\nhelp: test a recovery key with `keyhost status --recovery-identity FILE`"
-                ));
-            }
-            Ok(key)
-        })
+        identity
+            .unwrap_key(stored, &self.user.prompter())
+            .or_else(|reason| {
+                let key = self.shared_provider_key(address, stored);
+                let key = key.map_err(|_| Error::Recovery(reason.to_string()))?;
+                let is_own = self.keys.session_metadata(address).as_ref() == Some(stored);
+                if !is_own && self.user.is_new_warning(reason.to_string()) {
+                    self.user.callbacks.warn(
+                        &message!(
+                            "the recovery identity does not decrypt the data, so keyhost used the configured key",
+                            cause = reason,
+                            help = "test a recovery key with `keyhost status --recovery-identity FILE`"
+                        )
+                        .to_string(),
+                    );
+                }
+                Ok(key)
+            })
     }
 
     /// Refuses the metadata of a plan unless it uses the current generation of the team key. A

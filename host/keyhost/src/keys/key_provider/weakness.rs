@@ -2,6 +2,7 @@
 
 use keyhost_secrets::crypto::CryptoError;
 use keyhost_secrets::crypto::kdf::{Algorithm, Kdf};
+use keyhost_secrets::message::{Explain, Message, message};
 
 /// The minimum length in bytes of an encryption key, of its salt, and of any input of a derivation.
 pub(crate) const MINIMUM_LENGTH: usize = 16;
@@ -129,28 +130,22 @@ pub(super) fn stretches(kdf: &Kdf) -> bool {
 
 /// Why a key or a secret string cannot be computed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum KeyError {
     /// The input of a derivation is too short.
-    #[error("the key is derived from {0} bytes, but the minimum is {MINIMUM_LENGTH}")]
     Password(usize),
     /// A passphrase is used where a key is required.
-    #[error("a passphrase cannot be used as a key without PBKDF2 or Argon2id")]
     Passphrase,
     /// A literal key pair has no decryption key.
-    #[error("an input has no decryption key")]
     NoDecryptionKey,
     /// The operands of an XOR have different lengths.
-    #[error("cannot combine keys of {0} and {1} bytes: the lengths must be equal")]
     Lengths(usize, usize),
     /// The operands of an XOR are equal.
-    #[error("cannot combine two equal keys: the result would be all zeros")]
     Zeros,
     /// A secret string is derived from a weak key.
-    #[error("a secret output uses a key that may not encrypt new data\n  {0}")]
     Weak(Weakness),
     /// An HMAC key is shorter than the digest.
-    #[error("a {needed}-byte HMAC requires a key at least as long, but the key has {found} bytes")]
     Hmac {
         /// The length of the digest, in bytes.
         needed: usize,
@@ -161,11 +156,45 @@ pub enum KeyError {
     #[error(transparent)]
     Crypto(#[from] CryptoError),
     /// A decryption key omits or cancels one of the component's inputs.
-    #[error(
-        "the decryption key does not depend on the attribute \"{0}\", so the data could be forged\nhelp: if you trust this data, grant the component `choose_keys` while you decrypt it"
-    )]
     UnusedInput(String),
     /// The `decryption_key` of a literal key pair is missing or differs from its `encryption_key`.
-    #[error("the decryption_key of \"{0}\" is missing or differs from its encryption_key")]
     OneWay(String),
+}
+
+impl Explain for KeyError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Password(length) => {
+                message!(
+                    "the key is derived from {length} bytes, but the minimum is {MINIMUM_LENGTH}"
+                )
+            }
+            Self::Passphrase => {
+                message!("a passphrase cannot be used as a key without PBKDF2 or Argon2id")
+            }
+            Self::NoDecryptionKey => message!("an input has no decryption key"),
+            Self::Lengths(one, two) => {
+                message!("cannot combine keys of {one} and {two} bytes: the lengths must be equal")
+            }
+            Self::Zeros => message!("cannot combine two equal keys: the result would be all zeros"),
+            Self::Weak(weakness) => {
+                message!("a secret output uses a key that may not encrypt new data\n  {weakness}")
+            }
+            Self::Hmac { needed, found } => {
+                message!(
+                    "a {needed}-byte HMAC requires a key at least as long, but the key has {found} bytes"
+                )
+            }
+            Self::Crypto(error) => error.explain(),
+            Self::UnusedInput(attribute) => message!(
+                "the decryption key does not depend on the attribute \"{attribute}\", so the data could be forged",
+                help = "if you trust this data, grant the component `choose_keys` while you decrypt it"
+            ),
+            Self::OneWay(attribute) => {
+                message!(
+                    "the decryption_key of \"{attribute}\" is missing or differs from its encryption_key"
+                )
+            }
+        }
+    }
 }

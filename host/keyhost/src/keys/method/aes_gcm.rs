@@ -1,6 +1,7 @@
 //! OpenTofu's `aes_gcm` method.
 
 use keyhost_secrets::crypto::{CryptoError, aead};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
 use super::keys::NewKey;
@@ -15,10 +16,13 @@ pub(super) fn open(
     // Check the length first, to avoid a needless key derivation.
     let (length, minimum) = (data.len(), aead::OVERHEAD);
     if length < minimum {
-        return Err(Error::Method(format!(
-            "the encrypted data is too short: {length} bytes, but the minimum is {minimum}\n\
-             help: the file is damaged; restore it from a backup"
-        )));
+        return Err(Error::Method(
+            message!(
+                "the encrypted data is too short: {length} bytes, but the minimum is {minimum}",
+                help = "the file is damaged; restore it from a backup"
+            )
+            .to_string(),
+        ));
     }
     let (key, name) = key()?;
     aead::open_in_place(&key, data, aad).map_err(|error| {

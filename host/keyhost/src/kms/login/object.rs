@@ -1,6 +1,7 @@
 //! Reads the nested attributes of `login`. Serde is not used, because its errors quote values,
 //! which may be credentials.
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use serde_json::{Map, Value};
 
@@ -16,11 +17,15 @@ impl<'a> Object<'a> {
         let map = value.as_object();
         let map = map.ok_or_else(|| Error::Configuration(format!("`{path}` must be an object")))?;
         match map.keys().find(|name| !known.contains(&name.as_str())) {
-            Some(name) => Err(Error::Configuration(format!(
-                "`{path}` has no attribute `{}`\nhelp: its attributes are {}",
-                shown_text::sanitize(name),
-                known.join(", ")
-            ))),
+            Some(name) => Err(Error::Configuration(
+                message!(
+                    "`{path}` has no attribute `{}`",
+                    shown_text::sanitize(name),
+                    help = "its attributes are {}",
+                    known.join(", ")
+                )
+                .to_string(),
+            )),
             None => Ok(Self { path, map }),
         }
     }

@@ -111,7 +111,10 @@ fn the_help_for_a_failed_login_depends_on_the_status() {
     ] {
         let response = Response::new(status, Secret::new(Vec::new()), Vec::new());
         let error = login.token(&response, None, UNIX_EPOCH).err();
-        assert!(error.expect("failure").contains(expected), "{status}");
+        assert!(
+            error.expect("failure").to_string().contains(expected),
+            "{status}"
+        );
     }
 }
 

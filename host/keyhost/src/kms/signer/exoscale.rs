@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use keyhost_native::Settings;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::crypto::{HashFunction, mac};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use url::Url;
 
@@ -51,9 +52,17 @@ impl ApiKey {
             pair => (pair, "the `api_key` attribute"),
         };
         match pair.map(|part| part.map(|part| Secret::from(part.expose().trim_ascii()))) {
-            [Some(key), Some(secret)] => Ok(Self { key, secret, identity }),
+            [Some(key), Some(secret)] => Ok(Self {
+                key,
+                secret,
+                identity,
+            }),
             _ => Err(Error::Configuration(
-                "no complete Exoscale credentials\nhelp: set both `api_key` and `api_secret`, or both EXOSCALE_API_KEY and EXOSCALE_API_SECRET".to_owned(),
+                message!(
+                    "no complete Exoscale credentials",
+                    help = "set both `api_key` and `api_secret`, or both EXOSCALE_API_KEY and EXOSCALE_API_SECRET"
+                )
+                .to_string(),
             )),
         }
     }

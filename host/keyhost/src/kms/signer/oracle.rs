@@ -7,6 +7,7 @@ use configparser::ini::Ini;
 use keyhost_http::host_and_port;
 use keyhost_native::Settings;
 use keyhost_secrets::crypto::encoding::{Encoding, encode};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use ring::digest::{SHA256, digest};
@@ -109,7 +110,14 @@ impl ApiKey {
             .filter(|path| !path.is_empty());
         let path = path.unwrap_or_else(|| "~/.oci/config".to_owned());
         let text = settings.read_credential(&path).map_err(|error| {
-            invalid(format!("no Oracle credentials: {error}\nhelp: run `oci setup config`, or set `tenancy_ocid`, `user_ocid`, `fingerprint` and `private_key_path`"))
+            invalid(
+                message!(
+                    "no Oracle credentials: ",
+                    then = error,
+                    help = "run `oci setup config`, or set `tenancy_ocid`, `user_ocid`, `fingerprint` and `private_key_path`"
+                )
+                .to_string(),
+            )
         })?;
         let identity = format!(
             "the profile {} in {}",
@@ -127,9 +135,13 @@ impl ApiKey {
         }
         let get = |name| ini.get(profile, name).or_else(|| ini.get("DEFAULT", name));
         if get("security_token_file").is_some() {
-            return Err(invalid(format!(
-                "{identity} uses a session token, which is not supported\nhelp: use a profile with an API key"
-            )));
+            return Err(invalid(
+                message!(
+                    "{identity} uses a session token, which is not supported",
+                    help = "use a profile with an API key"
+                )
+                .to_string(),
+            ));
         }
         let require =
             |name| get(name).ok_or_else(|| invalid(format!("{identity} has no `{name}`")));

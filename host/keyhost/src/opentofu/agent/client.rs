@@ -10,12 +10,13 @@ use std::{fmt, fs};
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::env_path;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::KeyPair;
 use rustix::process::geteuid;
 use zeroize::Zeroizing;
 
 use super::protocol::{self, Operation, Payload, Request, Response, unexpected_response};
-use crate::error::{Error, Result, failure};
+use crate::error::{Result, failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::{Purpose, StoredMetadata};
@@ -88,7 +89,7 @@ impl Client {
     /// Returns the agent's key for new data and, when decrypting, the key of the stored data.
     ///
     /// # Errors
-    /// [`Error::Run`] with the agent's message.
+    /// The agent's error, with its message and [`Blame`](crate::error::Blame).
     pub fn provide(&self, address: &Address, purpose: &Purpose) -> Result<Option<Output>> {
         let Some(mut output) =
             self.key(Operation::SharedKey(address.to_string(), PathBuf::new()))?
@@ -109,7 +110,7 @@ impl Client {
     /// Runs a credentials helper in the agent and returns its output.
     ///
     /// # Errors
-    /// [`Error::Run`] with the agent's message.
+    /// The agent's error, with its message and [`Blame`](crate::error::Blame).
     pub fn credentials(
         &self,
         helper: Option<&str>,
@@ -163,18 +164,20 @@ impl Client {
             config: self.config.clone(),
             caller: self.caller.clone(),
             operation,
+            reads_messages: true,
         };
         match self.exchange(&request, payload) {
             Ok((Response::Declined, _)) => Ok(None),
             Ok((response @ Response::Outdated(_), _)) => Ok(Some(response)),
-            Ok((Response::Failed(message, blame), _)) => Err(Error::Run { message, blame }),
             Ok((response, result)) => {
+                let response = response.into_result()?;
                 *payload = result;
                 Ok(Some(response))
             }
             Err(error) if has_stopped(&error) => Ok(None),
-            Err(error) => Err(failure(format!(
-                "the request to `keyhost exec` failed\n  {error}"
+            Err(error) => Err(failure(message!(
+                "the request to `keyhost exec` failed",
+                cause = error
             ))),
         }
     }

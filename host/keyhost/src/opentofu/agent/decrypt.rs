@@ -10,8 +10,9 @@ use std::path::Path;
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::{message, shown_text};
+use keyhost_secrets::shown_text;
 
 use super::dispatch::Resolved;
 use super::event::EventKind;
@@ -19,11 +20,11 @@ use super::protocol::{Call, Keys, Plaintext, Role};
 use super::provide::{local_metadata, module_suffix};
 use super::session::Session;
 use super::sessions::Agent;
+use super::undecryptable::Undecryptable;
 use crate::error::{Error, Result, failure};
 use crate::keys::decision::Decision;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::DecryptionKey;
-use crate::keys::key_provider::team::metadata::GenerationRef;
 use crate::keys::method;
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::resolver::Unit;
@@ -86,7 +87,7 @@ impl Agent {
             }
             Err(causes) => causes,
         };
-        causes.extend(own.as_ref().err().map(ToString::to_string));
+        causes.extend(own.err().map(|error| (String::new(), error)));
         let (subject, config) = (
             subject(unit, &call.target),
             shown_text::path(session.path()),
@@ -99,8 +100,10 @@ impl Agent {
                     Ok(found) => found,
                     Err(more) => {
                         let parent = shown_text::path(other.path());
-                        let more = more.iter().filter(|_| call.keys == Keys::WithParents);
-                        causes.extend(more.map(|cause| format!("{parent}: {cause}")));
+                        let more = more.into_iter().filter(|_| call.keys == Keys::WithParents);
+                        causes.extend(
+                            more.map(|(method, error)| (format!("{parent}: {method}"), error)),
+                        );
                         continue;
                     }
                 };
@@ -110,38 +113,27 @@ impl Agent {
                     true => "an earlier secret".to_owned(),
                     false => shown_text::path(other.path()),
                 };
-                self.warn_once(&format!(
-                    "{subject} was encrypted with the key of {owner}\nhelp: an apply re-encrypts it with its own key from {config}"
-                ));
+                self.warn_once(
+                    &message!(
+                        "{subject} was encrypted with the key of {owner}",
+                        help = "an apply re-encrypts it with its own key from {config}"
+                    )
+                    .to_string(),
+                );
             }
             report(other, methods[position], false);
             return Ok(plaintext);
         }
-        let mut message = explain(&subject, &config, call, &causes);
-        let has_team_key = candidates.iter().any(|it| GenerationRef::of(it).is_some());
-        let is_named = |name: TargetName| matches!(name, TargetName::Remote(it) if !it.is_empty());
-        if call.target == TargetName::Remote(String::new())
-            && session.config().targets().any(is_named)
-        {
-            message += "\nhelp: no `remote_state_data_source` applied; give the block the data source's exact name, such as `NAME[0]` or `MODULE.NAME`, and if it has that name, start `keyhost exec` in the module's directory";
-        } else if matches!(call.target, TargetName::Remote(_))
-            && (has_team_key || session.has_team())
-        {
-            message += "\nhelp: if the other module has another key, declare that here, and give the data source its method in `remote_state_data_sources`";
-        }
-        if relatives.excludes_parent && call.target == TargetName::State && call.keys == Keys::Usual
-        {
-            let reason = if session.has_team() {
-                "has a team key"
-            } else {
-                "is enforced"
-            };
-            message += &format!(
-                "\nhelp: the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
-            );
-        }
+        let attempt = Undecryptable {
+            resolved,
+            session,
+            candidates: &candidates,
+            causes,
+            excludes_parent: relatives.excludes_parent,
+        };
+        let message = attempt.describe(message!("{config} cannot decrypt {subject}"));
         self.record(caller, |activity| activity.failure = Some(message.clone()));
-        self.emit(caller, &call.target, EventKind::Failed(message.clone()));
+        self.emit(caller, &call.target, EventKind::Failed(message.to_string()));
         Err(failure(message))
     }
 
@@ -175,7 +167,7 @@ impl Agent {
         call: &Call,
         candidates: &[StoredMetadata],
         data: &mut Vec<u8>,
-    ) -> std::result::Result<(usize, Secret), Vec<String>> {
+    ) -> std::result::Result<(usize, Secret), Vec<(String, Error)>> {
         let ciphers = || {
             methods
                 .iter()
@@ -196,7 +188,7 @@ impl Agent {
             for (position, named) in ciphers() {
                 match method::open(&named.method, data, &find) {
                     Ok(plaintext) => return Ok((position, plaintext)),
-                    Err(error) => causes.push(format!("{}: {error}", named.address)),
+                    Err(error) => causes.push((format!("{}: ", named.address), error)),
                 }
             }
         }
@@ -211,28 +203,4 @@ fn subject(unit: &Unit, target: &TargetName) -> String {
         other => format!("the {other}"),
     };
     kind + &module_suffix(unit)
-}
-
-fn explain(subject: &str, config: &str, call: &Call, causes: &[String]) -> String {
-    let help = match (&call.target, causes) {
-        _ if call.keys == Keys::Recovery => "use the private key of one of its recovery keys",
-        (TargetName::Remote(_), _) => {
-            "add the method of the other module to `remote_state_data_sources`"
-        }
-        (TargetName::Plan, _) => "create the plan again",
-        (_, []) => {
-            "run once with `--migrate-from opentofu` if OpenTofu encrypted it with the same settings, or with `--migrate-from method.TYPE.NAME` for a method of the module"
-        }
-        _ => {
-            "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module"
-        }
-    };
-    let causes = match causes {
-        [] => "it has no metadata under the names that this configuration uses".to_owned(),
-        causes => causes.join("\n  "),
-    };
-    message::with_help(
-        &format!("{config} cannot decrypt {subject}\n  {causes}"),
-        Some(help),
-    )
 }

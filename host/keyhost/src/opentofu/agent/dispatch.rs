@@ -6,13 +6,14 @@ use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::Explain;
 use zeroize::Zeroizing;
 
 use super::client::Client;
 use super::protocol::{Call, HexKey, Operation, Payload, Request, Response, Role};
 use super::session::Session;
 use super::sessions::Agent;
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::credentials::{Credentials, helper_address};
 use crate::keys::key_provider::cache::lock;
@@ -26,8 +27,7 @@ use crate::opentofu::unit::lookup::Lookup;
 use crate::opentofu::unit::resolver::Unit;
 
 /// The error with which [`Role::Encrypt`] fails.
-pub(crate) const READ_ONLY: &str =
-    "keyhost started this command with read-only access to the state";
+const READ_ONLY: &str = "keyhost started this command with read-only access to the state";
 
 /// A call from `tofu`, and the unit that it concerns.
 pub(super) struct Resolved<'a> {
@@ -57,7 +57,7 @@ impl Agent {
         };
         let session = self.session(&loaded);
         let (caller, providers) = (&request.caller, session.providers());
-        let parse = |address: String| address.parse::<Address>().map_err(failure);
+        let parse = |address: String| address.parse::<Address>().map_err(plain_failure);
         let new = |output: Output| (output.keys.encryption_key, output.metadata);
         let (key, metadata) = match request.operation {
             Operation::Presence => return Ok(Response::Text(Zeroizing::default())),
@@ -88,6 +88,12 @@ impl Agent {
                 let response = self.call(&resolved, stored, payload);
                 if let Err(Error::Unit(_)) = response {
                     self.record(caller, |activity| activity.was_refused = true);
+                }
+                if let (Err(error), true) = (&response, call.is_rekey) {
+                    self.record(caller, |activity| {
+                        let message = || error.explain().or_help(error.help());
+                        activity.refusals.rekey.get_or_insert_with(message);
+                    });
                 }
                 return response;
             }
@@ -178,7 +184,10 @@ impl Agent {
         }
         self.check_dependency(unit)?;
         match call.role {
-            Role::Encrypt => Err(failure(READ_ONLY)),
+            Role::Encrypt => {
+                self.record(resolved.caller, |activity| activity.refusals.write = true);
+                Err(failure(READ_ONLY))
+            }
             Role::Decrypt => {
                 let plaintext = self.decrypt(resolved, payload)?;
                 self.apply_watch(resolved.caller, &plaintext)?;

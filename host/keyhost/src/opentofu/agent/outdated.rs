@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost_secrets::message;
+use keyhost_secrets::message::{Explain, message};
 
 use super::sessions::Agent;
 use crate::error::Error;
@@ -22,10 +22,14 @@ impl Agent {
     pub(super) fn report_change(&self, config: &Path) -> Option<PathBuf> {
         let file = identity(&self.resolver.loader.changed_file(config)?);
         if lock(&self.outdated).insert(identity(config)) {
-            self.options.callbacks.warn(&format!(
-                "{} changed after `keyhost exec` started, so keyhost may prompt for each key\nhelp: {HELP}",
-                shown(&file)
-            ));
+            self.options.callbacks.warn(
+                &message!(
+                    "{} changed after `keyhost exec` started, so keyhost may prompt for each key",
+                    shown(&file),
+                    help = "{HELP}"
+                )
+                .to_string(),
+            );
         }
         Some(file)
     }
@@ -35,12 +39,9 @@ impl Agent {
 /// that `TF_ENCRYPTION` is current. If the failure has another cause, it recurs after the restart
 /// and shows its own help then.
 pub(crate) fn explain(error: &Error, file: &Path) -> Error {
-    let message = format!(
-        "{}\n  {} changed after `keyhost exec` started\nhelp: {HELP}",
-        message::without_help(&error.to_string()),
-        shown(file)
-    );
-    Error::Run {
+    let cause = format!("{} changed after `keyhost exec` started", shown(file));
+    let message = error.explain().without_help().cause(&cause).help(HELP);
+    Error::Other {
         message,
         blame: error.blame(),
     }

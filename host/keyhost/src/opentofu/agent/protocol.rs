@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use keyhost_config::target::TargetName;
 use keyhost_secrets::file;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,9 @@ pub(crate) struct Request {
     pub(crate) caller: Caller,
     #[serde(alias = "wanted")]
     pub(crate) operation: Operation,
+    /// Whether the client knows [`Response::Explained`], which keyhost 0.2.0 does not.
+    #[serde(default)]
+    pub(crate) reads_messages: bool,
 }
 
 /// An operation that a client requests. Each unnamed `String` field is the address of a key
@@ -223,7 +227,31 @@ pub(crate) enum Response {
     Text(Zeroizing<String>),
     /// The payload holds the decrypted data.
     Plaintext,
+    /// The text of an error, for a request without [`Request::reads_messages`].
     Failed(String, Blame),
+    Explained(Message, Blame),
+}
+
+impl Response {
+    /// The response for an error. It includes the general advice, because the client cannot tell
+    /// the error's type.
+    pub(crate) fn failed(error: &Error, reads_messages: bool) -> Self {
+        let message = error.explain().or_help(error.help());
+        match reads_messages {
+            true => Self::Explained(message, error.blame()),
+            false => Self::Failed(message.to_string(), error.blame()),
+        }
+    }
+
+    /// Turns the response for an error back into an error.
+    pub(crate) fn into_result(self) -> Result<Self> {
+        let (message, blame) = match self {
+            Self::Explained(message, blame) => (message, blame),
+            Self::Failed(text, blame) => (Message::parse(&text), blame),
+            other => return Ok(other),
+        };
+        Err(Error::Other { message, blame })
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -259,24 +287,25 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
         version: u32,
     }
 
-    let invalid = |message: &str| io::Error::new(io::ErrorKind::InvalidData, message);
+    let invalid = |message: Message| io::Error::new(io::ErrorKind::InvalidData, message);
     let mut bytes = file::read_from(stream, MAXIMUM_SIZE)?;
     let length = memchr::memchr(b'\n', &bytes).map_or(bytes.len(), |end| end + 1);
     if length > MAXIMUM_HEADER_SIZE {
-        return Err(invalid("the message is too long"));
+        return Err(invalid(message!("the message is too long")));
     }
     if let Ok(Versioned { version }) = serde_json::from_slice(&bytes[..length])
         && version > VERSION
     {
-        return Err(invalid(&format!(
-            "protocol version {version} is newer than {VERSION}\nhelp: use the same version of keyhost inside and outside `keyhost exec`"
+        return Err(invalid(message!(
+            "protocol version {version} is newer than {VERSION}",
+            help = "use the same version of keyhost inside and outside `keyhost exec`"
         )));
     }
     // Discard the parser's error message, because it could quote a secret.
     let header =
         serde_json::from_slice(&bytes[..length]).map_err(|error| match error.is_eof() {
             true => io::ErrorKind::UnexpectedEof.into(),
-            false => invalid("the message is malformed"),
+            false => invalid(message!("the message is malformed")),
         })?;
     bytes.drain(..length);
     Ok((header, bytes))
@@ -284,4 +313,21 @@ pub(crate) fn read<T: DeserializeOwned>(stream: impl Read) -> io::Result<(T, Pay
 
 pub(crate) fn unexpected_response() -> Error {
     failure("unexpected response from `keyhost exec`")
+}
+
+#[cfg(test)]
+mod tests {
+    use keyhost_secrets::message::Explain;
+
+    use super::{Response, read};
+    use crate::error::Blame;
+
+    #[test]
+    fn the_error_of_an_earlier_agent_keeps_its_advice() {
+        let line = br#"{"Failed":["a\n  b\nhelp: c","Configuration"]}"#;
+        let (response, _) = read::<Response>(&line[..]).expect("response");
+        let error = response.into_result().err().expect("error");
+        assert_eq!(error.explain().advice(), ["c"]);
+        assert_eq!(error.blame(), Blame::Configuration);
+    }
 }

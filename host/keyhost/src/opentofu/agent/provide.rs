@@ -4,6 +4,7 @@ use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::crypto::random;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_secrets::threads::side_by_side;
@@ -14,7 +15,7 @@ use super::event::EventKind;
 use super::protocol::{Call, Decryption, HexKey, Keys, Response, Role};
 use super::session::Session;
 use super::sessions::Agent;
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::decision::Key;
 use crate::keys::external_key_provider::metadata::unwrap;
 use crate::keys::key_provider::cache::lock;
@@ -139,7 +140,7 @@ impl Agent {
                 )
             }
             Role::Read { config, provider } if config == session.identity() => {
-                let address = provider.parse().map_err(failure)?;
+                let address = provider.parse().map_err(plain_failure)?;
                 if session.providers().is_only_member(&address) {
                     return Ok(Response::Declined);
                 }
@@ -271,10 +272,11 @@ fn encrypting_provider(
         {
             Ok(address.clone())
         }
-        _ => Err(failure(format!(
-            "{} in {} differs in type or aad from the method that `keyhost exec` started with\nhelp: start `keyhost exec` in this module's directory and workspace",
+        _ => Err(failure(message!(
+            "{} in {} differs in type or aad from the method that `keyhost exec` started with",
             named.address,
-            shown_text::path(session.path())
+            shown_text::path(session.path()),
+            help = "start `keyhost exec` in this module's directory and workspace"
         ))),
     }
 }

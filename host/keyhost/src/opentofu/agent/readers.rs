@@ -2,6 +2,7 @@
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
 
 use super::checks::check_saved_plan;
 use super::dispatch::Resolved;
@@ -40,10 +41,14 @@ impl Agent {
             return;
         }
         let suffix = module_suffix(unit);
-        self.warn_once(&format!(
-            "the next write changes who can read the state{suffix}\n  {}\nhelp: run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first",
-            changes.join("\n  ")
-        ));
+        self.warn_once(
+            &message!(
+                "the next write changes who can read the state{suffix}",
+                causes = changes,
+                help = "run `keyhost rekey` to apply this now; if it is unexpected, update your checkout first"
+            )
+            .to_string(),
+        );
     }
 
     /// Refuses a change of readers that `refuse_reader_changes` or a team key forbids. `stored` is

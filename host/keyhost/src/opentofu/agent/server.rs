@@ -10,13 +10,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use std::{env, io, thread};
 
-use keyhost_secrets::message;
+use keyhost_secrets::message::message;
 use tempfile::TempDir;
 
-use super::protocol::{self, Payload, Response};
+use super::protocol::{self, Payload, Request, Response};
 use super::sessions::Agent;
 use super::terminal;
-use crate::error::{Error, Result, failure};
+use crate::error::{Result, failure};
 use crate::opentofu::unit::enclosing::{INPUTS_VARIABLE, SOCKET_VARIABLE};
 
 pub(crate) const SOCKET_NAME: &str = "run";
@@ -121,9 +121,16 @@ fn accept(listener: &UnixListener, agent: &Weak<Agent>, is_stopped: &AtomicBool)
 }
 
 fn serve(agent: &Agent, stream: &UnixStream) {
-    let respond = || -> Result<(Response, Payload)> {
-        let invalid = |error| failure(format!("invalid request to `keyhost exec`: {error}"));
-        let (request, mut payload) = protocol::read(stream).map_err(invalid)?;
+    let mut reads_messages = false;
+    let mut respond = || -> Result<(Response, Payload)> {
+        let invalid = |error: io::Error| {
+            failure(message!(
+                "invalid request to `keyhost exec`: ",
+                then = error
+            ))
+        };
+        let (request, mut payload) = protocol::read::<Request>(stream).map_err(invalid)?;
+        reads_messages = request.reads_messages;
         if agent.options.releases_terminal {
             terminal::release_if_in_background()?;
         }
@@ -135,11 +142,6 @@ fn serve(agent: &Agent, stream: &UnixStream) {
             protocol::write(stream, &Response::Plaintext, &payload)
         }
         Ok((response, _)) => protocol::write(stream, &response, &[]),
-        Err(error) => protocol::write(stream, &failed(&error), &[]),
+        Err(error) => protocol::write(stream, &Response::failed(&error, reads_messages), &[]),
     };
-}
-
-pub(crate) fn failed(error: &Error) -> Response {
-    let message = message::with_help(&error.to_string(), error.help());
-    Response::Failed(message, error.blame())
 }

@@ -7,10 +7,12 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::Message;
 
 use super::client::Client;
 use super::event::{Event, EventKind};
 use super::options::Options;
+use super::refusals::Refusals;
 use super::session::Session;
 use super::watch::Watch;
 use crate::error::Result;
@@ -64,9 +66,10 @@ pub(crate) struct Activity {
     /// The stored metadata that `tofu` sent, newest first.
     pub(crate) stored: Vec<(TargetName, StoredMetadata)>,
     /// Why decryption last failed.
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Message>,
     /// Whether the agent refused `tofu` a key, with an error that says how to fix the problem.
     pub(crate) was_refused: bool,
+    pub(super) refusals: Refusals,
 }
 
 impl Activity {

@@ -10,6 +10,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::sync::Mutex;
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::{process_group, terminal};
 use rustix::termios::tcgetpgrp;
 
@@ -32,9 +33,10 @@ pub(super) fn release_if_in_background() -> Result<()> {
     // it.
     if !process_group::is_session_leader() {
         detach(&device).map_err(|error| {
-            failure(format!(
-                "`keyhost exec` is in the background, and failed to release the terminal\n  {error}\n\
-                 help: run `keyhost exec -- tofu` in the foreground"
+            failure(message!(
+                "`keyhost exec` is in the background, and failed to release the terminal",
+                cause = error,
+                help = "run `keyhost exec -- tofu` in the foreground"
             ))
         })?;
     }

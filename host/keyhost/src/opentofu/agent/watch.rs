@@ -12,7 +12,7 @@ use crate::keys::state::fields::Fields;
 use crate::opentofu::unit::caller::Caller;
 
 /// The error for a state that [`Watch::Allow`] does not allow.
-pub(crate) const NEW_FIELDS: &str = "the state has gained fields since keyhost checked it";
+const NEW_FIELDS: &str = "the state has gained fields since keyhost checked it";
 
 /// What the agent does with a state that it has decrypted.
 pub(crate) enum Watch {
@@ -50,10 +50,17 @@ impl Agent {
         let Some(fields) = Fields::of(state.expose()) else {
             return Ok(());
         };
-        match lock(&self.watches).get_mut(&key) {
-            Some(Watch::Record(recorded)) => *recorded = Some(fields),
-            Some(Watch::Allow(kept)) if !fields.are_among(kept) => return Err(failure(NEW_FIELDS)),
-            _ => {}
+        let is_withheld = match lock(&self.watches).get_mut(&key) {
+            Some(Watch::Record(recorded)) => {
+                *recorded = Some(fields);
+                false
+            }
+            Some(Watch::Allow(kept)) => !fields.are_among(kept),
+            None => false,
+        };
+        if is_withheld {
+            self.record(caller, |activity| activity.refusals.new_fields = true);
+            return Err(failure(NEW_FIELDS));
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use crate::error::{Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::output::Output;
 use crate::opentofu::agent::checks::check_own_block;
-use crate::opentofu::agent::watch::{NEW_FIELDS, Watch};
+use crate::opentofu::agent::watch::Watch;
 use crate::opentofu::tofu::messages::NO_MATCH;
 use crate::opentofu::tofu::snapshot::Snapshot;
 use crate::opentofu::tofu::{Access, Encryption, Migration, Module, OtherMethod};
@@ -92,8 +92,8 @@ impl Module<'_> {
         });
         match write? {
             write if write.has_no_state() => Ok(Write::NoState),
-            write if write.process.failed_with(NEW_FIELDS) => Ok(Write::Withheld),
-            write if write.process.succeeded || write.process.failed_with(NO_MATCH) => {
+            write if write.refusals.new_fields => Ok(Write::Withheld),
+            write if write.process.succeeded || write.process.failed_first_with(NO_MATCH) => {
                 Ok(Write::Done)
             }
             write => Err(write.error("tofu failed to rewrite the state").into()),

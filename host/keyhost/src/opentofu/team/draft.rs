@@ -1,8 +1,10 @@
 //! The steps of changing a key file: locking it, starting a generation, and writing it atomically.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io;
 
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::changes::Outcome;
@@ -42,9 +44,10 @@ impl TeamKey<'_> {
         // Only `WouldBlock` is an error, because some network file systems cannot lock a directory.
         // `LockedFile` still detects a concurrent change there.
         if let Err(TryLockError::WouldBlock) = directory.try_lock() {
-            return Err(refused(format!(
-                "another `keyhost team` command is changing {}\nhelp: wait for it to finish",
-                self.block.name()
+            return Err(refused(message!(
+                "another `keyhost team` command is changing {}",
+                self.block.name(),
+                help = "wait for it to finish"
             )));
         }
         let file = match LockedFile::open(&path) {
@@ -83,26 +86,22 @@ impl TeamKey<'_> {
         };
         history::append(&mut draft.contents.generations, reference, removed);
         self.check_limits(&draft.contents)?;
+        self.check_all_unchanged(draft)?;
         for member in &mut draft.contents.members {
-            *member = self.rewrap(member, &draft.secrets, &secret)?;
+            *member = self.rewrap(member, &secret)?;
         }
         draft.secrets.push(secret);
         Ok(())
     }
 
-    /// Encrypts `secret` for a member whose entry has one of the `earlier` secrets.
-    pub(super) fn rewrap(
-        &self,
-        member: &Member,
-        earlier: &[Secret],
-        secret: &Secret,
-    ) -> Result<Member> {
+    /// Encrypts `secret` for a member. The caller has checked that its entry has no
+    /// [mismatch](Self::mismatch).
+    pub(super) fn rewrap(&self, member: &Member, secret: &Secret) -> Result<Member> {
         match &member.holder {
             Holder::Key(key) => self.wrap_for_key(key.clone(), secret),
             Holder::Provider(key) => {
-                self.check_unchanged(member, earlier)?;
                 let wrapped = Member::for_provider(self.providers, &key.address, secret);
-                wrapped.map_err(|error| unusable(member, &error.to_string()))
+                wrapped.map_err(|error| unusable(&[(member, error.explain())], &[]))
             }
         }
     }
@@ -111,7 +110,7 @@ impl TeamKey<'_> {
         let wrapped = key.0.wrap_secret(secret, &self.providers.user.prompter());
         Ok(Member {
             secret: wrapped
-                .map_err(|error| refused(format!("cannot encrypt to {key}\n  {error}")))?,
+                .map_err(|error| refused(message!("cannot encrypt to {key}", cause = error)))?,
             holder: Holder::Key(key),
         })
     }
@@ -119,35 +118,46 @@ impl TeamKey<'_> {
     /// Refuses a member that is a key provider if its block was edited, since the edit could send
     /// the team's next secret to an attacker. A changed service no longer matches the description
     /// in the key file, and a changed passphrase fails to decrypt the member's copy of the secret.
-    pub(super) fn check_unchanged(&self, member: &Member, secrets: &[Secret]) -> Result<()> {
-        (self.mismatch(member, secrets)).map_or(Ok(()), |cause| Err(unusable(member, &cause)))
+    fn check_all_unchanged(&self, draft: &Draft) -> Result<()> {
+        let members = &draft.contents.members;
+        let mismatch = |member| Some((member, self.mismatch(member, &draft.secrets)?));
+        let changed = Vec::from_iter(members.iter().filter_map(mismatch));
+        // A provider that the new generation both removes and lists is being added with a new key.
+        let removed = &draft.contents.current().removed;
+        let ids = members.iter().map(|it| it.holder.id());
+        let replaced = ids.filter(|id| removed.iter().any(|it| it.id == *id));
+        match changed.is_empty() {
+            true => Ok(()),
+            false => Err(unusable(&changed, &Vec::from_iter(replaced))),
+        }
     }
 
     /// Why a provider's entry does not work with this user's configuration, if it does not.
-    pub(super) fn mismatch(&self, member: &Member, secrets: &[Secret]) -> Option<String> {
+    pub(super) fn mismatch(&self, member: &Member, secrets: &[Secret]) -> Option<Message> {
         let Holder::Provider(key) = &member.holder else {
             return None;
         };
         let services = match describe_services(self.providers, &key.address) {
             Ok(services) => services,
-            Err(error) => return Some(error.to_string()),
+            Err(error) => return Some(error.explain()),
         };
         if services != key.services {
             let (old, new) = (key.services.join(", "), services.join(", "));
-            return Some(format!("it was added as {old}\n  it is now {new}"));
+            return Some(message!("it was added as {old}\n  it is now {new}"));
         }
         match key.unwrap_secret(self.providers, &member.secret) {
             Ok(secret) if secrets.contains(&secret) => None,
-            Ok(_) => Some("it decrypts another secret".to_owned()),
-            Err(error) => Some(error.to_string()),
+            Ok(_) => Some(message!("it decrypts another secret")),
+            Err(error) => Some(error.explain()),
         }
     }
 
     pub(super) fn check_limits(&self, contents: &Contents) -> Result<()> {
         contents.exceeded_limit().map_or(Ok(()), |excess| {
-            Err(refused(format!(
-                "{} would have {excess}\nhelp: remove keys that are not needed; to drop the history, add a second team key, and move the states to it",
-                self.block.name()
+            Err(refused(message!(
+                "{} would have {excess}",
+                self.block.name(),
+                help = "remove keys that are not needed; to drop the history, add a second team key, and move the states to it"
             )))
         })
     }
@@ -172,10 +182,11 @@ impl TeamKey<'_> {
             &self.providers.user.prompter(),
         )?;
         match self.block.unlock(self.providers, &file, Effort::Any) {
-            Err(Error::Team(TeamError::Locked { reasons, .. })) => {
-                return Err(refused(format!(
-                    "refusing to write a {name} that you could not unlock\n  {}\nhelp: include your own public key as a member",
-                    reasons.join("\n  ")
+            Err(Error::Team(TeamError::Locked { causes, .. })) => {
+                return Err(refused(message!(
+                    "refusing to write a {name} that you could not unlock",
+                    causes = causes,
+                    help = "include your own public key as a member"
                 )));
             }
             result => result?,
@@ -189,11 +200,7 @@ impl TeamKey<'_> {
     }
 
     fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {
-        TeamError::Io {
-            action,
-            file: self.block.name(),
-            cause: error.to_string(),
-        }
+        TeamError::io(action, self.block.name(), error)
     }
 }
 
@@ -203,10 +210,24 @@ impl Lock {
     }
 }
 
-fn unusable(member: &Member, cause: &str) -> Error {
-    let address = &member.holder;
-    refused(format!(
-        "cannot give the new secret to {address}\n  {cause}\n\
-         help: if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"
-    ))
+/// Each of these providers blocks a command that names only another, so the advice names them all,
+/// together with those that this command would have `replaced`.
+fn unusable(changed: &[(&Member, Message)], replaced: &[String]) -> Error {
+    let addresses = Vec::from_iter(changed.iter().map(|(member, _)| member.holder.id()));
+    let causes = changed.iter().map(|(_, cause)| cause);
+    let message = message!(
+        "cannot give the new secret to {}",
+        addresses.join(" or "),
+        causes = causes
+    );
+    let all = Vec::from_iter(BTreeSet::from_iter(
+        replaced.iter().chain(&addresses).map(String::as_str),
+    ));
+    refused(message.help(match all[..] {
+        [address] => format!("if you changed it on purpose, run `keyhost team add {address}` first; if it is gone, name it in `keyhost team remove`"),
+        _ => format!(
+            "if you changed them on purpose, run `keyhost team add {0}`; if one is gone, run `keyhost team remove {0}`, then add the others again",
+            all.join(" ")
+        ),
+    }))
 }

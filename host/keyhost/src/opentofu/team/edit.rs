@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
 use super::TeamKey;
 use super::changes::{self, Outcome};
 use super::draft::Draft;
-use super::new_member::{Candidate, NewMember};
+use super::new_member::{Candidate, NewMember, refuse_shared_names};
 use crate::error::Result;
 use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey};
 use crate::keys::key_provider::team::error::refused;
@@ -33,13 +34,15 @@ impl TeamKey<'_> {
             let file = self.read(&lock)?;
             let requested = members.iter().chain(&recovery).map(NewMember::id);
             if file.contents.ids().collect::<BTreeSet<_>>() != requested.collect() {
-                return Err(refused(format!(
-                    "{} already exists\nhelp: change its members with `keyhost team add` and `keyhost team remove`",
-                    file.name
+                return Err(refused(message!(
+                    "{} already exists",
+                    file.name,
+                    help = "change its members with `keyhost team add` and `keyhost team remove`"
                 )));
             }
             return self.commit(&lock, &file.contents, &self.draft(&file)?);
         }
+        refuse_shared_names(&Contents::default(), &[members, &recovery].concat())?;
         let mut draft = Draft::default();
         self.start_generation(&mut draft, Vec::new())?;
         self.add_members(&mut draft, members)?;
@@ -56,6 +59,7 @@ impl TeamKey<'_> {
     pub fn add(&self, members: &[NewMember]) -> Result<Outcome> {
         self.edit(|draft| {
             refuse_removed_keys(&draft.contents, members)?;
+            refuse_shared_names(&draft.contents, members)?;
             self.add_members(draft, members)
         })
     }
@@ -69,6 +73,7 @@ impl TeamKey<'_> {
     pub fn add_recovery(&self, keys: &[NewMember]) -> Result<Outcome> {
         self.edit(|draft| {
             refuse_removed_keys(&draft.contents, keys)?;
+            refuse_shared_names(&draft.contents, keys)?;
             let count = draft.contents.recovery.len();
             self.add_recovery_keys(&mut draft.contents, keys)?;
             match draft.contents.recovery.len() == count {
@@ -104,13 +109,14 @@ impl TeamKey<'_> {
                 return Err(has_other_role(key, "a recovery key"));
             }
             let existing = contents.members.iter().position(|it| it.holder.id() == id);
-            match (&new.0, existing) {
+            match (&new.candidate, existing) {
                 (Candidate::Named(key), Some(existing)) => {
                     contents.members[existing].holder = Holder::Key(key.clone());
                 }
                 (_, Some(existing))
-                    if (self.check_unchanged(&contents.members[existing], &draft.secrets))
-                        .is_ok() => {}
+                    if self
+                        .mismatch(&contents.members[existing], &draft.secrets)
+                        .is_none() => {}
                 (Candidate::Key(key) | Candidate::Named(key), _) => {
                     contents
                         .members
@@ -155,9 +161,9 @@ impl TeamKey<'_> {
     ) -> Result<()> {
         match replaced::generation_of(self.providers, address, contents, secrets) {
             None => Ok(()),
-            Some(number) => Err(refused(format!(
-                "your passphrase or key for {address} was replaced in generation {number}\n  former members may know it\n\
-                 help: get the current one from a member, or choose a new one and add that"
+            Some(number) => Err(refused(message!(
+                "your passphrase or key for {address} was replaced in generation {number}\n  former members may know it",
+                help = "get the current one from a member, or choose a new one and add that"
             ))),
         }
     }
@@ -165,18 +171,20 @@ impl TeamKey<'_> {
     fn refuse_team_member(&self, address: &Address) -> Result<()> {
         match self.providers.blocks.team_behind(address) {
             None => Ok(()),
-            Some(team) => Err(refused(format!(
-                "{team} is a team key, so it cannot be a member of one\nhelp: add its members instead"
+            Some(team) => Err(refused(message!(
+                "{team} is a team key, so it cannot be a member of one",
+                help = "add its members instead"
             ))),
         }
     }
 
     fn add_recovery_keys(&self, contents: &mut Contents, keys: &[NewMember]) -> Result<()> {
         for new in keys {
-            let (Candidate::Key(key) | Candidate::Named(key)) = &new.0 else {
-                return Err(refused(format!(
-                    "{} cannot be a recovery key\nhelp: use an age or SSH public key",
-                    new.id()
+            let (Candidate::Key(key) | Candidate::Named(key)) = &new.candidate else {
+                return Err(refused(message!(
+                    "{} cannot be a recovery key",
+                    new.id(),
+                    help = "use an age or SSH public key"
                 )));
             };
             if let Some(member) = contents.member_keys().find(|it| it.id() == key.id()) {
@@ -184,7 +192,9 @@ impl TeamKey<'_> {
             }
             match contents.recovery.iter_mut().find(|it| it.id() == key.id()) {
                 None => contents.recovery.push(key.clone()),
-                Some(existing) if matches!(new.0, Candidate::Named(_)) => *existing = key.clone(),
+                Some(existing) if matches!(new.candidate, Candidate::Named(_)) => {
+                    *existing = key.clone()
+                }
                 Some(_) => {}
             }
             self.check_limits(contents)?;
@@ -200,22 +210,26 @@ fn refuse_removed_keys(contents: &Contents, new: &[NewMember]) -> Result<()> {
         return Ok(());
     }
     let listed: BTreeSet<_> = contents.ids().collect();
-    let causes = new.iter().filter_map(|it| match &it.0 {
+    let causes = new.iter().filter_map(|it| match &it.candidate {
         Candidate::Key(key) if !listed.contains(&key.id()) => {
             let number = changes::last_removal(contents, &key.id())?;
             Some(format!("{key} was removed in generation {number}"))
         }
         _ => None,
     });
-    match Vec::from_iter(causes).join("\n  ") {
+    match Vec::from_iter(causes) {
         causes if causes.is_empty() => Ok(()),
-        causes => Err(refused(format!(
-            "cannot add a removed key together with other keys\n  {causes}\n\
-             help: leave it out; to give it access again, add it in a command of its own"
+        causes => Err(refused(message!(
+            "cannot add a removed key together with other keys",
+            causes = causes,
+            help = "leave it out; to give it access again, add it in a command of its own"
         ))),
     }
 }
 
 fn has_other_role(key: &NamedKey, role: &str) -> crate::Error {
-    refused(format!("{key} is already {role}\nhelp: use another key"))
+    refused(message!(
+        "{key} is already {role}",
+        help = "use another key"
+    ))
 }

@@ -6,7 +6,7 @@ mod holders;
 pub(super) mod plan;
 mod report;
 
-use keyhost_secrets::message::without_help;
+use keyhost_secrets::message::{Message, message};
 
 use super::TeamKey;
 use super::changes::{self, Outcome};
@@ -39,9 +39,11 @@ impl TeamKey<'_> {
         let mut generations = theirs.contents.generations.iter();
         // Anyone can create a file that these members can unlock, so require a shared history.
         if generations.all(|it| !ours.contents.has(&it.reference)) {
-            return Err(refused(format!(
-                "{} and {} have no generation in common\nhelp: keep one; move the other's states to it with `keyhost rekey --recovery-identity`",
-                ours.name, theirs.name
+            return Err(refused(message!(
+                "{} and {} have no generation in common",
+                ours.name,
+                theirs.name,
+                help = "keep one; move the other's states to it with `keyhost rekey --recovery-identity`"
             )));
         }
         let plan = Plan::new(&ours.contents, &theirs.contents);
@@ -76,7 +78,7 @@ impl TeamKey<'_> {
         for entry in &plan.undecided {
             if let Some(cause) = self.mismatch(entry, &draft.secrets) {
                 let side = sides[usize::from(!has_entry(&sides[0].contents, entry))];
-                return Err(undecided(entry, &side.name, &cause));
+                return Err(undecided(entry, &side.name, cause));
             }
         }
         let leaving = Vec::from_iter(&plan.leaving);
@@ -107,7 +109,7 @@ impl TeamKey<'_> {
             .iter_mut()
             .filter(|it| lacks_secret(it))
         {
-            *member = self.rewrap(member, &draft.secrets, secret)?;
+            *member = self.rewrap(member, secret)?;
         }
         Ok(draft)
     }
@@ -135,10 +137,11 @@ impl TeamKey<'_> {
                 "merge with its current passphrase or credentials; if it has changed or is gone, first add or remove it on each branch that lists it"
             }
         };
-        Err(refused(format!(
-            "cannot give the new secret to {}\n  {}\nhelp: {help}",
+        Err(refused(message!(
+            "cannot give the new secret to {}",
             member.holder,
-            without_help(&cause)
+            cause = cause.without_help(),
+            help = "{help}"
         )))
     }
 
@@ -175,13 +178,15 @@ impl TeamKey<'_> {
         // Refuse during `git revert`, because merging would keep the member whose addition is being
         // reverted.
         if git::is_reverting(self.path()) {
-            return Err(refused(format!(
-                "a revert cannot undo a change of {name}\nhelp: restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
+            return Err(refused(message!(
+                "a revert cannot undo a change of {name}",
+                help = "restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
             )));
         }
         let bytes = git::staged(self.path(), stage).ok_or_else(|| {
-            refused(format!(
-                "Git has no merge conflict for {name}\nhelp: restore one version of the file, and pass the other: `keyhost team merge FILE`"
+            refused(message!(
+                "Git has no merge conflict for {name}",
+                help = "restore one version of the file, and pass the other: `keyhost team merge FILE`"
             ))
         })?;
         Ok(KeyFile::parse(
@@ -193,8 +198,9 @@ impl TeamKey<'_> {
 
 fn with_conflict_help(error: Error) -> Error {
     match error {
-        Error::Team(TeamError::Conflict(name)) => refused(format!(
-            "{name} has an unresolved merge conflict\nhelp: run `keyhost team merge` without a file, or restore one version first"
+        Error::Team(TeamError::Conflict(name)) => refused(message!(
+            "{name} has an unresolved merge conflict",
+            help = "run `keyhost team merge` without a file, or restore one version first"
         )),
         error => error,
     }
@@ -204,11 +210,11 @@ fn has_entry(side: &Contents, entry: &Member) -> bool {
     side.members.iter().any(|it| it.secret == entry.secret)
 }
 
-fn undecided(entry: &Member, side: &str, cause: &str) -> Error {
+fn undecided(entry: &Member, side: &str, cause: Message) -> Error {
     let address = &entry.holder;
-    refused(format!(
-        "cannot tell which version has the current key of {address}\n  its entry in {side} does not work\n  {}\n\
-         help: merge with access to the current passphrase or key; if you have it, run `keyhost team add {address}` on that version's branch, and merge again",
-        without_help(cause)
+    refused(message!(
+        "cannot tell which version has the current key of {address}\n  its entry in {side} does not work",
+        cause = cause.without_help(),
+        help = "merge with access to the current passphrase or key; if you have it, run `keyhost team add {address}` on that version's branch, and merge again"
     ))
 }

@@ -1,23 +1,32 @@
 //! Reads and names the members that are to be added.
 
+use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::Path;
+use std::slice;
+use std::sync::Arc;
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 
 use crate::error::Result;
 use crate::keys::key_provider::team::contents::{
-    MAXIMUM_NAME_LENGTH, NamedKey, is_name, is_name_character,
+    Contents, MAXIMUM_NAME_LENGTH, NamedKey, is_name, is_name_character,
 };
 use crate::keys::key_provider::team::error::refused;
 use crate::keys::key_provider::team::keys::Key;
 
-const HELP: &str = "help: use an ssh-ed25519, ssh-rsa or age public key";
+const HELP: &str = "use an ssh-ed25519, ssh-rsa or age public key";
 
 /// A public key with its name, or a `key_provider` block.
 #[derive(Clone, Debug)]
-pub struct NewMember(pub(super) Candidate);
+pub struct NewMember {
+    pub(super) candidate: Candidate,
+    /// If the user did not choose the name because it is the key's comment, the fingerprints of the
+    /// keys in the same file. Those may have the same name.
+    siblings: Option<Arc<BTreeSet<String>>>,
+}
 
 #[derive(Clone, Debug)]
 pub(super) enum Candidate {
@@ -28,9 +37,16 @@ pub(super) enum Candidate {
 }
 
 impl NewMember {
+    fn new(candidate: Candidate) -> Self {
+        Self {
+            candidate,
+            siblings: None,
+        }
+    }
+
     /// A `key_provider` block.
     pub fn provider(address: Address) -> Self {
-        Self(Candidate::Provider(address))
+        Self::new(Candidate::Provider(address))
     }
 
     /// A public key, named after its comment.
@@ -39,8 +55,15 @@ impl NewMember {
     /// If the key is malformed, or is of a type that cannot be used for encryption.
     pub fn key(text: &str) -> Result<Self> {
         let key = Key::parse(text.trim());
-        let key = key.map_err(|error| refused(format!("cannot use the key\n  {error}\n{HELP}")))?;
-        Ok(Self::of_key(key, ""))
+        let key = key.map_err(|error| {
+            refused(message!(
+                "cannot use the key",
+                cause = error,
+                help = "{HELP}"
+            ))
+        })?;
+        let siblings = fingerprints(slice::from_ref(&key));
+        Ok(Self::of_given_key(key, "", &siblings))
     }
 
     /// The public keys in a file.
@@ -49,15 +72,16 @@ impl NewMember {
     /// If the file has no key, or a key that is malformed or cannot be used for encryption.
     pub fn keys(bytes: &[u8], path: &Path) -> Result<Vec<Self>> {
         let keys = Key::parse_file(bytes, &shown_text::path(path));
-        let keys = keys.map_err(|error| refused(format!("{error}\n{HELP}")))?;
+        let keys = keys.map_err(|error| refused(error.explain().help(HELP)))?;
         let stem = path.file_stem().and_then(OsStr::to_str).unwrap_or_default();
         // These file names do not identify the key's owner, so they are not used as its name.
         let is_generic = stem.starts_with("id_") || stem == "-" || path.starts_with("/dev");
         let stem = if is_generic { "" } else { stem };
         let is_own_file = keys.len() == 1 && path.extension() == Some("pub".as_ref());
+        let siblings = fingerprints(&keys);
         let name = |key: Key| match sanitize(stem) {
-            Some(name) if is_own_file => Self(Candidate::Key(NamedKey::new(&name, key))),
-            _ => Self::of_key(key, stem),
+            Some(name) if is_own_file => Self::new(Candidate::Key(NamedKey::new(&name, key))),
+            _ => Self::of_given_key(key, stem, &siblings),
         };
         Ok(keys.into_iter().map(name).collect())
     }
@@ -67,16 +91,27 @@ impl NewMember {
     /// # Errors
     /// If the name is invalid, or this is a provider.
     pub fn named(self, name: &str) -> Result<Self> {
-        match self.0 {
+        match self.candidate {
             Candidate::Key(key) | Candidate::Named(key) if is_name(name) => {
-                Ok(Self(Candidate::Named(NamedKey::new(name, key.0))))
+                Ok(Self::new(Candidate::Named(NamedKey::new(name, key.0))))
             }
-            Candidate::Key(_) | Candidate::Named(_) => Err(refused(format!(
-                "the name is invalid\nhelp: use up to {MAXIMUM_NAME_LENGTH} letters, digits and characters of @._+-"
+            Candidate::Key(_) | Candidate::Named(_) => Err(refused(message!(
+                "the name is invalid",
+                help = "use up to {MAXIMUM_NAME_LENGTH} letters, digits and characters of @._+-"
             ))),
-            Candidate::Provider(address) => Err(refused(format!(
-                "{address} is known by its address\nhelp: leave out --name"
+            Candidate::Provider(address) => Err(refused(message!(
+                "{address} is known by its address",
+                help = "leave out --name"
             ))),
+        }
+    }
+
+    /// Like [`Self::of_key`], for a key that the user could name instead.
+    fn of_given_key(key: Key, default: &str, siblings: &Arc<BTreeSet<String>>) -> Self {
+        let comment = key.description().comment.as_deref().and_then(sanitize);
+        Self {
+            siblings: comment.map(|_| Arc::clone(siblings)),
+            ..Self::of_key(key, default)
         }
     }
 
@@ -90,16 +125,55 @@ impl NewMember {
             let start: String = digest.filter(char::is_ascii_alphanumeric).take(8).collect();
             format!("key-{start}")
         });
-        Self(Candidate::Key(NamedKey::new(&name, key)))
+        Self::new(Candidate::Key(NamedKey::new(&name, key)))
     }
 
     /// A key's fingerprint, or a provider's address.
     pub fn id(&self) -> String {
-        match &self.0 {
+        match &self.candidate {
             Candidate::Key(key) | Candidate::Named(key) => key.id(),
             Candidate::Provider(address) => address.to_string(),
         }
     }
+}
+
+/// Refuses a new key whose comment is the name of another key, unless one file has both. Many people
+/// have a comment such as `user@laptop`, and `remove` drops all keys of a name.
+pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Result<()> {
+    let listed = Vec::from_iter(contents.member_keys().chain(&contents.recovery));
+    let added = new.iter().filter_map(|it| match &it.candidate {
+        Candidate::Key(key) | Candidate::Named(key) => Some(key),
+        Candidate::Provider(_) => None,
+    });
+    // A key that is already listed keeps its name.
+    let ids = BTreeSet::from_iter(contents.ids());
+    let is_new = |key: &NamedKey| !ids.contains(&key.id());
+    let added = Vec::from_iter(added.filter(|key| is_new(key)));
+    // In reverse, so that the error is about the later of two keys.
+    for member in new.iter().rev() {
+        let (Candidate::Key(key), Some(siblings)) = (&member.candidate, &member.siblings) else {
+            continue;
+        };
+        let (name, is_sibling) = (key.name(), |it: &NamedKey| siblings.contains(&it.id()));
+        let is_owner = listed.iter().any(|it| it.name() == name && is_sibling(it));
+        let is_other = |it: &&&NamedKey| it.name() == name && !is_sibling(it);
+        if is_new(key)
+            && !is_owner
+            && let Some(other) = listed.iter().chain(&added).find(is_other)
+        {
+            return Err(refused(message!(
+                "{key} would have the same name as {other}",
+                cause = "`keyhost team remove` removes all keys of a name",
+                help = "add that key separately, with `keyhost team add --name NAME` and, for a recovery key, `--recovery`; NAME may be {name} if both keys belong to one person"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn fingerprints(keys: &[Key]) -> Arc<BTreeSet<String>> {
+    let id = |key: &Key| key.description().fingerprint.clone().unwrap_or_default();
+    Arc::new(keys.iter().map(id).collect())
 }
 
 /// Turns a comment or file name into a key name by joining its words with hyphens. Returns `None`

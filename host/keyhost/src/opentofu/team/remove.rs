@@ -1,5 +1,6 @@
 //! Removes members, so that they do not learn the next secret.
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
 use super::TeamKey;
@@ -38,10 +39,11 @@ impl TeamKey<'_> {
         // next secret.
         let secret = (self.block).try_members(self.providers, &file.name, &staying, Effort::Any);
         let secret = secret.map_err(|error| match error {
-            TeamError::Locked { reasons, .. } => refused(format!(
-                "cannot unlock {} as a member that stays\n  {}\nhelp: {ASK_ANOTHER}",
+            TeamError::Locked { causes, .. } => refused(message!(
+                "cannot unlock {} as a member that stays",
                 file.name,
-                reasons.join("\n  ")
+                causes = causes,
+                help = "{ASK_ANOTHER}"
             )),
             error => error.into(),
         })?;
@@ -68,14 +70,17 @@ impl TeamKey<'_> {
         confirm: Confirm<'_>,
     ) -> Result<()> {
         if staying.is_empty() {
-            return Err(refused(
-                "no member would be left\nhelp: add another member first",
-            ));
+            return Err(refused(message!(
+                "no member would be left",
+                help = "add another member first"
+            )));
         }
         if has_private_key(&self.block, leaving) {
-            return Err(refused(format!(
-                "you cannot remove your own key, because you would learn the new secret\nhelp: {ASK_ANOTHER}\n\
-                 help: to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"
+            return Err(refused(message!(
+                "you cannot remove your own key, because you would learn the new secret",
+                help = "{ASK_ANOTHER}",
+                help =
+                    "to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"
             )));
         }
         confirm_revoked(leaving, staying, confirm)
@@ -86,9 +91,10 @@ impl TeamKey<'_> {
         for key in recovery::block_keys(self.providers.config)? {
             let id = NewMember::of_key(key, "").id();
             if let Some(removal) = removed.iter().find(|it| it.id == id) {
-                return Err(refused(format!(
-                    "the `recovery` block still lists {}\nhelp: remove the key there first",
-                    removal.name
+                return Err(refused(message!(
+                    "the `recovery` block still lists {}",
+                    removal.name,
+                    help = "remove the key there first"
                 )));
             }
         }
@@ -108,10 +114,10 @@ pub(super) fn confirm_revoked(
     if leaving.is_empty() || shared.is_empty() || confirm(&shared) {
         return Ok(());
     }
-    Err(refused(format!(
-        "anyone with access to {} would learn the new secret\n\
-             help: revoke that access for those who leave, then confirm it at the prompt or with --revoked",
-        shared.join(" or ")
+    Err(refused(message!(
+        "anyone with access to {} would learn the new secret",
+        shared.join(" or "),
+        help = "revoke that access for those who leave, then confirm it at the prompt or with --revoked"
     )))
 }
 
@@ -120,9 +126,10 @@ fn select(contents: &Contents, names: &[String], file: &str) -> Result<Vec<Remov
     let mut all: Vec<_> = contents.holders().map(|it| it.removal()).collect();
     let is_named = |it: &Removal, name: &String| it.id == *name || it.name == *name;
     if let Some(name) = (names.iter()).find(|name| !all.iter().any(|it| is_named(it, name))) {
-        return Err(refused(format!(
-            "{file} has no member or recovery key {}\nhelp: `keyhost team list` shows the names and fingerprints",
-            shown_text::path(name.as_ref())
+        return Err(refused(message!(
+            "{file} has no member or recovery key {}",
+            shown_text::path(name.as_ref()),
+            help = "`keyhost team list` shows the names and fingerprints"
         )));
     }
     all.retain(|it| names.iter().any(|name| is_named(it, name)));

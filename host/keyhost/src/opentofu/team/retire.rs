@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::lookup::relative;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::message;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
@@ -36,9 +36,11 @@ pub struct Retirement<'a> {
     /// The configuration whose fallbacks the caller is going to remove.
     edited: Option<PathBuf>,
     /// Why some states may still need an earlier generation or a fallback.
-    blockers: Vec<String>,
+    blockers: Vec<Message>,
     /// The fallbacks that accept data from outside the team.
-    fallbacks: Vec<String>,
+    fallbacks: Vec<Message>,
+    /// The texts of `fallbacks`, which [`Retirement::remaining_fallbacks`] lends out.
+    fallback_texts: Vec<String>,
     states: usize,
 }
 
@@ -60,6 +62,7 @@ impl<'a> TeamKey<'a> {
             edited: edited.map(identity),
             blockers: Vec::new(),
             fallbacks: Vec::new(),
+            fallback_texts: Vec::new(),
             states: 0,
         })
     }
@@ -86,13 +89,17 @@ impl Retirement<'_> {
     /// Blocks the retirement if a directory that will be searched may lack some of its modules.
     pub fn require_complete(&mut self, directory: &Path) {
         match git::missing_module(directory) {
-            Ok(Some(file)) => self.blockers.push(format!(
-                "the sparse checkout lacks {}\nhelp: run `git sparse-checkout disable`, or use a full clone",
-                sanitize(&file)
+            Ok(Some(file)) => self.blockers.push(message!(
+                "the sparse checkout lacks {}",
+                sanitize(&file),
+                help = "run `git sparse-checkout disable`, or use a full clone"
             )),
-            Err(git::Unavailable) if Self::is_in_repository(directory) => self.blockers.push(
-                "Git cannot list the repository's files, so some modules may not be checked out\nhelp: check that `git ls-files` works here".to_owned(),
-            ),
+            Err(git::Unavailable) if Self::is_in_repository(directory) => {
+                self.blockers.push(message!(
+                    "Git cannot list the repository's files, so some modules may not be checked out",
+                    help = "check that `git ls-files` works here"
+                ))
+            }
             Ok(None) | Err(git::Unavailable) => {}
         }
     }
@@ -124,14 +131,15 @@ impl Retirement<'_> {
         // The module has its own key, and this user may have no access to another team's backend.
         // So a failure is only a warning.
         if usage == Use::OnRequest {
-            let (cause, file) = (failure?.to_string(), self.key.block.name());
-            let cause = cause.lines().next().unwrap_or_default();
+            let (failure, file) = (failure?.explain(), self.key.block.name());
+            let cause = failure.summary();
             return Some(format!(
                 "cannot check whether {name} has moved from {file} to its own key\n  {cause}"
             ));
         }
-        self.blockers.extend(gaps.iter().map(Gap::to_string));
-        (self.blockers).extend(failure.map(|error| format!("{name}: {error}")));
+        self.blockers.extend(gaps.iter().map(Gap::explain));
+        (self.blockers)
+            .extend(failure.map(|error| message!("{name}: ", then = error).or_help(error.help())));
         None
     }
 
@@ -142,7 +150,7 @@ impl Retirement<'_> {
     pub fn check(&self) -> Result<usize> {
         match self.blockers.is_empty() {
             true => Ok(self.states),
-            false => Err(self.refusal(&self.blockers, "run `keyhost rekey` on these directories")),
+            false => Err(self.refusal("cannot retire earlier keys for", &self.blockers)),
         }
     }
 
@@ -151,7 +159,7 @@ impl Retirement<'_> {
     /// fallbacks as an error.
     #[deprecated(note = "`finish` reports these fallbacks")]
     pub fn remaining_fallbacks(&self) -> Option<&[String]> {
-        (self.draft.contents.accepted().next().is_none()).then_some(&self.fallbacks)
+        (self.draft.contents.accepted().next().is_none()).then_some(&self.fallback_texts)
     }
 
     /// Retires the earlier generations.
@@ -161,21 +169,24 @@ impl Retirement<'_> {
     pub fn finish(mut self) -> Result<Outcome> {
         self.check()?;
         if !self.fallbacks.is_empty() {
-            return Err(self.refusal(
-                &self.fallbacks,
-                "remove the fallback, as `keyhost team retire --remove-fallbacks` does in this configuration",
-            ));
+            let summary = match self.draft.contents.accepted().next() {
+                Some(_) => "cannot retire earlier keys for",
+                None => "no generation is left to retire, but a fallback bypasses",
+            };
+            return Err(self.refusal(summary, &self.fallbacks));
         }
         let old = self.draft.contents.clone();
         history::retire(&mut self.draft.contents.generations);
         self.key.commit(&self.lock, &old, &self.draft)
     }
 
-    fn refusal(&self, causes: &[String], help: &str) -> crate::Error {
-        let causes = causes.iter().map(|cause| cause.replace("\n  ", "\n    "));
-        let (file, causes) = (self.key.block.name(), Vec::from_iter(causes).join("\n  "));
-        let text = format!("cannot retire earlier keys for {file}\n  {causes}");
-        refused(message::with_help(&text, Some(help)))
+    fn refusal(&self, summary: &str, causes: &[Message]) -> crate::Error {
+        let causes = causes.iter().cloned().map(Message::nested);
+        refused(message!(
+            "{summary} {}",
+            self.key.block.name(),
+            causes = causes
+        ))
     }
 
     fn examine_location(
@@ -210,22 +221,34 @@ impl Retirement<'_> {
             .transpose()?;
         if !team.is_some_and(|block| file.has_path(&block.path)) {
             if self.needs_retiring_key(&status, &session)? {
-                self.blockers.push(format!(
-                    "{name}: it has not moved to its own key\nhelp: run `keyhost rekey --migrate-from parent` there"
+                self.blockers.push(message!(
+                    "{name}: it has not moved to its own key",
+                    help = "run `keyhost rekey --migrate-from parent` there"
                 ));
             }
             return Ok(());
         }
         self.states += usize::from(status.exists);
-        (self.blockers).extend(status.problems.iter().map(|it| format!("{name}: {it}")));
+        for problem in &status.problems {
+            let problem = message!("{name}: ", then = Message::parse(problem));
+            (self.blockers).push(problem.or_help(Some("run `keyhost rekey` on these directories")));
+        }
         if self.edited.as_deref() != Some(session.identity()) {
             let config = shown(session.path());
             for fallback in fallbacks::forgeable(providers)? {
-                self.add_fallback(format!("{config}: {}", fallbacks::describe(&fallback)));
+                self.add_fallback(message!(
+                    "{config}: {}",
+                    fallbacks::describe(&fallback),
+                    help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in this configuration"
+                ));
             }
         }
         if let Some(problem) = own_block::problem(agent, &unit) {
-            self.add_fallback(format!("{}: {problem}", module_name(unit.site.source())));
+            self.add_fallback(message!(
+                "{}: ",
+                module_name(unit.site.source()),
+                then = problem
+            ));
         }
         Ok(())
     }
@@ -248,8 +271,9 @@ impl Retirement<'_> {
             || status.method.is_none() && !own.transpose()?.is_some_and(has_own_metadata))
     }
 
-    fn add_fallback(&mut self, problem: String) {
+    fn add_fallback(&mut self, problem: Message) {
         if !self.fallbacks.contains(&problem) {
+            self.fallback_texts.push(problem.to_string());
             self.fallbacks.push(problem);
         }
     }

@@ -13,6 +13,7 @@ use keyhost_config::syntax::Syntax;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_config::template::quote;
 use keyhost_native::Settings;
+use keyhost_secrets::message::message;
 use serde_json::Value;
 
 use super::new_member::NewMember;
@@ -156,8 +157,10 @@ pub(super) fn recipients(providers: &KeyProviders<'_>, address: &Address) -> Res
         .and_then(Value::as_str);
     let file = (file.filter(|path| !path.is_empty())).map(|path| settings.path(path));
     Key::of_block(&inline, file.as_deref()).map_err(|error| {
-        refused(format!(
-            "cannot make the recipients of {address} members\n  {error}\nhelp: replace or remove that key"
+        refused(message!(
+            "cannot make the recipients of {address} members",
+            cause = error,
+            help = "replace or remove that key"
         ))
     })
 }
@@ -222,9 +225,9 @@ fn refuse_varying(
     let mut varying = providers.config.varying_attributes(address).into_iter();
     match varying.find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
         None => Ok(()),
-        Some(name) => Err(refused(format!(
-            "{name} of {address} depends on a variable or the workspace, so it may stand for several keys\n\
-             help: add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
+        Some(name) => Err(refused(message!(
+            "{name} of {address} depends on a variable or the workspace, so it may stand for several keys",
+            help = "add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
         ))),
     }
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use keyhost_secrets::message::message;
+
 use super::merge::plan::Plan;
 use super::{TeamKey, changes, history};
 use crate::error::Result;
@@ -36,11 +38,12 @@ impl TeamKey<'_> {
             return Ok(changes::describe(&base.contents, &file.contents));
         }
         causes.truncate(MAXIMUM_CAUSES);
-        Err(refused(format!(
-            "{} is not a successor of {}\n  {}\nhelp: {help}",
+        Err(refused(message!(
+            "{} is not a successor of {}",
             file.name,
             base.name,
-            causes.join("\n  ")
+            causes = causes,
+            help = "{help}"
         )))
     }
 }

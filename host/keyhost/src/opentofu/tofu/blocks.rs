@@ -8,7 +8,7 @@ use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
 
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, Result, plain_failure};
 
 /// The contents of an `encryption` block. The functions that declare a key provider or a method
 /// return an HCL reference to it.
@@ -77,7 +77,7 @@ impl Blocks {
                 config.metadata_key(address)?.into(),
             )];
             for (name, value) in &block.attributes {
-                attributes.push((name, hcl::to_value(value).map_err(failure)?.into()));
+                attributes.push((name, hcl::to_value(value).map_err(plain_failure)?.into()));
             }
             let mut inputs = Vec::new();
             for (name, source) in &block.keys {
@@ -151,13 +151,13 @@ pub(super) fn first_of(providers: Vec<Expression>) -> Expression {
 pub(super) fn reference(address: &str) -> Result<Expression> {
     let mut parts = address.split('.');
     let mut traversal =
-        Traversal::builder(Variable::new(parts.next().unwrap_or_default()).map_err(failure)?);
+        Traversal::builder(Variable::new(parts.next().unwrap_or_default()).map_err(plain_failure)?);
     for part in parts {
-        traversal = traversal.attr(Identifier::new(part).map_err(failure)?);
+        traversal = traversal.attr(Identifier::new(part).map_err(plain_failure)?);
     }
     Ok(traversal.build().into())
 }
 
 pub(super) fn format(body: Body) -> Result<String> {
-    keyhost_config::template::format(body).map_err(failure)
+    keyhost_config::template::format(body).map_err(plain_failure)
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use keyhost_config::workspace;
 use keyhost_secrets::file;
+use keyhost_secrets::message::Explain;
 use serde_json::Value;
 
 use super::error::TofuError;
@@ -94,9 +95,12 @@ impl Check {
             (!list.is_empty()).then_some(TofuError::LeftUnencrypted(list))
         };
         if let Some(error) = error(others) {
-            agent.warn_once(&format!(
-                "{error}\nhelp: if that is intended, exclude the module in the `states` block"
-            ));
+            agent.warn_once(
+                &error
+                    .explain()
+                    .help("if that is intended, exclude the module in the `states` block")
+                    .to_string(),
+            );
         }
         error(guarded).map_or(Ok(()), |error| Err(error.into()))
     }

@@ -13,7 +13,7 @@ use keyhost_secrets::secret::KeyPair;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use crate::error::{Error, Result, failure};
+use crate::error::{Error, Result, failure, plain_failure};
 use crate::keys::external_key_provider::{self, read_request};
 use crate::keys::key_provider::output::Output;
 use crate::opentofu::agent::client::Client;
@@ -91,7 +91,7 @@ impl Callback {
         Ok([
             "external".to_owned(),
             OPTION.to_owned(),
-            serde_json::to_string(self).map_err(failure)?,
+            serde_json::to_string(self).map_err(plain_failure)?,
         ])
     }
 
@@ -160,7 +160,10 @@ impl Callback {
                     encryption_key: encryption.decode()?,
                     decryption_key: decryption.map(HexKey::decode).transpose()?,
                 };
-                print(&external_key_provider::answer(Output { keys, metadata }).map_err(failure)?)
+                print(
+                    &external_key_provider::answer(Output { keys, metadata })
+                        .map_err(plain_failure)?,
+                )
             }
             Response::Plaintext => {
                 print(b"{\"payload\":\"")?;

@@ -10,6 +10,7 @@ use keyhost_config::lookup;
 use keyhost_config::method::Method;
 use keyhost_config::outline::Outline;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
 use keyhost_secrets::{file, shown_text};
 
 use super::{guard, messages, plaintext};
@@ -64,26 +65,28 @@ impl Finding {
             true => "tofu".to_owned(),
             false => format!("tofu -chdir={}", quote(directory)),
         };
-        match self {
+        let message = match self {
             Self::UnencryptedState(path) => {
-                format!(
-                    "{} is not encrypted yet\nhelp: encrypt it with `{keyhost} rekey --migrate-from unencrypted`",
-                    shown(path)
+                message!(
+                    "{} is not encrypted yet",
+                    shown(path),
+                    help = "encrypt it with `{keyhost} rekey --migrate-from unencrypted`"
                 )
             }
-            Self::PossiblyUnencryptedBackend(directory) => format!(
-                "the state in the backend is not encrypted\nhelp: if it has never been encrypted, run `{keyhost} exec --migrate-from unencrypted -- {} init`, then the same with `apply`",
+            Self::PossiblyUnencryptedBackend(directory) => message!(
+                "the state in the backend is not encrypted",
+                help = "if it has never been encrypted, run `{keyhost} exec --migrate-from unencrypted -- {} init`, then the same with `apply`",
                 tofu(directory)
             ),
-            Self::UnencryptedBackup(path) => format!(
-                "{} is still unencrypted\n\
-                 help: delete it, or run `{keyhost} state encrypt --in-place {}`",
+            Self::UnencryptedBackup(path) => message!(
+                "{} is still unencrypted",
                 shown(path),
+                help = "delete it, or run `{keyhost} state encrypt --in-place {}`",
                 quote(path)
             ),
-            Self::Unreadable(reason) => reason.clone(),
+            Self::Unreadable(text) => return text.clone(),
             Self::PlaintextBackend(kind) => {
-                UnitError::PlaintextBackend { kind: kind.clone() }.to_string()
+                return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
             }
             Self::ErroredState(directory) => {
                 let (path, change) = (
@@ -99,34 +102,39 @@ impl Finding {
                     true => (change.as_str(), ERRORED_STATE.to_owned(), "tofu".to_owned()),
                     false => ("", quote(&path), tofu(directory)),
                 };
-                format!(
-                    "{} is encrypted, and `tofu state push` accepts only unencrypted input\nhelp: once the backend works again, run `{change}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`",
-                    shown(&path)
+                message!(
+                    "{} is encrypted, and `tofu state push` accepts only unencrypted input",
+                    shown(&path),
+                    help = "once the backend works again, run `{change}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
                 )
             }
-            Self::ModuleFallback(method) => format!(
-                "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`\nhelp: remove the fallback once every workspace is migrated"
+            Self::ModuleFallback(method) => message!(
+                "the module's own `encryption` block has the fallback {method}, which tofu also uses under `keyhost exec`",
+                help = "remove the fallback once every workspace is migrated"
             ),
-            Self::MissingGuard(path) => format!(
-                "tofu writes an unencrypted state here if it runs without `keyhost exec`\nhelp: run `keyhost init --print guard > {}`",
+            Self::MissingGuard(path) => message!(
+                "tofu writes an unencrypted state here if it runs without `keyhost exec`",
+                help = "run `keyhost init --print guard > {}`",
                 quote(path)
             ),
-            Self::UnguardedStack(directory) => format!(
-                "the units of {} are generated, and have no guard unless their sources do\n\
-                 help: add this block to a file that they include, such as root.hcl:\n  \
-                 generate \"keyhost_guard\" {{\n    \
-                   path      = \"{}\"\n    \
-                   if_exists = \"skip\"\n    \
-                   contents  = run_cmd(\"--terragrunt-quiet\", \"keyhost\", \"init\", \"--print\", \"guard\")\n  \
-                 }}",
+            Self::UnguardedStack(directory) => message!(
+                "the units of {} are generated, and have no guard unless their sources do",
                 shown(&directory.join(STACK_FILE)),
+                help = "add this block to a file that they include, such as root.hcl:\n  \
+                        generate \"keyhost_guard\" {{\n    \
+                          path      = \"{}\"\n    \
+                          if_exists = \"skip\"\n    \
+                          contents  = run_cmd(\"--terragrunt-quiet\", \"keyhost\", \"init\", \"--print\", \"guard\")\n  \
+                        }}",
                 guard::FILE_NAME
             ),
-            Self::LeftoverGuard(path) => format!(
-                "{} still stops tofu from running without keyhost\nhelp: delete it once every workspace is migrated",
-                shown(path)
+            Self::LeftoverGuard(path) => message!(
+                "{} still stops tofu from running without keyhost",
+                shown(path),
+                help = "delete it once every workspace is migrated"
             ),
-        }
+        };
+        message.to_string()
     }
 }
 
@@ -160,7 +168,7 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             .iter()
             .any(|(target, _)| *target == TargetName::State);
         if let Some(reason) = activity.failure {
-            findings.push(Finding::Unreadable(reason));
+            findings.push(Finding::Unreadable(reason.to_string()));
         } else if succeeded || activity.was_refused {
             continue;
         } else if local_state::is_file_encrypted(&directory.join(ERRORED_STATE)) == Some(true) {

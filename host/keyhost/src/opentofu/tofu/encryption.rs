@@ -13,6 +13,7 @@ use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::target::TargetName;
 use keyhost_policy::log::NoLog;
 use keyhost_sandbox::component::cache::Cache;
+use keyhost_secrets::message::{Message, message};
 use zeroize::Zeroizing;
 
 use super::blocks::{self, Blocks};
@@ -286,10 +287,10 @@ impl Encryption {
 
 fn check_enforced(target: &Target) -> Result<()> {
     match target.enforced && target.accepts_plaintext() {
-        true => Err(failure(format!(
-            "the {} target is enforced, so it cannot be unencrypted\n\
-             help: remove `enforced` first",
-            target.name
+        true => Err(failure(message!(
+            "the {} target is enforced, so it cannot be unencrypted",
+            target.name,
+            help = "remove `enforced` first"
         ))),
         false => Ok(()),
     }
@@ -313,7 +314,7 @@ fn known_keys(agent: &Agent, unit: &Unit) -> BTreeSet<String> {
 /// If the HCL cannot be formatted.
 pub fn refusal(reason: &str) -> Result<String> {
     blocks::format(Body::from([Block::builder("keyhost_error")
-        .add_label(keyhost_secrets::message::one_line(reason))
+        .add_label(Message::parse(reason).one_line())
         .build()]))
 }
 

@@ -1,6 +1,7 @@
 //! Translates a key provider's block for OpenTofu's built-in provider of the same type.
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::message;
 use serde_json::{Map, Value};
 
 use crate::error::{Result, failure};
@@ -34,9 +35,10 @@ pub(super) fn adapt(address: &Address, attributes: &mut Map<String, Value>) -> R
     // This attribute cannot simply be dropped: OpenTofu would then use another server.
     let name = "endpoint_override";
     if attributes.get(name).is_some_and(|value| !value.is_null()) {
-        return Err(failure(format!(
-            "OpenTofu's {} provider has no `{name}`\nhelp: rekey with a key provider that does not set it, then migrate",
-            address.kind()
+        return Err(failure(message!(
+            "OpenTofu's {} provider has no `{name}`",
+            address.kind(),
+            help = "rekey with a key provider that does not set it, then migrate"
         )));
     }
     // `additional_authenticated_data` stays. A version of OpenTofu that lacks it rejects the block.

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use keyhost_secrets::{message, terminal};
+use keyhost_secrets::message::{Explain, message};
+use keyhost_secrets::terminal;
 
 use super::encryption::Encryption;
 use super::error::TofuError;
@@ -125,12 +126,10 @@ fn lock(state: &Path, timeout: Duration) -> Result<Option<LockedFile>> {
 }
 
 fn failed(summary: &'static str, name: &str, error: &io::Error) -> TofuError {
-    let cause = error.to_string();
-    let cause = message::without_help(&cause);
-    TofuError::Failed {
-        summary,
-        diagnostic: format!(
-            "{name}: {cause}\nhelp: keyhost did not change the state; run the command again"
-        ),
-    }
+    let cause = message!(
+        "{name}: ",
+        then = error.explain().without_help(),
+        help = "keyhost did not change the state; run the command again"
+    );
+    TofuError::failed(summary, cause)
 }

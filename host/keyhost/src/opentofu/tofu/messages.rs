@@ -1,12 +1,20 @@
 //! The phrases that keyhost recognizes in the output of `tofu` and Terragrunt, which report these
 //! conditions only as text.
 
-pub(crate) const NO_STATE: &str = "No state file was found";
-pub(crate) const NO_MATCH: &str = "No matching objects found";
-pub(crate) const UNENCRYPTED: &str = "encountered unencrypted payload";
+/// The first words of two errors. Anywhere else, they could be a quotation from the state.
+pub(super) const NO_STATE: &str = "No state file was found";
+pub(crate) const NO_MATCH: &str = "Invalid target address No matching objects found";
+
+pub(super) const UNENCRYPTED: &str = "encountered unencrypted payload";
 pub(super) const UNSUPPORTED_VERSION: &str = "Unsupported OpenTofu Core version";
 pub(super) const NO_WORKSPACES: &str = "workspaces not supported";
 pub(super) const NOT_INITIALIZED: &str = "Backend initialization required";
+
+/// The beginnings of a line that starts an error. A wrapper of `tofu` may print other lines before it.
+pub(super) const ERROR_STARTS: [&str; 3] = ["Error", "Failed", NO_STATE];
+
+/// The words before the only part of an envelope that `tofu` quotes without calling the agent.
+pub(super) const QUOTED_VERSION: &str = "invalid encrypted payload version";
 
 /// A key provider or external method was ended by SIGINT.
 pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
@@ -14,6 +22,19 @@ pub(super) const INTERRUPTED: &str = "(signal: interrupt)";
 /// The first words of the advice that `tofu` prints after a lock error. That advice is
 /// about `tofu`'s own options.
 pub(super) const LOCK_ADVICE: &str = "OpenTofu acquires a state lock";
+
+/// Evidence that another process holds the lock. `tofu` reports every other failure to take it, such
+/// as a denied request, as a lock error too. It prints the first phrase if it can read the holder.
+pub(super) const LOCK_IS_HELD: [&str; 8] = [
+    "Lock Info:",
+    "already locked",
+    "resource temporarily unavailable",
+    "PreconditionFailed",
+    "ConditionalRequestConflict",
+    "ConditionalCheckFailed",
+    "conditionNotMet",
+    "LeaseAlreadyPresent",
+];
 
 /// The errors of backends that lock a workspace as soon as they open it. They ignore
 /// `-lock-timeout` at that point, so keyhost has to retry.

@@ -9,13 +9,14 @@ use std::time::Duration;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
+use keyhost_secrets::message::message;
 
 use super::encryption::{Access, Encryption, Scope};
 use super::error::TofuError;
 use super::messages::{NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
 use super::process;
 use super::runner::{Launch, Runner};
-use super::scratch::{Scratch, make_absolute};
+use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 use crate::keys::migration::{Migration, OtherMethod};
@@ -49,9 +50,9 @@ impl<'a> Module<'a> {
         // module has the variables and files that the method refers to.
         let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
             if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
-        let scratch = (!needs_module).then(|| Scratch::new(site)).transpose();
+        let scratch = (!needs_module).then(|| Scratch::new(site)).transpose()?;
         let module = Self {
-            scratch: scratch.map_err(TofuError::temporary)?,
+            scratch,
             lock_timeout: Duration::from_secs(60),
             runner,
             location,
@@ -70,10 +71,9 @@ impl<'a> Module<'a> {
     pub(super) fn with_temporary_backend(&self) -> Result<Self> {
         let mut site = self.location.site.clone();
         let scratch = match self.runs_in_place() {
-            true => Scratch::mirror(&site),
-            false => Scratch::without_backend(&site),
+            true => Scratch::mirror(&site)?,
+            false => Scratch::without_backend(&site)?,
         };
-        let scratch = scratch.map_err(TofuError::temporary)?;
         site.backend = Backend::implicit(&scratch.module());
         let module = Self {
             runner: self.runner.clone(),
@@ -87,8 +87,11 @@ impl<'a> Module<'a> {
             module.initialize()?;
             let site = &module.location.site;
             if !(mirror.saved_backend()).is_some_and(|saved| saved.covers(&site.backend)) {
-                let cause = "an override file of the module replaces the temporary backend";
-                return Err(TofuError::temporary(cause).into());
+                let cause = message!(
+                    "an override file of the module replaces the temporary backend",
+                    help = "rename that file, so that it sorts before {OVERRIDE_FILE}"
+                );
+                return Err(TofuError::failed("cannot rewrite a copy of the state", cause).into());
             }
             let data_directory = self.launch.environment.data_directory(&site.working);
             (mirror.link_child_modules(&data_directory)).map_err(TofuError::temporary)?;

@@ -10,14 +10,14 @@ use zeroize::Zeroizing;
 
 use super::encryption::Encryption;
 use super::error::TofuError;
-use super::messages::NO_STATE;
+use super::messages::{NO_STATE, UNENCRYPTED};
 use super::module::Module;
 use super::process::{self, Finished};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::agent::EventKind;
-use crate::opentofu::agent::dispatch::READ_ONLY;
+use crate::opentofu::agent::refusals::Refusals;
 
 const LOCK_RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -28,18 +28,38 @@ pub(crate) struct Observed {
     pub(crate) method: Option<(String, bool)>,
     /// Why no method could decrypt the state.
     pub(crate) failure: Option<String>,
+    pub(crate) refusals: Refusals,
 }
 
 impl Observed {
     /// Whether the command failed because the state does not exist. A refused write counts too,
     /// because some backends try to create a missing state when they open it.
     pub(crate) fn has_no_state(&self) -> bool {
-        self.process.failed_with(NO_STATE) || self.process.failed_with(READ_ONLY)
+        let is_missing = self.process.failed_first_with(NO_STATE) || self.refusals.write;
+        is_missing && !self.process.succeeded && !self.reached_agent()
+    }
+
+    /// Whether the command failed because the state is not encrypted.
+    pub(crate) fn has_unencrypted_state(&self) -> bool {
+        self.process.failed_with(UNENCRYPTED) && !self.reached_agent()
+    }
+
+    /// Whether the agent saw a state, which is then an encrypted one.
+    pub(super) fn reached_agent(&self) -> bool {
+        !self.stored.is_empty() || self.method.is_some() || self.failure.is_some()
     }
 
     pub(crate) fn error(self, summary: &'static str) -> TofuError {
-        let failure = self.failure.map(TofuError::Undecryptable);
-        failure.unwrap_or_else(|| self.process.error(summary))
+        let is_encrypted = self.reached_agent();
+        match (self.failure, self.refusals.rekey) {
+            (Some(failure), _) => TofuError::Undecryptable(failure),
+            // `tofu` backs up a local state while it takes the lock, and needs a key for that.
+            (None, Some(refusal)) if self.process.blames_free_lock() => {
+                TofuError::failed(summary, refusal)
+            }
+            (None, _) if is_encrypted => self.process.quoted_error(summary),
+            (None, _) => self.process.error(summary),
+        }
     }
 
     /// The error for a state that was just rewritten. It quotes `tofu`, because the agent would
@@ -89,9 +109,11 @@ impl Module<'_> {
         let mut command = self.command(workspace, encryption)?;
         command.args(arguments);
         let take_events = || agent.take_events_of(&self.directory(), workspace);
+        let take_refusals = || agent.take_refusals(&self.directory(), workspace);
         let mut is_repeated = false;
         let process = loop {
             take_events();
+            take_refusals();
             // Other commands may write the state, and a broken pipe could kill them midway if this
             // process died first.
             let stdout = match arguments {
@@ -115,6 +137,7 @@ impl Module<'_> {
             stored: StoredMetadata::new(),
             method: None,
             failure: None,
+            refusals: take_refusals(),
         };
         let events = take_events().into_iter();
         for event in events.filter(|event| event.target == TargetName::State) {

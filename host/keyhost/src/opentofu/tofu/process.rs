@@ -13,7 +13,8 @@ use zeroize::Zeroizing;
 
 use super::error::TofuError;
 use super::messages::{
-    INTERRUPTED, LOCK_ADVICE, LOCKED_ON_OPENING, UNENCRYPTED, is_source_snippet,
+    ERROR_STARTS, INTERRUPTED, LOCK_ADVICE, LOCK_IS_HELD, LOCKED_ON_OPENING, QUOTED_VERSION,
+    UNENCRYPTED, is_source_snippet,
 };
 
 const MAXIMUM_STDERR: u64 = 1 << 20;
@@ -121,10 +122,26 @@ impl Running {
 }
 
 impl Finished {
-    /// Whether the program failed with this phrase, regardless of line wrapping.
+    /// Whether the program failed with this phrase, regardless of line wrapping. The text
+    /// after [`QUOTED_VERSION`] does not count.
     pub(crate) fn failed_with(&self, phrase: &str) -> bool {
-        let words = || Vec::from_iter(self.stderr.split_whitespace());
-        !self.succeeded && words().join(" ").contains(phrase)
+        let has_phrase = |text: String| {
+            text.split(QUOTED_VERSION)
+                .take(1)
+                .any(|it| it.contains(phrase))
+        };
+        !self.succeeded && has_phrase(unwrapped(self.stderr.lines()))
+    }
+
+    /// Whether the program's first error starts with this phrase. A quotation cannot imitate that.
+    pub(crate) fn failed_first_with(&self, phrase: &str) -> bool {
+        let is_other = |line: &&str| !ERROR_STARTS.iter().any(|start| line.starts_with(start));
+        let errors = unwrapped(self.stderr.lines().skip_while(is_other));
+        !self.succeeded
+            && errors
+                .strip_prefix("Error: ")
+                .unwrap_or(&errors)
+                .starts_with(phrase)
     }
 
     /// Whether SIGINT ended `tofu` before it had installed its handler, or ended one of its children.
@@ -133,17 +150,29 @@ impl Finished {
     }
 
     pub(super) fn was_locked_on_opening(&self) -> bool {
-        LOCKED_ON_OPENING
-            .iter()
-            .any(|phrase| self.failed_with(phrase))
+        self.failed_with_any(&LOCKED_ON_OPENING) && self.failed_with_any(&LOCK_IS_HELD)
+    }
+
+    /// Whether `tofu` reported a lock error, although no other process holds the lock.
+    pub(super) fn blames_free_lock(&self) -> bool {
+        self.failed_with(LOCK_ADVICE) && !self.failed_with_any(&LOCK_IS_HELD)
+    }
+
+    fn failed_with_any(&self, phrases: &[&str]) -> bool {
+        phrases.iter().any(|phrase| self.failed_with(phrase))
     }
 
     /// Converts the failure into an error that quotes the program's diagnostic below `summary`. An
     /// unencrypted state gets keyhost's own message instead.
     pub(crate) fn error(&self, summary: &'static str) -> TofuError {
-        if self.failed_with(UNENCRYPTED) {
-            return TofuError::Unencrypted(summary);
+        match self.failed_with(UNENCRYPTED) {
+            true => TofuError::Unencrypted(summary),
+            false => self.quoted_error(summary),
         }
+    }
+
+    /// Like [`Self::error`], for a state that is known to be encrypted.
+    pub(super) fn quoted_error(&self, summary: &'static str) -> TofuError {
         let before_advice = self.stderr.split_once(LOCK_ADVICE).map(|(text, _)| text);
         let text = before_advice.unwrap_or(&self.stderr);
         let lines = text[text.find("\nError: ").unwrap_or(0)..].lines();
@@ -152,15 +181,17 @@ impl Finished {
             .filter(|line| !line.is_empty() && !is_source_snippet(line));
         let diagnostic =
             Vec::from_iter(lines.take(MAXIMUM_LINES).map(shown_text::sanitize)).join("\n  ");
-        match before_advice.is_some() || self.was_locked_on_opening() {
+        let is_locked = before_advice.is_some() && !self.blames_free_lock();
+        match is_locked || self.was_locked_on_opening() {
             true => TofuError::Locked {
                 summary,
                 diagnostic,
             },
-            false => TofuError::Failed {
-                summary,
-                diagnostic,
-            },
+            false => TofuError::failed(summary, diagnostic),
         }
     }
+}
+
+fn unwrapped<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" ")
 }

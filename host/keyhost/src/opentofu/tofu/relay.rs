@@ -22,9 +22,9 @@ use super::callback::Callback;
 use super::encryption::Encryption;
 use super::error::TofuError;
 use super::process::{self, Finished};
-use crate::error::{Error, Result, failure};
+use crate::error::{Result, failure};
 use crate::opentofu::agent::protocol::{self, Payload, Response};
-use crate::opentofu::agent::server::{SOCKET_NAME, failed, listen};
+use crate::opentofu::agent::server::{SOCKET_NAME, listen};
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 
@@ -166,7 +166,7 @@ fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>)
     };
     match respond(call) {
         Ok(output) => protocol::write(stream, &Response::Plaintext, &output),
-        Err(error) => protocol::write(stream, &failed(&error), &[]),
+        Err(error) => protocol::write(stream, &Response::failed(&error, true), &[]),
     }
 }
 
@@ -183,10 +183,7 @@ pub(super) fn send(socket: &Path) -> Result<Payload> {
         stream.shutdown(Shutdown::Write)?;
         protocol::read(&stream)
     };
-    match exchange()
-        .map_err(|error| failure(format!("the request to keyhost failed\n  {error}")))?
-    {
-        (Response::Failed(message, blame), _) => Err(Error::Run { message, blame }),
-        (_, output) => Ok(output),
-    }
+    let (response, output): (Response, _) =
+        exchange().map_err(|error| failure(format!("the request to keyhost failed\n  {error}")))?;
+    response.into_result().map(|_| output)
 }

@@ -15,14 +15,17 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
 
+use super::error::TofuError;
 use super::messages::BACKEND_FILE;
+use crate::error::Result;
+use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::{Backend, STATE_FILE};
 use crate::opentofu::unit::caller::canonical;
 use crate::opentofu::unit::site::Site;
 
 /// The file that gives a mirror its backend. `tofu` applies override files in the order of their
 /// names, so this one comes last.
-const OVERRIDE_FILE: &str = "~keyhost_override.tf.json";
+pub(super) const OVERRIDE_FILE: &str = "~keyhost_override.tf.json";
 
 pub(super) struct Scratch {
     directory: TempDir,
@@ -32,7 +35,7 @@ pub(super) struct Scratch {
 }
 
 impl Scratch {
-    pub(super) fn new(site: &Site) -> io::Result<Self> {
+    pub(super) fn new(site: &Site) -> Result<Self> {
         let Backend { kind, settings, .. } = &site.backend;
         // `tofu` treats strings in a JSON module as templates, so they have to be escaped.
         let settings = template::escape_value(&Value::Object(settings.clone()));
@@ -42,13 +45,13 @@ impl Scratch {
     }
 
     /// A module that keeps its states in its own directory, and needs no `tofu init`.
-    pub(super) fn without_backend(site: &Site) -> io::Result<Self> {
+    pub(super) fn without_backend(site: &Site) -> Result<Self> {
         Self::with_code(site, "{}")
     }
 
-    fn with_code(site: &Site, code: &str) -> io::Result<Self> {
-        let scratch = Self::create(Path::new("module"), false)?;
-        fs::write(scratch.module.join(BACKEND_FILE), code)?;
+    fn with_code(site: &Site, code: &str) -> Result<Self> {
+        let scratch = Self::create(Path::new("module"), false).map_err(TofuError::temporary)?;
+        fs::write(scratch.module.join(BACKEND_FILE), code).map_err(TofuError::temporary)?;
         // Link the module's other files into the scratch module, because a backend can name files
         // in ways that keyhost does not recognize, such as in a connection string.
         link_entries(&site.working, &scratch.module, |name| {
@@ -59,11 +62,13 @@ impl Scratch {
 
     /// A module with links to all files of the real one, but with its states in its own directory.
     /// The parent directories are mirrored too, so that paths such as `../bin/encrypt` work.
-    pub(super) fn mirror(site: &Site) -> io::Result<Self> {
-        let below_root = site.working.strip_prefix("/").map_err(io::Error::other)?;
-        let scratch = Self::create(&Path::new("root").join(below_root), true)?;
+    pub(super) fn mirror(site: &Site) -> Result<Self> {
+        let below_root = site.working.strip_prefix("/").unwrap_or(&site.working);
+        let scratch = Self::create(&Path::new("root").join(below_root), true)
+            .map_err(TofuError::temporary)?;
         let code = json!({ "terraform": { "backend": { "local": {} } } });
-        fs::write(scratch.module.join(OVERRIDE_FILE), code.to_string())?;
+        fs::write(scratch.module.join(OVERRIDE_FILE), code.to_string())
+            .map_err(TofuError::temporary)?;
         link_entries(&site.working, &scratch.module, is_written_by_tofu)?;
         let parents = site.working.ancestors().zip(scratch.module.ancestors());
         for (real, mirror) in parents.skip(1) {
@@ -131,11 +136,12 @@ fn is_written_by_tofu(name: &str) -> bool {
     name.starts_with(STATE_FILE) || name.starts_with(".terraform")
 }
 
-fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let name = entry?.file_name();
+fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> Result<()> {
+    let unreadable = |error| UnitError::unreadable(from, &error);
+    for entry in fs::read_dir(from).map_err(unreadable)? {
+        let name = entry.map_err(unreadable)?.file_name();
         if !is_omitted(&name.to_string_lossy()) {
-            symlink(from.join(&name), to.join(&name))?;
+            symlink(from.join(&name), to.join(&name)).map_err(TofuError::temporary)?;
         }
     }
     Ok(())

@@ -17,6 +17,7 @@ use super::module::Module;
 use super::observed::Observed;
 use crate::error::Result;
 use crate::keys::envelope::Contents;
+use crate::keys::migration::OtherMethod;
 use crate::keys::readers::Readers;
 use crate::keys::state::fields::Fields;
 use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
@@ -33,6 +34,8 @@ pub(crate) struct Snapshot {
     pub(crate) plaintext: Secret,
     pub(crate) fields: Fields,
     pub(crate) readers: Readers,
+    /// Whether the backend has, or may have, the state in encrypted form.
+    pub(crate) may_be_encrypted: bool,
 }
 
 impl Module<'_> {
@@ -49,8 +52,9 @@ impl Module<'_> {
         let Some(snapshot) = snapshot? else {
             return Ok(None);
         };
+
         match decrypted.or_else(|| self.unencrypted_fields(workspace)) {
-            Some(stored) => refuse_loss(&stored, &snapshot.fields)?,
+            Some(stored) => refuse_loss(&stored, &snapshot.fields, snapshot.may_be_encrypted)?,
             None => self.check_required_version(workspace)?,
         }
         Ok(Some(snapshot))
@@ -76,8 +80,11 @@ impl Module<'_> {
         if !pull.process.succeeded {
             return Err(error(pull).into());
         }
+        // The agent does not see a state that `tofu` decrypts with another method.
+        let method = self.runner.migration.method();
+        let has_other_method = method.is_some_and(|it| *it != OtherMethod::Unencrypted);
         // For a missing state, `state pull` prints either nothing or an empty state.
-        let snapshot = parse(&pull);
+        let snapshot = parse(&pull, pull.reached_agent() || has_other_method);
         if !snapshot.as_ref().is_some_and(|it| it.fields.has_lineage()) {
             let list = ["state", "list", "-no-color"];
             let list = self.observe(workspace, encryption, &list, timeout)?;
@@ -88,10 +95,7 @@ impl Module<'_> {
                 return Err(error(list).into());
             }
         }
-        let missing = || TofuError::Failed {
-            summary: READ_FAILED,
-            diagnostic: "`tofu state pull` printed no state".to_owned(),
-        };
+        let missing = || TofuError::failed(READ_FAILED, "`tofu state pull` printed no state");
         Ok(Some(snapshot.ok_or_else(missing)?))
     }
 
@@ -137,21 +141,26 @@ impl Module<'_> {
     }
 }
 
-pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields) -> Result<()> {
+pub(super) fn refuse_loss(stored: &Fields, rewritten: &Fields, is_encrypted: bool) -> Result<()> {
     let dropped = stored.dropped_in(rewritten).into_iter().take(MAXIMUM_NAMES);
     match Vec::from_iter(dropped.map(shown_text::sanitize)) {
         names if names.is_empty() => Ok(()),
-        names => Err(RekeyError::DropsFields(names.join(", ")).into()),
+        names => Err(RekeyError::DropsFields {
+            fields: names.join(", "),
+            is_encrypted,
+        }
+        .into()),
     }
 }
 
-fn parse(pull: &Observed) -> Option<Snapshot> {
+fn parse(pull: &Observed, may_be_encrypted: bool) -> Option<Snapshot> {
     let output = &pull.process.stdout;
     let state = &output[find_state(output)?];
     Some(Snapshot {
         fields: Fields::of(state)?,
         plaintext: state.into(),
         readers: Readers::of(&pull.stored),
+        may_be_encrypted,
     })
 }
 

@@ -65,10 +65,11 @@ impl SpareCopy {
             Duration::ZERO,
             Observed::read_back_error,
         );
-        let read = read.map_err(|error| RekeyError::UnreadableCopy(error.to_string()))?;
+        let read = read.map_err(RekeyError::unreadable_copy)?;
         refuse_loss(
             &snapshot.fields,
             &read.ok_or(RekeyError::NotVerified)?.fields,
+            snapshot.may_be_encrypted,
         )?;
         let (copy, written) = (
             Self::empty()?,

@@ -4,6 +4,7 @@ use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::{NamedMethod, TargetName};
+use keyhost_secrets::message::message;
 
 use crate::error::{Result, failure};
 use crate::keys::decision::{Circumstances, Key, decide};
@@ -86,9 +87,11 @@ pub(super) fn targets(
         .map(|name| Target::new(providers, name, migration));
     let targets = targets.collect::<Result<Vec<_>>>()?;
     if (targets.iter()).all(|target| matches!(target.name, TargetName::Remote(_))) {
-        let message = "the configuration encrypts neither states nor plans\n\
-             help: add a `state` block to the `encryption` block";
-        return Err(ConfigError::new(message).into());
+        let message = message!(
+            "the configuration encrypts neither states nor plans",
+            help = "add a `state` block to the `encryption` block"
+        );
+        return Err(ConfigError::from(message).into());
     }
     Ok(targets)
 }
@@ -118,12 +121,13 @@ fn convert(NamedMethod { address, method }: &NamedMethod) -> Result<Option<TofuM
             provider: provider.clone(),
             aad: aad.clone(),
         }))),
-        (Method::AesGcm { .. }, None) => Err(failure(format!(
-            "{address} has a literal key\nhelp: use a key provider"
+        (Method::AesGcm { .. }, None) => Err(failure(message!(
+            "{address} has a literal key",
+            help = "use a key provider"
         ))),
-        _ => Err(failure(format!(
-            "{address} cannot be passed to tofu\n\
-             help: move it to the module's own encryption block"
+        _ => Err(failure(message!(
+            "{address} cannot be passed to tofu",
+            help = "move it to the module's own encryption block"
         ))),
     }
 }

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use memchr::memmem;
 use serde_json::Value;
@@ -29,6 +30,7 @@ use crate::error::{Error, Result, failure};
 use crate::opentofu::agent::protocol::Payload;
 use crate::opentofu::unit::caller::canonical;
 use crate::opentofu::unit::discovery::Candidate;
+use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::tree::{STACK_DIRECTORY, STACK_FILE, UNIT_FILES};
 
 /// Terragrunt removes this file after it has initialized a unit whose source changed.
@@ -253,7 +255,14 @@ impl<'a> Terragrunt<'a> {
         // Restore the `INIT_REQUIRED` files that Terragrunt removed. The stand-in intercepted
         // `init`, so those units are still not initialized.
         for path in markers {
-            fs::write(path, "").map_err(TofuError::temporary)?;
+            fs::write(&path, "").map_err(|error| {
+                let cause = message!(
+                    "{}: {error}",
+                    shown(&path),
+                    help = "run `terragrunt init` in that unit"
+                );
+                TofuError::failed("failed to mark a unit as not initialized", cause)
+            })?;
         }
         Ok(Relayed {
             finished: finished?,
@@ -308,12 +317,7 @@ impl<'a> Terragrunt<'a> {
             }
             _ => match finished.error(summary) {
                 TofuError::Failed { diagnostic, .. } => {
-                    let diagnostic = report::shorten(&diagnostic);
-                    TofuError::Failed {
-                        summary,
-                        diagnostic,
-                    }
-                    .into()
+                    TofuError::failed(summary, report::shorten(&diagnostic)).into()
                 }
                 error => error.into(),
             },

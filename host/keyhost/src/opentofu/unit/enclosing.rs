@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use keyhost_config::Context;
 use keyhost_config::inputs::Rank;
+use keyhost_secrets::message::{Message, message};
 use serde::{Deserialize, Serialize};
 
 use super::environment::Environment;
@@ -15,8 +16,12 @@ pub const SOCKET_VARIABLE: &str = "KEYHOST_RUN";
 /// The environment variable with an [`Enclosing`] as JSON.
 pub(crate) const INPUTS_VARIABLE: &str = "KEYHOST_RUN_INPUTS";
 
-const WITHHELD: &str = "it was given to `keyhost exec`, whose agent has stopped, or does not serve this configuration as it is now\n\
-     help: start the command again, or set the variable here too";
+fn withheld() -> Message {
+    message!(
+        "it was given to `keyhost exec`, whose agent has stopped, or does not serve this configuration as it is now",
+        help = "start the command again, or set the variable here too"
+    )
+}
 
 /// The names of the agent's inputs, never their values. A process that has to work without the
 /// agent uses them to fail instead of deriving a different key.
@@ -48,6 +53,6 @@ impl Enclosing {
             context.outrank(name, *rank)
         });
         let names = self.variables.iter();
-        names.fold(context, |context, name| context.withhold(name, WITHHELD))
+        names.fold(context, |context, name| context.withhold(name, withheld()))
     }
 }

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::error::{module_name, shown};
@@ -62,7 +63,7 @@ impl Gap {
     }
 
     /// What is missing, with the cause on an indented line.
-    pub(crate) fn description(&self) -> String {
+    fn description(&self) -> String {
         let module = module_name(&self.module);
         match &self.sign {
             Sign::OtherLocations { covered, cause, .. } => format!(
@@ -102,7 +103,7 @@ impl Gap {
     }
 
     /// The ways to close the gap.
-    pub(crate) fn advice(&self) -> Vec<String> {
+    fn advice(&self) -> Vec<String> {
         match &self.sign {
             Sign::OtherLocations { suggestion, .. } => vec![suggestion.declare()],
             Sign::UnusedBackendFile { file, suggestion } => vec![
@@ -134,8 +135,15 @@ impl Gap {
 
 impl fmt::Display for Gap {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.description())?;
-        (self.advice().iter()).try_for_each(|line| write!(formatter, "\nhelp: {line}"))
+        self.explain().fmt(formatter)
+    }
+}
+
+impl Explain for Gap {
+    fn explain(&self) -> Message {
+        self.advice()
+            .iter()
+            .fold(Message::new(self.description()), Message::help)
     }
 }
 

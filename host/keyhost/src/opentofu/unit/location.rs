@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::states::Declaration;
 use keyhost_config::workspace;
-use keyhost_secrets::message;
+use keyhost_secrets::message::Explain;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::backend::Backend;
@@ -239,5 +239,5 @@ impl Evidence<'_> {
 
 /// An error on one line, without its advice.
 fn cause_of(error: &Error) -> String {
-    message::one_line(&message::without_help(&error.to_string()))
+    error.explain().without_help().one_line()
 }

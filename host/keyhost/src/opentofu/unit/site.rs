@@ -9,6 +9,7 @@ use keyhost_config::source::Source;
 use keyhost_config::states::Declaration;
 use keyhost_config::syntax::Syntax;
 use keyhost_config::{Context, template};
+use keyhost_secrets::message::{Message, message};
 
 use super::backend::Backend;
 use super::caller::Caller;
@@ -16,8 +17,13 @@ use super::command_line::CommandLine;
 use super::lookup::{Lookup, Origin};
 use crate::error::Result;
 
-const UNDECLARED: &str = "the `states` block sets it for each location of this module, and the backend in use is none of them\n\
-     help: run `tofu init` with a declared backend configuration, or declare this location too";
+fn undeclared() -> Message {
+    message!(
+        "the `states` block sets it for each location of this module, and the backend in use is none of them",
+        help =
+            "run `tofu init` with a declared backend configuration, or declare this location too"
+    )
+}
 
 /// One backend location of a module.
 #[derive(Clone)]
@@ -82,7 +88,9 @@ impl StateVariables {
 
     pub(crate) fn add_to(&self, context: Context) -> Context {
         let names = self.undeclared.iter();
-        let context = names.fold(context, |context, name| context.withhold(name, UNDECLARED));
+        let context = names.fold(context, |context, name| {
+            context.withhold(name, undeclared())
+        });
         context.state_files(self.files.clone())
     }
 }

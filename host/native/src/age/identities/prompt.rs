@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use age::Callbacks;
 use age::cli_common::{UiCallbacks, read_secret};
 use age::secrecy::SecretString;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::terminal;
 use pinentry::{ConfirmationDialog, PassphraseInput};
@@ -61,14 +62,13 @@ impl<T: Clone> Decrypted<T> {
     pub(super) fn once(
         &self,
         id: Digest,
-        fetch: impl FnOnce() -> Result<T, String>,
-    ) -> Result<T, String> {
+        fetch: impl FnOnce() -> Result<T, Message>,
+    ) -> Result<T, Message> {
         let fetch = || {
             let _one_prompt = TERMINAL.lock().unwrap_or_else(PoisonError::into_inner);
             fetch().map_err(Unusable::Other)
         };
-        self.cached(id, fetch, |_| true)
-            .map_err(|it| it.to_string())
+        self.cached(id, fetch, |_| true).map_err(|it| it.explain())
     }
 
     /// Asks for the passphrase of the key called `name`, unless it was decrypted before. `decrypt`
@@ -219,7 +219,7 @@ impl PluginPrompts {
     /// plugin learns only that it got no answer, so its own error cannot say why.
     fn explain<T>(self, answer: Option<T>) -> Option<T> {
         if answer.is_none() && terminal::is_released() {
-            self.display_message(&format!("warning: {}", terminal::UNAVAILABLE));
+            self.display_message(&format!("warning: {}", terminal::unavailable()));
         }
         answer
     }

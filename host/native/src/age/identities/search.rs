@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use age::DecryptError;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
-use keyhost_secrets::{message, terminal};
+use keyhost_secrets::terminal;
 
 use super::key_file::{KeyFile, PrivateKey};
 use super::unusable::Unusable;
@@ -19,7 +20,7 @@ pub(super) struct Search<'p, F> {
     prompter: &'p Arc<dyn Prompter>,
     /// The names of the key sources in which a key matched none of the recipients.
     unmatched: Vec<String>,
-    problems: Vec<String>,
+    problems: Vec<Message>,
     is_cancelled: bool,
 }
 
@@ -39,13 +40,13 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
     pub(super) fn load(
         &mut self,
         name: &str,
-        read: impl FnOnce() -> std::result::Result<Secret, String>,
+        read: impl FnOnce() -> std::result::Result<Secret, Message>,
         loaded: &mut Option<KeyFile>,
     ) {
         if self.is_cancelled {
             return;
         }
-        let bytes = read().map_err(Unusable::from);
+        let bytes = read().map_err(Unusable::Other);
         match bytes.and_then(|bytes| KeyFile::unlock(bytes.expose(), name, self.prompter)) {
             Ok(file) => *loaded = Some(file),
             Err(reason) => self.report(name, reason),
@@ -82,10 +83,11 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
 
     pub(super) fn report(&mut self, name: &str, reason: Unusable) {
         self.is_cancelled |= reason == Unusable::Cancelled;
-        self.problems.push(format!("cannot use {name}: {reason}"));
+        self.problems
+            .push(message!("cannot use {name}: ", then = reason));
         let needs_terminal = matches!(reason, Unusable::NeedsPrompt | Unusable::PinentryFailed(_));
         if needs_terminal && terminal::is_released() {
-            self.problems.push(terminal::UNAVAILABLE.to_owned());
+            self.problems.push(terminal::unavailable());
         }
     }
 
@@ -104,22 +106,23 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
         }
     }
 
-    /// The error for a search that found no key. `advice` follows the list of keys that are not
-    /// recipients.
-    pub(super) fn into_error(mut self, advice: &str) -> Error {
+    /// The error for a search that found no key. `advice` applies if the user has keys, but none is
+    /// a recipient.
+    pub(super) fn into_error(mut self, advice: Option<&str>) -> Error {
         if !self.unmatched.is_empty() && !self.is_cancelled {
             let names = self.unmatched.join(", ");
             self.problems.insert(
                 0,
-                format!("none of your keys ({names}) is a recipient{advice}"),
+                message!("none of your keys ({names}) is a recipient").or_help(advice),
             );
         }
-        if self.problems.is_empty() {
-            self.problems.push(format!(
-                "found no private key in ~/.ssh\n\
-                 help: set {VARIABLE}, {FILE_VARIABLE} or identity_file"
-            ));
-        }
-        Error::AccessDenied(message::arrange(&self.problems.join("\n  ")))
+        let mut problems = self.problems.into_iter();
+        let first = problems.next().unwrap_or_else(|| {
+            message!(
+                "found no private key in ~/.ssh",
+                help = "set {VARIABLE}, {FILE_VARIABLE} or identity_file"
+            )
+        });
+        Error::AccessDenied(first.causes(problems).to_string())
     }
 }

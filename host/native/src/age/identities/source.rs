@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{fs, io, mem};
 
 use keyhost_config::run_secret_command;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
@@ -38,12 +39,12 @@ impl Source {
         }
     }
 
-    pub(super) fn read(&self) -> Result<Secret, String> {
+    pub(super) fn read(&self) -> Result<Secret, Message> {
         match self {
             Self::Value(_, bytes) => Ok(bytes.clone()),
-            Self::File(path) => read(path).map_err(one_line),
+            Self::File(path) => read(path).map_err(|error| Message::new(one_line(error))),
             Self::Command(line) => OUTPUTS.once(Digest::of(line.as_bytes()), || {
-                run_secret_command(line).map_err(|problem| format!("it {problem}"))
+                run_secret_command(line).map_err(|problem| message!("it ", then = problem))
             }),
         }
     }
@@ -53,9 +54,9 @@ impl Source {
         matches!(self, Self::Command(line) if !OUTPUTS.has(Digest::of(line.as_bytes())))
     }
 
-    pub(super) fn load(&self, prompter: &Arc<dyn Prompter>) -> Result<KeyFile, String> {
+    pub(super) fn load(&self, prompter: &Arc<dyn Prompter>) -> Result<KeyFile, Message> {
         let file = KeyFile::unlock(self.read()?.expose(), &self.name(), prompter);
-        file.map_err(|reason| reason.to_string())
+        file.map_err(|reason| reason.explain())
     }
 }
 

@@ -12,6 +12,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use keyhost_config::program;
 use keyhost_secrets::env_path::{self, home};
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::{file, shown_text};
 
@@ -37,7 +38,7 @@ pub(super) fn matching(tags: &[String]) -> Vec<PathBuf> {
 }
 
 /// Explains why a matching key cannot decrypt, if the user has only its public half.
-pub(super) fn missing_private_key(tags: &[String]) -> Option<String> {
+pub(super) fn missing_private_key(tags: &[String]) -> Option<Message> {
     let missing = matching(tags).into_iter().find(|path| !path.exists());
     let cause = match missing {
         _ if has_match(&agent_keys(), tags) => {
@@ -49,21 +50,23 @@ pub(super) fn missing_private_key(tags: &[String]) -> Option<String> {
         ),
         None => return None,
     };
-    Some(format!(
-        "{cause}\nhelp: set {FILE_VARIABLE} to the private key, or {COMMAND_VARIABLE} to a command that prints it"
+    Some(message!(
+        "{cause}",
+        help = "set {FILE_VARIABLE} to the private key, or {COMMAND_VARIABLE} to a command that prints it"
     ))
 }
 
 /// Explains why a key in `~/.ssh` can never be a recipient, if there is such a key.
-pub(super) fn unsupported_key() -> Option<String> {
+pub(super) fn unsupported_key() -> Option<Message> {
     public_files().find_map(|(path, text)| {
         let (_, line) = text::lines(&text).next().filter(|_| path.exists())?;
         let Err(Rejected::Unsupported(reason)) = PublicKey::parse(line) else {
             return None;
         };
-        Some(format!(
-            "cannot use {}: {reason}\nhelp: create a key with `ssh-keygen -t ed25519`, and have its public key added",
-            shown_text::path(&path)
+        Some(message!(
+            "cannot use {}: {reason}",
+            shown_text::path(&path),
+            help = "create a key with `ssh-keygen -t ed25519`, and have its public key added"
         ))
     })
 }

@@ -1,31 +1,42 @@
 //! Why a private key cannot be used.
 
 use age::DecryptError;
+use keyhost_secrets::message::{Explain, Message, message};
 
 use crate::age::text::one_line;
 
 /// Completes the message "cannot use KEY: …".
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 pub(super) enum Unusable {
-    #[error("the passphrase prompt was cancelled")]
     Cancelled,
-    #[error("wrong passphrase")]
     WrongPassphrase,
     /// The key needs a passphrase, but either no prompt was allowed, or the process has released
     /// its terminal and has no pinentry.
-    #[error("it needs a passphrase")]
     NeedsPrompt,
     /// pinentry failed, and the process cannot prompt on the terminal instead, because it has
     /// released it. Holds pinentry's error.
-    #[error("pinentry failed ({0}), and it needs a passphrase")]
     PinentryFailed(String),
-    #[error("{0}")]
-    Other(String),
+    Other(Message),
+}
+
+impl Explain for Unusable {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Cancelled => message!("the passphrase prompt was cancelled"),
+            Self::WrongPassphrase => message!("wrong passphrase"),
+            Self::NeedsPrompt => message!("it needs a passphrase"),
+            Self::PinentryFailed(error) => {
+                message!("pinentry failed ({error}), and it needs a passphrase")
+            }
+            Self::Other(reason) => reason.clone(),
+        }
+    }
 }
 
 impl From<String> for Unusable {
     fn from(reason: String) -> Self {
-        Self::Other(reason)
+        Self::Other(Message::new(reason))
     }
 }
 
@@ -38,7 +49,7 @@ impl From<DecryptError> for Unusable {
             _ => None,
         };
         match own {
-            None | Some(Self::Other(_)) => Self::Other(one_line(error)),
+            None | Some(Self::Other(_)) => one_line(error).into(),
             Some(reason) => reason.clone(),
         }
     }

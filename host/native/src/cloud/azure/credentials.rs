@@ -12,6 +12,7 @@ use azure_identity::{
     ManagedIdentityCredential, ManagedIdentityCredentialOptions, UserAssignedId,
 };
 use keyhost_http::{Client, Request, StatusCode, Url};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
@@ -165,9 +166,14 @@ impl TokenSource for Credentials {
     fn token(&self) -> Result<Secret> {
         self.cache.get(|| self.fetch()).map_err(|error| {
             let help = self.method.help();
-            Error::Failed(format!(
-                "failed to get an Azure token\n  {error}\nhelp: {help}"
-            ))
+            Error::Failed(
+                message!(
+                    "failed to get an Azure token",
+                    cause = error,
+                    help = "{help}"
+                )
+                .to_string(),
+            )
         })
     }
 

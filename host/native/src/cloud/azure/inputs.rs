@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 
 use crate::files::read_credential;
@@ -56,9 +57,13 @@ impl Inputs<'_> {
             .map(|value| Secret::from(value.expose().trim_ascii()));
         match (value, path) {
             (Some(value), Some(path)) if value != read_credential(&path)? => {
-                Err(Error::Configuration(format!(
-                    "{name} differs from the contents of {file}\nhelp: set only one of them"
-                )))
+                Err(Error::Configuration(
+                    message!(
+                        "{name} differs from the contents of {file}",
+                        help = "set only one of them"
+                    )
+                    .to_string(),
+                ))
             }
             (_, Some(path)) => Ok(Some(Source::File(path))),
             (value, None) => Ok(value.map(Source::Inline)),

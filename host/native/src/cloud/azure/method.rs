@@ -1,6 +1,7 @@
 //! Selects an authentication method in OpenTofu's order.
 
 use keyhost_http::Url;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -41,7 +42,11 @@ impl Method {
             || inputs.text("client_certificate_path").is_some()
         {
             return Err(Error::Configuration(
-                "Azure client certificates are not supported\nhelp: unset the certificate, and log in with it through `az login --service-principal`".to_owned(),
+                message!(
+                    "Azure client certificates are not supported",
+                    help = "unset the certificate, and log in with it through `az login --service-principal`"
+                )
+                .to_string(),
             ));
         }
         let (tenant, client_id) = (inputs.text("tenant_id"), inputs.client_id()?);
@@ -111,9 +116,13 @@ impl Method {
         }
         if inputs.flag("use_cli") == Some(false) {
             let causes: String = warnings.iter().flat_map(|cause| ["\n  ", cause]).collect();
-            return Err(Error::Configuration(format!(
-                "no Azure credentials are configured, and use_cli is false{causes}\nhelp: set client_secret, use_oidc, use_msi or use_aks_workload_identity"
-            )));
+            return Err(Error::Configuration(
+                message!(
+                    "no Azure credentials are configured, and use_cli is false{causes}",
+                    help = "set client_secret, use_oidc, use_msi or use_aks_workload_identity"
+                )
+                .to_string(),
+            ));
         }
         let tenant = inputs.text("tenant_id");
         // `az` accepts a tenant or a subscription, but not both. The tenant wins, because it is

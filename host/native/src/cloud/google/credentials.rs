@@ -7,6 +7,7 @@ use google_cloud_auth::credentials::{
     service_account, user_account,
 };
 use keyhost_http::retry;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde_json::Value;
@@ -103,9 +104,14 @@ impl TokenSource for Credentials {
         let fetched = worker.run(fetch(self.build, self.file.clone(), current.take()));
         let (credentials, token) = fetched.map_err(|error| {
             let help = self.help;
-            Error::Failed(format!(
-                "failed to get a Google token\n  {error}\nhelp: {help}"
-            ))
+            Error::Failed(
+                message!(
+                    "failed to get a Google token",
+                    cause = error,
+                    help = "{help}"
+                )
+                .to_string(),
+            )
         })?;
         *current = Some(credentials);
         Ok(token)

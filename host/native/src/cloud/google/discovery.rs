@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use keyhost_secrets::env_path::home;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 
@@ -44,9 +45,13 @@ pub(super) fn find(settings: &Settings) -> Result<Box<dyn TokenSource>> {
 /// private key instead of a path.
 fn read(path: &Path, origin: &str) -> Result<Secret> {
     if !path.exists() {
-        return Err(Error::Configuration(format!(
-            "{origin} does not name an existing file\nhelp: give the path of a JSON credentials file"
-        )));
+        return Err(Error::Configuration(
+            message!(
+                "{origin} does not name an existing file",
+                help = "give the path of a JSON credentials file"
+            )
+            .to_string(),
+        ));
     }
     read_credential(path)
 }

@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use keyhost_http::{Client, Request, path_segment};
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use serde::Deserialize;
@@ -97,13 +98,17 @@ impl TokenSource for Impersonation {
                 Some(token) if response.status.is_success() => {
                     Ok((token.access_token.into(), expiry))
                 }
-                _ => Err(Error::Failed(format!(
-                    "failed to impersonate {} with {}\n  {}\n\
-                     help: the caller needs roles/iam.serviceAccountTokenCreator on that account",
-                    self.account,
-                    self.source.identity(),
-                    response.summary()
-                ))),
+                _ => Err(Error::Failed(
+                    message!(
+                        "failed to impersonate {} with {}\n  {}",
+                        self.account,
+                        self.source.identity(),
+                        response.summary(),
+                        help =
+                            "the caller needs roles/iam.serviceAccountTokenCreator on that account"
+                    )
+                    .to_string(),
+                )),
             }
         })
     }

@@ -4,6 +4,8 @@
 use std::env;
 use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
 
+use crate::message::{Explain, Message, message};
+
 /// The environment variable that overrides the budget, in MiB.
 const VARIABLE: &str = "KEYHOST_KDF_MEMORY_MIB";
 
@@ -12,12 +14,10 @@ const DEFAULT_MIB: u32 = 256;
 
 /// A derivation cannot reserve its memory.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum BudgetError {
     /// The derivation needs more than the whole budget.
-    #[error(
-        "Argon2id needs {needed_mib} MiB of memory, but the budget is {budget_mib} MiB\nhelp: if you chose this memory cost, set {VARIABLE}={needed_mib}"
-    )]
     Exceeded {
         /// The memory cost, rounded up.
         needed_mib: u32,
@@ -25,8 +25,22 @@ pub enum BudgetError {
         budget_mib: u32,
     },
     /// The environment variable is not a number.
-    #[error("{VARIABLE} must be a number of MiB, such as 1024")]
     InvalidVariable,
+}
+
+impl Explain for BudgetError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Exceeded {
+                needed_mib,
+                budget_mib,
+            } => message!(
+                "Argon2id needs {needed_mib} MiB of memory, but the budget is {budget_mib} MiB",
+                help = "if you chose this memory cost, set {VARIABLE}={needed_mib}"
+            ),
+            Self::InvalidVariable => message!("{VARIABLE} must be a number of MiB, such as 1024"),
+        }
+    }
 }
 
 pub(super) struct Budget {

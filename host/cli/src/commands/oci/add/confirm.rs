@@ -2,6 +2,7 @@
 
 use anyhow::ensure;
 use keyhost_oci::GrantPlan;
+use keyhost_secrets::message::message;
 
 use crate::error::UsageError;
 use crate::files;
@@ -14,8 +15,9 @@ pub(super) fn grants(name: &str, plan: &mut GrantPlan) -> anyhow::Result<()> {
     let mut missing: Vec<_> = unconfirmed.iter().map(ToString::to_string).collect();
     missing.extend(plan.needs_host().then(|| "network=HOST".to_owned()));
     if !missing.is_empty() && !is_interactive() {
-        return Err(UsageError(format!(
-            "the grants for \"{name}\" need confirmation\nhelp: run in a terminal, or pass --grant {}",
+        return Err(UsageError::new(message!(
+            "the grants for \"{name}\" need confirmation",
+            help = "run in a terminal, or pass --grant {}",
             missing.join(" --grant ")
         ))
         .into());

@@ -6,6 +6,7 @@ use anyhow::Context;
 use keyhost_config::components::{ComponentSource, Signer};
 use keyhost_config::lookup;
 use keyhost_oci::{Artifact, ErrorKind, Policy};
+use keyhost_secrets::message::message;
 
 use crate::cli::oci::Add;
 use crate::error::UsageError;
@@ -43,8 +44,11 @@ pub(super) fn policy(
     }
     match recorded {
         Some(_) if command.allow_unsigned => {
-            let message = "--allow-unsigned cannot override the signer in the configuration\nhelp: remove the `signer` block to stop verifying this component";
-            Err(UsageError(message.to_owned()).into())
+            let message = message!(
+                "--allow-unsigned cannot override the signer in the configuration",
+                help = "remove the `signer` block to stop verifying this component"
+            );
+            Err(UsageError::new(message).into())
         }
         Some(signer) => Ok(Policy::new(signer, directory)?),
         None => Ok(Policy::default()),
@@ -53,13 +57,17 @@ pub(super) fn policy(
 
 /// Verifies the artifact. If no signer was chosen, the error says which flags are missing.
 pub(super) fn verify(artifact: &mut Artifact, policy: &Policy) -> keyhost_oci::Result<()> {
-    artifact.verify(policy).map_err(|error| match (policy.signer(), error.kind()) {
-        (None, ErrorKind::Unsigned) => error.with_help("pass --allow-unsigned to add it without a signature"),
-        (None, ErrorKind::WrongSigner) => error.with_help(
-            "pass the publisher's --key FILE, or --certificate-identity and --certificate-oidc-issuer",
-        ),
-        _ => error,
-    })
+    artifact
+        .verify(policy)
+        .map_err(|error| match (policy.signer(), error.kind()) {
+            (None, ErrorKind::Unsigned) => {
+                error.with_help("pass --allow-unsigned to add it without a signature")
+            }
+            (None, ErrorKind::WrongSigner) => {
+                error.with_help("pass the publisher's --key FILE, or --certificate-identity and --certificate-oidc-issuer")
+            }
+            _ => error,
+        })
 }
 
 /// Makes `path` relative to `directory`, so that it keeps working in other checkouts of the

@@ -1,9 +1,10 @@
 //! Runs the compliance suite on a downloaded component.
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{anyhow, ensure};
 use keyhost_compliance::Report;
 use keyhost_compliance::check::{Finding, Outcome};
 use keyhost_oci::{Artifact, Grant, GrantPlan};
+use keyhost_secrets::message::message;
 
 use crate::cli::oci::Add;
 use crate::cli::{Compliance, Global};
@@ -22,9 +23,12 @@ pub(super) fn run(
     grants: &GrantPlan,
 ) -> anyhow::Result<()> {
     if command.cases.is_none() {
-        let cases = artifact.cases()?.context(
-            "the component was published without a compliance case file\nhelp: pass --cases FILE, or --skip-compliance to add it untested",
-        )?;
+        let cases = artifact.cases()?.ok_or_else(|| {
+            message!(
+                "the component was published without a compliance case file",
+                help = "pass --cases FILE, or --skip-compliance to add it untested"
+            )
+        })?;
         staged.save_cases(&cases)?;
     }
     let mut options = Compliance::with_defaults(&staged.path)?;
@@ -49,7 +53,7 @@ pub(super) fn run(
         files::print(report(&tested)?)?;
         ensure!(
             tested.verdict.passed(false),
-            "the component failed the compliance suite\nhelp: {help}"
+            message!("the component failed the compliance suite", help = "{help}")
         );
     }
     Ok(())

@@ -7,6 +7,8 @@ use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, ComponentEditor};
 use keyhost_config::module::own_file;
 use keyhost_oci::Reference;
+use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
 use crate::cli::Global;
@@ -29,8 +31,8 @@ impl Target {
         }
         let path = own_file(&global.config_path())?;
         if files::is_standard_stream(&path) || path.exists() && !path.is_file() {
-            return Err(UsageError(
-                "`add` edits the configuration, so it must be a regular file".to_owned(),
+            return Err(UsageError::new(
+                "`add` edits the configuration, so it must be a regular file",
             )
             .into());
         }
@@ -55,6 +57,14 @@ impl Target {
         self.path.parent().unwrap_or(Path::new(""))
     }
 
+    /// Whether the configuration has a `key_provider` block of this type.
+    pub(super) fn has_key_provider(&self, kind: &str) -> bool {
+        let configs = self.config.iter();
+        configs
+            .flat_map(|it| it.addresses(PluginKind::KeyProvider))
+            .any(|it| it.kind() == kind)
+    }
+
     fn components(&self) -> impl Iterator<Item = &ComponentConfig> {
         self.config.iter().flat_map(Config::components)
     }
@@ -76,9 +86,11 @@ impl Target {
                 (None, None) => false,
             });
         match (found.next(), found.next()) {
-            (Some(first), Some(second)) => Err(UsageError(format!(
-                "the components \"{}\" and \"{}\" both come from this repository\nhelp: choose one with --name",
-                first.name, second.name
+            (Some(first), Some(second)) => Err(UsageError::new(message!(
+                "the components \"{}\" and \"{}\" both come from this repository",
+                first.name,
+                second.name,
+                help = "choose one with --name"
             ))),
             (only, _) => Ok(only),
         }
@@ -98,8 +110,9 @@ impl Target {
             }
             false => return Ok(id),
         };
-        Err(UsageError(format!(
-            "the component's type \"{id}\" is already used by {owner}\nhelp: choose another type with --name, or pass --name {id} to replace it"
+        Err(UsageError::new(message!(
+            "the component's type \"{id}\" is already used by {owner}",
+            help = "choose another type with --name, or pass --name {id} to replace it"
         )))
     }
 
@@ -113,8 +126,11 @@ impl Target {
         }
         ensure!(
             *files::read(&self.path)? == self.text.as_bytes(),
-            "{} changed while the component was being checked\nhelp: run the command again",
-            files::shown(&self.path)
+            message!(
+                "{} changed while the component was being checked",
+                files::shown(&self.path),
+                help = "run the command again"
+            )
         );
         if text == *self.text {
             return Ok(());

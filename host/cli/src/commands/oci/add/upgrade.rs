@@ -10,6 +10,7 @@ use keyhost_compliance::check::Outcome;
 use keyhost_config::components::ComponentConfig;
 use keyhost_oci::{Artifact, Credentials};
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text;
 
@@ -86,9 +87,11 @@ pub(super) struct Candidate<'a> {
 pub(super) fn check_earlier_values(command: &Add, upgrade: &Upgrade) -> anyhow::Result<()> {
     ensure!(
         upgrade.lost_values.is_empty() || command.skip_upgrade_check,
-        "the new release cannot read data that was written under an earlier grant, so nothing was added\n  {}\n\
-         help: run `keyhost rekey`, then delete that grant; if it is another workspace's, pass --skip-upgrade-check",
-        upgrade.lost_values.join("\n  ")
+        message!(
+            "the new release cannot read data that was written under an earlier grant, so nothing was added",
+            causes = &upgrade.lost_values,
+            help = "run `keyhost rekey`, then delete that grant; if it is another workspace's, pass --skip-upgrade-check"
+        )
     );
     Ok(())
 }
@@ -156,10 +159,10 @@ pub(super) fn check_metadata(
             let workspaces =
                 BTreeSet::from_iter(environments.iter().flat_map(|it| it.workspace.as_deref()));
             if is_used && !workspaces.is_empty() {
-                stderr::warning(&format!(
-                    "the blocks may depend on the workspace, and were compared only for: {}\n\
-                     help: declare any other workspaces in the `states` block",
-                    shown_text::sanitize(&Vec::from_iter(workspaces).join(", "))
+                stderr::warning(&message!(
+                    "the blocks may depend on the workspace, and were compared only for: {}",
+                    shown_text::sanitize(&Vec::from_iter(workspaces).join(", ")),
+                    help = "declare any other workspaces in the `states` block"
                 ));
             }
             outcome
@@ -182,19 +185,19 @@ pub(super) fn check_metadata(
                 let plain = || format!("{}: {}", finding.case, finding.actual);
                 format!("\n  {}", suite::with_block(finding).unwrap_or_else(plain))
             });
-            bail!(
-                "the new release cannot read the metadata of the installed one, so nothing was added{}\n\
-                 help: report this to the publisher, or add it with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`",
-                causes.collect::<String>()
-            )
+            bail!(message!(
+                "the new release cannot read the metadata of the installed one, so nothing was added{}",
+                causes.collect::<String>(),
+                help = "report this to the publisher, or add it with another --name, keep \"{name}\" as a fallback and run `keyhost rekey`"
+            ))
         }
         Outcome::Skipped(reason) => {
             let message = "cannot check that the new release reads existing metadata";
             if is_used && !command.skip_compliance {
-                bail!(
-                    "{message}, so nothing was added\n  {reason}\n\
-                     help: pass --skip-upgrade-check, then run `keyhost status` before you commit"
-                );
+                bail!(message!(
+                    "{message}, so nothing was added\n  {reason}",
+                    help = "pass --skip-upgrade-check, then run `keyhost status` before you commit"
+                ));
             }
             stderr::warning(&format!("{message}: {reason}"));
             Ok(())

@@ -3,6 +3,7 @@
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::AttributeType;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::is_invisible;
 
 use crate::error::Result;
@@ -29,14 +30,15 @@ pub(in crate::keys::key_provider) fn warn_about_stray_bytes(
         if let Some(problem) = stray_bytes(value)
             && providers.user.is_new_warning(format!("{address}.{name}"))
         {
-            let message = format!(
-                "`{name}` {problem}, which becomes part of the key\nhelp: supply only the passphrase itself; data that is already encrypted still needs the exact old value, as a fallback"
+            let message = message!(
+                "`{name}` {problem}, which becomes part of the key",
+                help = "supply only the passphrase itself; data that is already encrypted still needs the exact old value, as a fallback"
             );
             providers
                 .blocks
                 .components
                 .log
-                .warn(&address.to_string(), &message);
+                .warn(&address.to_string(), &message.to_string());
         }
     }
 }
@@ -50,9 +52,15 @@ pub(super) fn refuse_references(config: &Config, chain: &Chain<'_>) -> Result<()
             .find(|(prefix, _)| value.starts_with(prefix))
         {
             let message = format!(
-                "`{name}` is an unresolved {prefix}… reference, which cannot encrypt new data\nhelp: resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
+                "`{name}` is an unresolved {prefix}… reference, which cannot encrypt new data"
             );
-            return Err(config.attribute_error(address, name, message).into());
+            let help = format!(
+                "resolve it with {tool}; if data is already encrypted with the reference, keep that in a fallback method"
+            );
+            return Err(config
+                .attribute_error(address, name, message)
+                .help(help)
+                .into());
         }
     }
     Ok(())

@@ -6,6 +6,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use keyhost_config::program::{self, Failure};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::{shown_text, terminal};
 use serde::Deserialize;
 use zeroize::Zeroizing;
@@ -30,28 +31,50 @@ pub(crate) struct Protocol<T> {
 
 /// Why a program gave no response.
 #[derive(Debug, thiserror::Error)]
+#[error("{}", self.explain())]
 pub(crate) enum ProgramError {
-    #[error("failed to run the program {0}\n  {1}\nhelp: check the command")]
     Start(String, std::io::Error),
-    #[error("cannot communicate with the program {0}\n  {1}\nhelp: check the command")]
     Pipe(String, std::io::Error),
-    #[error(
-        "the program {0} failed with {1}\n\
-         help: run this command in a terminal to see the program's messages"
-    )]
     Failed(String, ExitStatus),
-    #[error("the program {0} failed with {1}\n  {cause}", cause = terminal::UNAVAILABLE)]
     FailedWithoutTerminal(String, ExitStatus),
-    #[error(
-        "the program {0} timed out after {1} seconds\nhelp: check whether it is waiting for input"
-    )]
     Timeout(String, u64),
-    #[error("the response of the program {0} exceeds {1} bytes\nhelp: check the command")]
     TooLong(String, usize),
-    #[error(
-        "the program {0} does not follow OpenTofu's external {1} protocol\n  {2}\nhelp: check the command; it must print nothing else on standard output"
-    )]
     Invalid(String, &'static str, &'static str),
+}
+
+impl Explain for ProgramError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Start(program, error) => message!(
+                "failed to run the program {program}\n  {error}",
+                help = "check the command"
+            ),
+            Self::Pipe(program, error) => message!(
+                "cannot communicate with the program {program}\n  {error}",
+                help = "check the command"
+            ),
+            Self::Failed(program, status) => message!(
+                "the program {program} failed with {status}",
+                help = "run this command in a terminal to see the program's messages"
+            ),
+            Self::FailedWithoutTerminal(program, status) => message!(
+                "the program {program} failed with {status}",
+                cause = terminal::unavailable()
+            ),
+            Self::Timeout(program, seconds) => message!(
+                "the program {program} timed out after {seconds} seconds",
+                help = "check whether it is waiting for input"
+            ),
+            Self::TooLong(program, limit) => message!(
+                "the response of the program {program} exceeds {limit} bytes",
+                help = "check the command"
+            ),
+            Self::Invalid(program, protocol, cause) => message!(
+                "the program {program} does not follow OpenTofu's external {protocol} protocol\n  {cause}",
+                help = "check the command; it must print nothing else on standard output"
+            ),
+        }
+    }
 }
 
 /// The first line of a response. Unknown fields are ignored, because later versions may add some.

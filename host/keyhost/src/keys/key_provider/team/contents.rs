@@ -5,6 +5,7 @@ use std::{fmt, iter};
 
 use keyhost_config::reference::Address;
 use keyhost_native::Prompter;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::error::refused;
@@ -174,13 +175,18 @@ impl Contents {
         if members.is_empty() && recovery.is_empty() {
             return Ok(None);
         }
-        let entry = Key::wrap_data_key(&members, &recovery, key, prompter)
-            .map_err(|error| error.to_string());
-        let entry = entry.and_then(|entry| recovery::check_size(&entry).map(|()| entry));
+        let entry =
+            Key::wrap_data_key(&members, &recovery, key, prompter).map_err(|error| error.explain());
+        let entry = entry.and_then(|entry| {
+            recovery::check_size(&entry)
+                .map(|()| entry)
+                .map_err(Message::new)
+        });
         entry.map(Some).map_err(|cause| {
-            refused(format!(
-                "cannot encrypt a data key to the team's members and recovery keys\n  {cause}\n\
-                 help: install the age plugins of all keys, and do not mix post-quantum keys with others"
+            refused(message!(
+                "cannot encrypt a data key to the team's members and recovery keys",
+                cause = cause,
+                help = "install the age plugins of all keys, and do not mix post-quantum keys with others"
             ))
         })
     }

@@ -1,7 +1,10 @@
 //! Why a team key cannot be used or changed.
 
+use std::io;
+
 use keyhost_config::reference::Address;
-use keyhost_secrets::{message, terminal};
+use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::terminal;
 
 use crate::error::Blame;
 
@@ -9,15 +12,12 @@ const RESTORE: &str = "restore the file from Git, and change it only with `keyho
 
 /// A team key cannot be used or changed. Its strings are already sanitized for display.
 #[derive(Clone, Debug, thiserror::Error)]
+#[error("{}", self.explain())]
 #[non_exhaustive]
 pub enum TeamError {
     /// The key file does not exist.
-    #[error(
-        "the team key file {0} does not exist\nhelp: restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with your private key"
-    )]
     Missing(String),
     /// The key file cannot be read or written.
-    #[error("cannot {action} {file}\n  {cause}")]
     #[non_exhaustive]
     Io {
         /// The operation that failed: `read` or `write`.
@@ -26,27 +26,24 @@ pub enum TeamError {
         file: String,
         /// The operating system's error.
         cause: String,
+        #[doc(hidden)]
+        advice: Vec<String>,
     },
     /// The key file cannot be parsed.
-    #[error(
-        "{place} is not a valid team key file\n  {}",
-        message::with_help(cause, Some(RESTORE))
-    )]
     #[non_exhaustive]
     Malformed {
         /// The file.
         place: String,
         /// What is wrong, and on which line.
         cause: String,
+        #[doc(hidden)]
+        advice: Option<&'static str>,
     },
     /// The key file has Git's conflict markers.
-    #[error("{0} has an unresolved merge conflict\nhelp: run `keyhost team merge`")]
     Conflict(String),
     /// The key file fails authentication.
-    #[error("{0} is damaged or was edited by hand\nhelp: {RESTORE}")]
     Modified(String),
     /// This user cannot unlock the file as any of its members.
-    #[error("{}", locked(file, reasons, *is_member))]
     #[non_exhaustive]
     Locked {
         /// The key file.
@@ -55,11 +52,11 @@ pub enum TeamError {
         reasons: Vec<String>,
         /// Whether the user is known to have a member's key, which could not be used.
         is_member: bool,
+        /// The messages of `reasons`.
+        #[doc(hidden)]
+        causes: Vec<Message>,
     },
     /// Data is from a generation that is newer than the file.
-    #[error(
-        "the data uses generation {number} of the team key, but {file} ends at generation {current}\nhelp: update your checkout"
-    )]
     #[non_exhaustive]
     NewerGeneration {
         /// The key file.
@@ -71,9 +68,6 @@ pub enum TeamError {
     },
     /// Data is from a generation that the file does not list, such as one from another Git branch
     /// or another key file.
-    #[error(
-        "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged\nhelp: update your checkout; to combine two branches, run `keyhost team merge`"
-    )]
     #[non_exhaustive]
     UnknownGeneration {
         /// The key file.
@@ -82,34 +76,16 @@ pub enum TeamError {
         number: u32,
     },
     /// Data is from a retired generation.
-    #[error(
-        "the data uses generation {0} of the team key, which is retired\n  a former member could have forged it\nhelp: if you trust it, such as a backup, pass --allow-retired"
-    )]
     Retired(u32),
     /// A plan is from an earlier generation.
-    #[error(
-        "the plan uses generation {0} of the team key, which is no longer current\nhelp: create the plan again"
-    )]
     OldPlan(u32),
     /// The metadata fails authentication.
-    #[error(
-        "the team key's metadata or the recovery entry was modified\nhelp: find out who wrote to the backend, and restore the previous version"
-    )]
     ModifiedMetadata,
     /// A state of the current generation has a reader that the file does not list.
-    #[error(
-        "{0} can read it, but is not in the key file\nhelp: update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
-    )]
     UnlistedReader(String),
     /// A team key is configured for data that `keyhost rekey` does not re-encrypt.
-    #[error(
-        "{0} can protect only states and plans\n  `keyhost rekey` does not reach other data, so `keyhost team retire` would lock it\nhelp: use a passphrase or a KMS key here"
-    )]
     NotRekeyed(Address),
     /// The `recovery` block lists a key that the file does not have.
-    #[error(
-        "the `recovery` block lists {key}, which is not in {file}\nhelp: add it with `keyhost team add --recovery`, or remove it from the block"
-    )]
     #[non_exhaustive]
     RecoveryBlock {
         /// The key file.
@@ -118,11 +94,103 @@ pub enum TeamError {
         key: String,
     },
     /// A change to the key file breaks a rule. The message ends with help.
-    #[error("{0}")]
+    #[deprecated(note = "keyhost no longer returns it; use `Display`")]
     Refused(String),
+    /// A change to the key file breaks a rule.
+    #[doc(hidden)]
+    Rule(Message),
+}
+
+impl Explain for TeamError {
+    fn explain(&self) -> Message {
+        match self {
+            Self::Missing(file) => message!(
+                "the team key file {file} does not exist",
+                help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with your private key"
+            ),
+            Self::Io {
+                action,
+                file,
+                cause,
+                advice,
+            } => advice.iter().fold(
+                message!("cannot {action} {file}", cause = cause),
+                Message::help,
+            ),
+            Self::Malformed {
+                place,
+                cause,
+                advice,
+            } => message!("{place} is not a valid team key file", cause = cause)
+                .help(advice.unwrap_or(RESTORE)),
+            Self::Conflict(file) => message!(
+                "{file} has an unresolved merge conflict",
+                help = "run `keyhost team merge`"
+            ),
+            Self::Modified(file) => message!(
+                "{file} is damaged or was edited by hand",
+                help = "{RESTORE}"
+            ),
+            Self::Locked {
+                file,
+                causes,
+                is_member,
+                ..
+            } => locked(file, causes, *is_member),
+            Self::NewerGeneration {
+                file,
+                number,
+                current,
+            } => message!(
+                "the data uses generation {number} of the team key, but {file} ends at generation {current}",
+                help = "update your checkout"
+            ),
+            Self::UnknownGeneration { file, number } => message!(
+                "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged",
+                help = "update your checkout; to combine two branches, run `keyhost team merge`"
+            ),
+            Self::Retired(number) => message!(
+                "the data uses generation {number} of the team key, which is retired\n  a former member could have forged it",
+                help = "if you trust it, such as a backup, pass --allow-retired"
+            ),
+            Self::OldPlan(number) => message!(
+                "the plan uses generation {number} of the team key, which is no longer current",
+                help = "create the plan again"
+            ),
+            Self::ModifiedMetadata => message!(
+                "the team key's metadata or the recovery entry was modified",
+                help = "find out who wrote to the backend, and restore the previous version"
+            ),
+            Self::UnlistedReader(reader) => message!(
+                "{reader} can read it, but is not in the key file",
+                help = "update your checkout; if that key was added on a branch that is not merged, run `keyhost team rotate`"
+            ),
+            Self::NotRekeyed(address) => message!(
+                "{address} can protect only states and plans\n  `keyhost rekey` does not reach other data, so `keyhost team retire` would lock it",
+                help = "use a passphrase or a KMS key here"
+            ),
+            Self::RecoveryBlock { file, key } => message!(
+                "the `recovery` block lists {key}, which is not in {file}",
+                help = "add it with `keyhost team add --recovery`, or remove it from the block"
+            ),
+            #[allow(deprecated)]
+            Self::Refused(text) => Message::parse(text),
+            Self::Rule(message) => message.clone(),
+        }
+    }
 }
 
 impl TeamError {
+    pub(crate) fn io(action: &'static str, file: String, error: &io::Error) -> Self {
+        let cause = error.explain();
+        Self::Io {
+            action,
+            file,
+            advice: cause.advice().to_vec(),
+            cause: cause.without_help().to_string(),
+        }
+    }
+
     pub(crate) fn blame(&self) -> Blame {
         match self {
             Self::Missing(_)
@@ -137,25 +205,21 @@ impl TeamError {
 }
 
 /// The error for a refused change to the key file.
-pub(crate) fn refused(message: impl AsRef<str>) -> crate::Error {
-    TeamError::Refused(message::arrange(message.as_ref())).into()
+pub(crate) fn refused(message: impl Explain) -> crate::Error {
+    TeamError::Rule(message.explain()).into()
 }
 
-fn locked(file: &str, reasons: &[String], is_member: bool) -> String {
-    let text = format!(
-        "cannot unlock {file} as any of its members\n  {}",
-        reasons.join("\n  ")
+fn locked(file: &str, causes: &[Message], is_member: bool) -> Message {
+    let message = message!(
+        "cannot unlock {file} as any of its members",
+        causes = causes
     );
     // A user who could not be prompted may still be a member, so the help on becoming one is left
     // out.
-    match is_member
-        || terminal::UNAVAILABLE
-            .lines()
-            .all(|line| text.contains(line))
-    {
-        true => message::arrange(&text),
-        false => message::arrange(&format!(
-            "{text}\nhelp: to become a member, have one run `keyhost team add` with your public key"
-        )),
+    match is_member || terminal::was_needed(&message) {
+        true => message,
+        false => {
+            message.help("to become a member, have one run `keyhost team add` with your public key")
+        }
     }
 }

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use super::contents::{Contents, Holder};
 use super::error::TeamError;
 use super::secrets::{self, LENGTH, Label, Secrets};
-use crate::error::{Result, failure};
+use crate::error::{Result, failure, plain_failure};
 
 /// The largest key file, in bytes.
 pub const MAXIMUM_SIZE: usize = 8 << 20;
@@ -62,11 +62,7 @@ pub(crate) fn unreadable(path: &Path, error: &io::Error) -> TeamError {
     let file = shown_text::path(path);
     match error.kind() {
         ErrorKind::NotFound => TeamError::Missing(file),
-        _ => TeamError::Io {
-            action: "read",
-            file,
-            cause: error.to_string(),
-        },
+        _ => TeamError::io("read", file, error),
     }
 }
 
@@ -94,7 +90,7 @@ pub(crate) fn format(contents: &Contents, secrets: &[Secret]) -> Result<String> 
                 for service in &provider.services {
                     text += &format!("  service {service}\n");
                 }
-                let metadata = serde_json::to_string(&provider.metadata).map_err(failure)?;
+                let metadata = serde_json::to_string(&provider.metadata).map_err(plain_failure)?;
                 text += &format!("  metadata {metadata}\n");
             }
         }

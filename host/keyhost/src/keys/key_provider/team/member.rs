@@ -1,6 +1,7 @@
 //! Encrypts and decrypts a team's secret with a `key_provider` block.
 
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::{Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 use keyhost_secrets::shown_text::is_harmless;
@@ -72,12 +73,13 @@ impl Team {
                 && providers.blocks.is_age(address)
                 && describe_services(providers, address)? != *services
             {
-                problems.push(format!(
-                    "the recipients of the member {address} have changed\nhelp: run `keyhost team add {address}`"
+                problems.push(message!(
+                    "the recipients of the member {address} have changed",
+                    help = "run `keyhost team add {address}`"
                 ));
             }
         }
-        Ok(problems)
+        Ok(problems.iter().map(Message::to_string).collect())
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::TeamError;
 use super::secrets::{self, Label};
-use crate::error::{Result, failure};
+use crate::error::{Result, plain_failure};
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::readers::RECOVERY_KEY;
 
@@ -86,7 +86,7 @@ impl Entry {
             salt: STANDARD.encode(&self.salt),
             mac: STANDARD.encode(Label::Metadata.mac(secret, &self.message(recovery))?),
         };
-        serde_json::to_string(&fields).map_err(failure)
+        serde_json::to_string(&fields).map_err(plain_failure)
     }
 
     pub(super) fn verify(&self, secret: &Secret, stored: &StoredMetadata) -> Result<()> {

@@ -29,11 +29,23 @@ type Parsed<T> = Result<T, String>;
 impl KeyFile {
     /// Parses a key file without authenticating it. `name` is the file's name in messages.
     pub(crate) fn parse(bytes: &[u8], name: &str) -> Result<Self, TeamError> {
-        let malformed = |cause: String| TeamError::Malformed {
+        let invalid = |cause: &str, advice| TeamError::Malformed {
             place: name.to_owned(),
-            cause,
+            cause: cause.to_owned(),
+            advice,
         };
-        let text = decode(bytes).map_err(malformed)?;
+        let malformed = |cause: String| invalid(&cause, None);
+        if bytes.len() > MAXIMUM_SIZE {
+            return Err(malformed(format!(
+                "it is larger than {} MiB",
+                MAXIMUM_SIZE >> 20
+            )));
+        }
+        if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
+            return Err(invalid("it is encoded as UTF-16", Some("save it as UTF-8")));
+        }
+        let text = str::from_utf8(bytes).map_err(|_| invalid("it is not UTF-8", None))?;
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let is_marker = |line: &str| ["<<<<<<<", ">>>>>>>"].iter().any(|it| line.starts_with(it));
         if lines(text).any(is_marker) {
             return Err(TeamError::Conflict(name.to_owned()));
@@ -44,6 +56,12 @@ impl KeyFile {
                 .peekable(),
             number: 0,
         };
+        if (parser.lines.peek()).is_some_and(|(_, line)| is_other_version(line)) {
+            return Err(invalid(
+                "its version is not supported",
+                Some("upgrade keyhost"),
+            ));
+        }
         let (mut contents, history, mac) = parser.file().map_err(malformed)?;
         notes::read(text, &mut contents.generations);
         let mut covered = lines(text);
@@ -60,15 +78,11 @@ impl KeyFile {
     }
 }
 
-fn decode(bytes: &[u8]) -> Parsed<&str> {
-    if bytes.len() > MAXIMUM_SIZE {
-        return Err(format!("it is larger than {} MiB", MAXIMUM_SIZE >> 20));
-    }
-    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..] = bytes {
-        return Err("it is encoded as UTF-16\nhelp: save it as UTF-8".to_owned());
-    }
-    let text = str::from_utf8(bytes).map_err(|_| "it is not UTF-8")?;
-    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
+fn is_other_version(header: &str) -> bool {
+    header != HEADER
+        && header
+            .strip_prefix("keyhost team key v")
+            .is_some_and(is_number)
 }
 
 struct Parser<'a, I: Iterator<Item = (usize, &'a str)>> {
@@ -82,13 +96,6 @@ impl<'a, I: Iterator<Item = (usize, &'a str)>> Parser<'a, I> {
         match self.lines.next().map(|(_, line)| line) {
             Some(HEADER) => {}
             None => return Err("it is empty".to_owned()),
-            Some(line)
-                if line
-                    .strip_prefix("keyhost team key v")
-                    .is_some_and(is_number) =>
-            {
-                return Err("its version is not supported\nhelp: upgrade keyhost".to_owned());
-            }
             Some(_) => return Err(format!("it does not start with `{HEADER}`")),
         }
         let mut contents = Contents::default();

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::contents::{Contents, Holder, Member, ProviderKey};
 use super::secrets::Label;
-use crate::error::{Result, failure};
+use crate::error::{Result, plain_failure};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 
@@ -31,7 +31,7 @@ pub(crate) fn note(old: &Member, secret: &Secret) -> Result<Option<Vec<u8>>> {
         metadata: key.metadata.clone(),
         secret: hex::encode(&old.secret),
     };
-    let json = serde_json::to_vec(&entry).map_err(failure)?;
+    let json = serde_json::to_vec(&entry).map_err(plain_failure)?;
     Label::Replaced.seal(secret, &json).map(Some)
 }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::contents::{Contents, Holder, MAXIMUM_MEMBERS};
-use crate::error::{Result, failure};
+use crate::error::{Result, failure, plain_failure};
 use crate::keys::recovery::check_size;
 
 /// The field of the recovery entry that holds the record.
@@ -50,7 +50,7 @@ impl Trace {
             return Ok(entry);
         }
         let mut fields = entry.as_deref().map(fields).unwrap_or_default();
-        let traces = serde_json::to_value(traces).map_err(failure)?;
+        let traces = serde_json::to_value(traces).map_err(plain_failure)?;
         fields.insert(FIELD.to_owned(), traces);
         let entry = Value::Object(fields).to_string();
         check_size(&entry).map_err(failure)?;

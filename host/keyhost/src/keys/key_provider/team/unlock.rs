@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use keyhost_config::reference::Address;
 use keyhost_native::Error::Metadata;
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
 use super::contents::{Holder, Member, ProviderKey};
@@ -141,7 +142,7 @@ impl TeamBlock {
         max_effort: Effort,
     ) -> std::result::Result<Secret, TeamError> {
         let (files, prompter) = (age_files(members), providers.user.prompter());
-        let mut reasons = Vec::new();
+        let mut causes = Vec::new();
         let efforts = [Effort::Silent, Effort::Prompt, Effort::Any].into_iter();
         for effort in efforts.filter(|effort| *effort <= max_effort) {
             if effort < Effort::Any && !files.is_empty() {
@@ -149,7 +150,7 @@ impl TeamBlock {
                 match private_keys(self).unwrap_secret(&files, may_prompt, &prompter) {
                     Ok(secret) => return Ok(secret),
                     Err(Metadata(_)) => return Err(TeamError::Modified(file.to_owned())),
-                    Err(error) if may_prompt => reasons.insert(0, error.to_string()),
+                    Err(error) if may_prompt => causes.insert(0, error.explain()),
                     Err(_) => {}
                 }
             }
@@ -159,7 +160,7 @@ impl TeamBlock {
                 {
                     match key.unwrap_secret(providers, &member.secret) {
                         Ok(secret) => return Ok(secret),
-                        Err(error) => reasons.push(with_address(key, error.to_string())),
+                        Err(error) => causes.push(with_address(key, error.explain())),
                     }
                 }
             }
@@ -168,8 +169,9 @@ impl TeamBlock {
         let is_member = max_effort > Effort::Silent && private_keys(self).belong_to_member(&files);
         Err(TeamError::Locked {
             file,
-            reasons,
+            reasons: causes.iter().map(Message::to_string).collect(),
             is_member,
+            causes,
         })
     }
 }
@@ -188,9 +190,9 @@ fn age_files<'a>(members: &[&'a Member]) -> Vec<&'a [u8]> {
     keys.map(|member| &member.secret[..]).collect()
 }
 
-fn with_address(key: &ProviderKey, reason: String) -> String {
-    match reason.starts_with(&key.address.to_string()) {
-        true => reason,
-        false => format!("{}: {reason}", key.address),
+fn with_address(key: &ProviderKey, cause: Message) -> Message {
+    match cause.summary().starts_with(&key.address.to_string()) {
+        true => cause,
+        false => message!("{}: ", key.address, then = cause),
     }
 }

@@ -1,0 +1,103 @@
+//! Advice travels as data. Only `keyhost_secrets::message` writes or reads its label.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The renderer, and the deprecated helpers that it replaced.
+const RENDERER: [&str; 2] = [
+    "host/secrets/src/message/layout.rs",
+    "host/secrets/src/compat/message.rs",
+];
+
+/// The files that call `Message::parse`, because a released interface there has a whole message in a
+/// `String`. New interfaces take a `Message`, so this list must not grow.
+const ADAPTERS: [&str; 20] = [
+    "compliance/src/check.rs",
+    "host/config/src/evaluate.rs",
+    "host/config/src/source.rs",
+    "host/keyhost/src/error/explain.rs",
+    "host/keyhost/src/keys/envelope/contents.rs",
+    "host/keyhost/src/keys/key_provider/team/error.rs",
+    "host/keyhost/src/keys/log_file.rs",
+    "host/keyhost/src/kms/credentials.rs",
+    "host/keyhost/src/kms/error.rs",
+    "host/keyhost/src/opentofu/agent/protocol.rs",
+    "host/keyhost/src/opentofu/team/retire.rs",
+    "host/keyhost/src/opentofu/tofu/encryption.rs",
+    "host/keyhost/src/opentofu/tofu/error.rs",
+    "host/native/src/provider.rs",
+    "host/sandbox/src/component.rs",
+    "host/sandbox/src/component/imports.rs",
+    "host/sandbox/src/fault.rs",
+    "host/sandbox/src/plugins/error.rs",
+    "host/secrets/src/crypto.rs",
+    "host/storage/src/error.rs",
+];
+
+/// The source files below a directory, apart from tests.
+fn sources(directory: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(directory).expect("readable") {
+        let path = entry.expect("readable").path();
+        let name = path.file_name().and_then(|it| it.to_str());
+        match name.unwrap_or_default() {
+            "target" | "tests" | "tests.rs" => {}
+            _ if path.is_dir() => files.extend(sources(&path)),
+            name if name.ends_with(".rs") => files.push(path),
+            _ => {}
+        }
+    }
+    files
+}
+
+/// The files, other than the renderer, with a line of code for which `matches` is true.
+fn files_with(matches: fn(&str) -> bool) -> Vec<String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let files = ["compliance", "host"].map(|it| sources(&root.join(it)));
+    let mut found = Vec::new();
+    for file in files.concat() {
+        let text = fs::read_to_string(&file).expect("readable");
+        let code = text.split("#[cfg(test)]\nmod tests {").next();
+        let mut lines = code.unwrap_or_default().lines().map(str::trim);
+        let name = file.strip_prefix(&root).expect("below the root");
+        let name = name.display().to_string();
+        if !RENDERER.contains(&&*name) && lines.any(|it| !it.starts_with("//") && matches(it)) {
+            found.push(name);
+        }
+    }
+    found.sort();
+    found
+}
+
+/// Whether a line has the label in a string. A field or an argument may be called `help` too.
+fn has_label(line: &str) -> bool {
+    let continues_string = |rest: &str| !rest.starts_with('&') && !rest.ends_with(',');
+    line.contains("\\nhelp:")
+        || line.contains("\"help:")
+        || (line.strip_prefix("help: ")).is_some_and(|it| it.contains('"') || continues_string(it))
+}
+
+#[test]
+fn only_the_renderer_has_the_label_of_advice() {
+    let found = files_with(has_label);
+    assert!(found.is_empty(), "use `message!(…, help = …)`: {found:#?}");
+}
+
+#[test]
+fn only_released_interfaces_parse_a_message() {
+    assert_eq!(files_with(|line| line.contains("Message::parse")), ADAPTERS);
+}
+
+#[test]
+fn the_label_is_found_however_a_string_is_written() {
+    for line in [
+        r#"format!("failed\nhelp: {advice}")"#,
+        r#"text.split("\nhelp: ")"#,
+        r#"line.starts_with("help:")"#,
+        r#"help: try again","#,
+        r"help: try \",
+    ] {
+        assert!(has_label(line), "{line}");
+    }
+    assert!(!has_label("help: &'static str,") && !has_label("help: LOG_IN,"));
+}
