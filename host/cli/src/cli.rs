@@ -8,7 +8,7 @@ mod modules;
 pub(crate) mod oci;
 mod state;
 pub(crate) mod team;
-mod values;
+pub(crate) mod values;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -1,5 +1,6 @@
 //! One file for each command.
 
+mod advice;
 mod bindings;
 mod completions;
 mod compliance;

@@ -92,6 +92,7 @@ pub(crate) fn visit<T: Send>(
     work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
     mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
 ) -> anyhow::Result<Gaps> {
+    crate::error::text::set_command_prefix(global.keyhost());
     let mut inventory = inventory(global, encryption, migration)?;
     if let Some(program) = &arguments.tofu {
         inventory = inventory.program(program);

@@ -38,8 +38,7 @@ pub struct Declaration {
     /// The module's directory, relative to the configuration, or a pattern of directories.
     pub directory: PathBuf,
     pattern: Option<Pattern>,
-    /// The backend's type. If it is set, `backend_config` has all settings, and the module's own
-    /// `backend` block is not read.
+    /// The backend's type, for a module whose `backend` block is missing or cannot be evaluated.
     pub backend: Option<String>,
     /// The values of `-backend-config`: files relative to the module, or `NAME=VALUE`.
     pub backend_config: Vec<String>,
@@ -130,8 +129,11 @@ impl States {
         path: &Path,
     ) -> Result<Vec<Declaration>, ConfigError> {
         let mut locations = Vec::new();
+        // The locations of an excluded module still choose its keys.
+        let is_excluded =
+            |file: &str| !self.excludes(directory) && self.excludes(&joined(directory, file));
         for module in self.modules.iter().filter(|it| it.applies_to(directory)) {
-            locations.extend(module.expand(path)?);
+            locations.extend(module.expand(path, is_excluded)?);
         }
         Ok(locations)
     }
@@ -194,6 +196,19 @@ fn strings(evaluator: Evaluator<'_>, attribute: &Attribute) -> Result<Vec<String
         let message = format!("{} must be a list of non-empty strings", attribute.name);
         evaluator.error(&attribute.value.span, message)
     })
+}
+
+/// Joins two relative paths, and removes their `.` and `..` components.
+fn joined(directory: &Path, file: &str) -> PathBuf {
+    let mut path = directory.to_owned();
+    for part in Path::new(file).components() {
+        match part {
+            Component::ParentDir => _ = path.pop(),
+            Component::CurDir => {}
+            _ => path.push(part),
+        }
+    }
+    path
 }
 
 /// Removes `.` components from a path. Returns `None` if the path is absolute or contains `..`,

@@ -43,6 +43,16 @@ pub(super) fn parse_old_method(text: &str) -> Result<OtherMethod, &'static str> 
     }
 }
 
+/// The inverse of [`parse_old_method`].
+pub(crate) fn method_name(method: &OtherMethod) -> &str {
+    match method {
+        OtherMethod::Unencrypted => "unencrypted",
+        OtherMethod::OpenTofu => "opentofu",
+        OtherMethod::Module(address) => address,
+        _ => "parent",
+    }
+}
+
 fn parse(unit: Unit, text: &str) -> Result<u64, String> {
     let amount = unit.parse(text).filter(|amount| *amount > 0);
     amount.ok_or_else(|| format!("expected {}", unit.form()))

@@ -1,23 +1,28 @@
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
+use super::advice;
 use super::key_versions::KeyVersions;
 use crate::cli::{Global, Rekey};
 use crate::modules::{self, Place, Purpose};
 use crate::{error, files, stderr};
 
+/// A state's result with the prefix of commands for its key file, and its unencrypted backups.
+type Finished = (Option<(Rekeyed, String)>, Vec<PathBuf>);
+
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let (mut rekeyed, mut errors) = (0, Vec::new());
     let (mut backups, mut guards) = (BTreeSet::new(), BTreeSet::new());
-    let (mut needs_retire, mut has_fallback) = (false, false);
+    // The commands that retire something, and whether each has to remove a fallback.
+    let mut retirements = BTreeMap::<String, bool>::new();
     let mut key_versions = KeyVersions::default();
     let migration = command.migrate_to.clone().map(Migration::To);
     let migration = migration.unwrap_or_else(|| command.modules.migration());
-    let rekey = |module: &Module<'_>, workspace: &str| {
+    let rekey = |module: &Module<'_>, workspace: &str| -> keyhost::Result<_> {
         if !command.allow_unlocked {
             module.require_locking()?;
         }
@@ -31,8 +36,14 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             false => Ok((result, module.unencrypted_backups())),
         }
     };
+    let rekey = |module: &Module<'_>, workspace: &str| {
+        let (result, backups) = rekey(module, workspace)?;
+        let key = result.as_ref().and_then(|_| module.key_selector(workspace));
+        let prefix = key.map_or_else(|| global.keyhost(), |key| advice::prefix(global, &key));
+        Ok((result.map(|it| (it, prefix)), backups))
+    };
     let would = if command.dry_run { "would be " } else { "" };
-    let report = |place: &Place<'_>, result: anyhow::Result<(Option<Rekeyed>, Vec<PathBuf>)>| {
+    let report = |place: &Place<'_>, result: anyhow::Result<Finished>| {
         let ((number, total), name) = (place.progress, place.name());
         let progress =
             |outcome: &str| stderr::note(&format!("[{number}/{total}] {name}: {outcome}"));
@@ -42,11 +53,12 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         });
         match result {
             Ok(None) => progress("no state"),
-            Ok(Some(result)) => {
+            Ok(Some((result, prefix))) => {
                 rekeyed += 1;
-                key_versions.add(&result.member_versions);
-                needs_retire |= result.needs_retire;
-                has_fallback |= result.has_forgeable_fallback;
+                key_versions.add(&result.member_versions, &prefix);
+                if result.needs_retire || result.has_forgeable_fallback {
+                    *retirements.entry(prefix).or_default() |= result.has_forgeable_fallback;
+                }
                 let is_to_plaintext = result.migrated_to == Some(OtherMethod::Unencrypted);
                 match result.was_unencrypted && is_to_plaintext {
                     true => progress("already unencrypted"),
@@ -100,18 +112,20 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",
         );
     }
-    if (needs_retire || has_fallback) && !command.dry_run && errors.is_empty() {
+    for (keyhost, has_fallback) in retirements
+        .iter()
+        .filter(|_| !command.dry_run && errors.is_empty())
+    {
         let (option, what) = match has_fallback {
             true => (" --remove-fallbacks", "the fallback"),
             false => ("", "earlier generations"),
         };
         stderr::note(&format!(
-            "To stop accepting {what}, run `{} team retire{option}`.",
-            global.keyhost()
+            "To stop accepting {what}, run `{keyhost} team retire{option}`."
         ));
     }
-    key_versions.note_unchecked(global);
-    if let Some(message) = key_versions.outdated(global) {
+    key_versions.note_unchecked();
+    if let Some(message) = key_versions.outdated() {
         stderr::warning(&message);
     }
     error::fail_if_any(&errors)

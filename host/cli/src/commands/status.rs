@@ -1,15 +1,14 @@
+mod findings;
 mod text;
 
-use std::collections::BTreeSet;
-
-use anyhow::{bail, ensure};
+use anyhow::bail;
 use keyhost::tofu;
-use keyhost_secrets::message::message;
 use keyhost_secrets::terminal;
 use serde_json::{Value, json};
 
+use self::findings::Findings;
 use self::text::Keys;
-use super::key_versions::KeyVersions;
+use super::advice;
 use crate::cli::{Format, Global, Status};
 use crate::error;
 use crate::modules::{self, Place, Purpose};
@@ -20,16 +19,16 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     // With `--recovery-identity`, this is a recovery drill: it tests whether that identity decrypts
     // every state.
     let is_drill = global.recovery_identity.is_some();
-    let (mut entries, mut errors, mut outdated) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut unretired, mut has_fallback) = (BTreeSet::new(), false);
-    let mut key_versions = KeyVersions::default();
+    let (mut entries, mut errors, mut findings) = (Vec::new(), Vec::new(), Findings::default());
     let status = |module: &tofu::Module<'_>, workspace: &str| {
         let status = module.status(workspace)?;
         // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
         // nothing about the state.
         let is_cancelled =
             terminal::is_interrupted() && status.encrypted && status.method.is_none();
-        Ok((!is_cancelled).then_some(status))
+        let key = module.key_selector(workspace);
+        let prefix = key.map_or_else(|| global.keyhost(), |key| advice::prefix(global, &key));
+        Ok((!is_cancelled).then_some((status, prefix)))
     };
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
     let mut keys = Keys::default();
@@ -48,21 +47,13 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             let Some(result) = result.transpose() else {
                 return Ok(());
             };
-            entries.push(json(place, &result));
+            entries.push(json(place, result.as_ref().map(|(status, _)| status)));
             match result {
-                Ok(status) => {
+                Ok((status, prefix)) => {
                     if let Format::Text = command.format {
                         files::print(keys.describe(place, &status, is_drill))?;
                     }
-                    let team = status.team.iter().filter(|it| !it.accepted.is_empty());
-                    unretired.extend(team.map(|it| it.file.clone()));
-                    has_fallback |= status.fallback_problems > 0;
-                    if let Some(team) = &status.team {
-                        key_versions.add(&team.member_versions);
-                    }
-                    if status.needs_rekey() {
-                        outdated.push(status);
-                    }
+                    findings.add(place, &status, prefix);
                 }
                 Err(error) => {
                     let error = error.context(format!("cannot examine {}", place.name()));
@@ -78,58 +69,24 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         Format::Json => files::print_json(&entries)?,
         Format::Text => files::print(keys.summary())?,
     }
-    for file in unretired {
-        stderr::note(&format!(
-            "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{} team retire` for it",
-            global.keyhost()
-        ));
-    }
-    key_versions.note_unchecked(global);
+    findings.note();
     // This advice precedes that for outdated states, because it includes their `rekey`.
-    match key_versions.outdated(global) {
+    match findings.key_versions.outdated() {
         Some(message) if command.check && errors.is_empty() => bail!(message),
         Some(message) => stderr::warning(&message),
         None => {}
     }
     error::fail_if_any(&errors)?;
-    ensure!(
-        !is_drill || outdated.is_empty(),
-        message!(
-            "the recovery identity does not decrypt {}",
-            modules::count(outdated.len()),
-            help = "check the identity; after a change to the `recovery` block, run `{} rekey`",
-            global.keyhost()
-        )
-    );
-    let mut option = command.modules.selection();
-    if !outdated.iter().all(|status| status.encrypted) {
-        option += " --migrate-from unencrypted";
-    }
-    ensure!(
-        !command.check || outdated.is_empty(),
-        message!(
-            "the configuration differs from {}",
-            modules::count(outdated.len()),
-            help = "if the configuration is current and you can decrypt the states, run `{} rekey{option}` on the same directories",
-            global.keyhost()
-        )
-    );
-    ensure!(
-        !(command.check && has_fallback),
-        message!(
-            "a fallback accepts data from outside the team",
-            help = "run `{} team retire --remove-fallbacks`, and regenerate any `encryption` block that is named above",
-            global.keyhost()
-        )
-    );
-    Ok(())
+    findings
+        .failure(global, command)
+        .map_or(Ok(()), |message| bail!(message))
 }
 
-fn json(place: &Place<'_>, result: &anyhow::Result<tofu::Status>) -> Value {
+fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Value {
     let mut entry = json!({
         "directory": place.directory.display().to_string(),
         "workspace": place.workspace,
-        "matches": result.as_ref().is_ok_and(|status| status.problems.is_empty()),
+        "matches": result.is_ok_and(|status| status.problems.is_empty()),
     });
     let details = match result {
         Ok(status) => json!(status),

@@ -15,9 +15,10 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
+use super::advice;
 use crate::cli::Global;
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand};
-use crate::error::UsageError;
+use crate::error::{self, UsageError};
 use crate::{files, stderr};
 
 pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
@@ -29,7 +30,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         return Err(UsageError::new(message).into());
     }
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
-        with_key(global, team, |key| report(global, key, &change(key)?))
+        with_key(global, team, |key| report(global, team, key, &change(key)?))
     };
     match &team.command {
         TeamCommand::Init(command) => setup::init(global, team, command),
@@ -71,7 +72,10 @@ fn with_key(
 ) -> anyhow::Result<()> {
     let config = global.load_config_without_state()?;
     let providers = providers(global, &config);
-    work(&TeamKey::find(&providers, team.key.as_ref())?)
+    error::text::set_command_prefix(global.keyhost());
+    let key = TeamKey::find(&providers, team.key.as_ref())?;
+    error::text::set_command_prefix(command_prefix(global, &key));
+    work(&key)
 }
 
 /// Key providers that bypass the agent, because an enclosing `exec` never reveals a team's secret.
@@ -108,7 +112,12 @@ fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
 }
 
 /// Prints the changes and the next steps.
-fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Result<()> {
+fn report(
+    global: &Global,
+    team: &Team,
+    key: &TeamKey<'_>,
+    outcome: &Outcome,
+) -> anyhow::Result<()> {
     let file = files::shown(key.path());
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
@@ -121,10 +130,10 @@ fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Resu
             "Commit {file}. Once that is merged, move the states to the new generation:
   {}
 Then stop accepting the earlier ones:
-  {} team retire
+  {keyhost} team retire{}
 ",
             rekey_command(global, Some(key), &keyhost),
-            keyhost
+            (team.key.as_ref().map(|it| format!(" --key {it}"))).unwrap_or_default()
         ),
     };
     if outcome.retires_states {
@@ -147,10 +156,7 @@ forged it. Review such a state, then move it, naming only its module:
 /// The prefix of suggested commands, with the options that select the same key file.
 fn command_prefix(global: &Global, key: &TeamKey<'_>) -> String {
     let mut words = global.keyhost();
-    let is_needed = |text: &&String| text.split_once('=').is_some_and(|it| key.depends_on(it.0));
-    for value in global.var.iter().filter(is_needed) {
-        words += &format!(" --var {}", files::in_shell(value.as_ref()));
-    }
+    words += &advice::variables(global, |name| key.depends_on(name));
     for file in global.var_file.iter().filter(|_| key.varies()) {
         words += &format!(" --var-file {}", files::in_shell(file));
     }

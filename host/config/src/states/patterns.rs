@@ -52,11 +52,16 @@ impl Declaration {
 
     /// One declaration for each file in `module` that matches the first file pattern. The `*` of
     /// every other file stands for the same text.
-    pub(super) fn expand(&self, module: &Path) -> Result<Vec<Self>, ConfigError> {
+    pub(super) fn expand(
+        &self,
+        module: &Path,
+        is_excluded: impl Fn(&str) -> bool,
+    ) -> Result<Vec<Self>, ConfigError> {
         let Some(first) = self.file_patterns().next() else {
             return Ok(vec![self.clone()]);
         };
-        let stems = stems(module, first);
+        let mut stems = stems(module, first);
+        stems.retain(|stem| !is_excluded(&first.replace(WILDCARD, stem)));
         // A label that is a pattern also matches child modules, which have no such files.
         if stems.is_empty() && !self.is_pattern() {
             return Err(self.unmatched());

@@ -75,6 +75,8 @@ pub struct TeamStatus {
     #[doc(hidden)]
     #[serde(rename = "key_versions")]
     pub member_versions: Vec<MemberVersion>,
+    #[serde(skip)]
+    is_retired: bool,
 }
 
 impl Module<'_> {
@@ -225,6 +227,12 @@ impl Status {
         self.problems.len() > self.fallback_problems + outdated_entries
     }
 
+    /// Whether the state has a retired generation of its team key.
+    #[doc(hidden)]
+    pub fn is_retired(&self) -> bool {
+        self.team.as_ref().is_some_and(|team| team.is_retired)
+    }
+
     fn add_team(&mut self, team: &Team) {
         let contents = &team.file.contents;
         let reference = self.readers.generation;
@@ -243,6 +251,8 @@ impl Status {
             accepted: contents.accepted().map(|it| it.reference.number).collect(),
             providers: (contents.providers().map(|it| it.address.to_string())).collect(),
             member_versions: Vec::new(),
+            is_retired: (contents.generations.iter())
+                .any(|it| it.reference == reference && it.is_retired),
         });
     }
 }

@@ -10,6 +10,7 @@ mod merge;
 mod new_member;
 mod remove;
 mod retire;
+mod selector;
 mod setup;
 mod summary;
 mod verify;
@@ -38,6 +39,7 @@ pub use cleanup::Cleanup;
 pub use new_member::NewMember;
 pub use remove::Confirm;
 pub use retire::Retirement;
+pub use selector::{Selector, recovery_advice};
 pub use setup::{Setup, consequences, is_convertible};
 pub use summary::{GenerationSummary, KeySummary, Summary};
 

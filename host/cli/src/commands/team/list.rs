@@ -9,7 +9,7 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, format: Format) -> anyhow:
     let summary = key.summary()?;
     match format {
         Format::Json => files::print_json(&summary),
-        Format::Text => files::print(text(&summary, &global.keyhost())),
+        Format::Text => files::print(text(&summary, &super::command_prefix(global, key))),
     }
 }
 

@@ -113,7 +113,7 @@ fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<Str
         global.named_config().is_some() || !path.with_extension("json").exists(),
         message!(
             "keyhost.json already exists",
-            help = "pass `--config keyhost.json` to use it"
+            help = "add a `key_provider \"team\"` block to it, and pass `--config keyhost.json`"
         )
     );
     let text = TEMPLATE.replace("FILE", &key_file(path));

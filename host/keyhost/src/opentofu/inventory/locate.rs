@@ -43,6 +43,7 @@ pub(super) fn module(
         declared: &candidate.declared,
         environment: &launch.environment,
         backend_files: &candidate.backend_files,
+        shared_files: &candidate.shared_files,
         links: &candidate.links,
         is_unit: false,
     };
@@ -72,6 +73,7 @@ pub(super) fn unit(
         declared: &candidate.declared,
         environment: &launch.environment,
         backend_files: &[],
+        shared_files: &[],
         links: &[],
         is_unit: true,
     };
@@ -109,6 +111,7 @@ impl<'a> Module<'a> {
                 .map_err(|error| UnitError::unreadable(directory, &error))?,
             declared: resolver.lookup.declared(&source)?,
             backend_files: Vec::new(),
+            shared_files: Vec::new(),
             links: Vec::new(),
             source,
         };

@@ -1,6 +1,5 @@
 //! Determines which modules can have a state that is encrypted with a given team key.
 
-use std::mem;
 use std::path::Path;
 
 use keyhost_config::target::{NamedMethod, TargetName};
@@ -43,6 +42,8 @@ impl Inventory<'_> {
             };
             let (agent, config) = (self.servers[server].agent(), &unit.loaded.config);
             let is_fixed = matches!(entry.verdict, Verdict::Covered(_))
+                // A gap is about another location, which may have any of the module's keys.
+                && entry.gaps.is_empty()
                 && config.depends_on_location()
                 && !config.depends_on_workspace();
             Ok(KeyFile(path).use_by(agent, &unit, !is_fixed))
@@ -54,19 +55,11 @@ impl Inventory<'_> {
         let Some(path) = self.key_file.clone() else {
             return;
         };
-        for position in 0..entries.len() {
-            let entry = &mut entries[position];
+        for entry in entries {
             let is_skipped = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
-            if is_skipped || self.use_of(entry, &path) == Use::Own {
-                continue;
-            }
-            entry.verdict = Verdict::Skipped(Skipped::OtherKey);
-            // A module's gaps are in its first entry, but concern each of its keys.
-            let (gaps, directory) = (mem::take(&mut entry.gaps), entry.directory.clone());
-            if let Some(next) =
-                (entries.get_mut(position + 1)).filter(|it| it.directory == directory)
-            {
-                next.gaps.extend(gaps);
+            if !is_skipped && self.use_of(entry, &path) != Use::Own {
+                entry.verdict = Verdict::Skipped(Skipped::OtherKey);
+                entry.gaps.clear();
             }
         }
     }

@@ -10,7 +10,7 @@ use keyhost_secrets::shown_text::sanitize;
 
 use super::changes::Outcome;
 use super::draft::{Draft, Lock};
-use super::{TeamKey, history};
+use super::{TeamKey, history, recovery_advice};
 use crate::error::Result;
 use crate::keys::key_provider::team::TeamBlock;
 use crate::keys::key_provider::team::error::refused;
@@ -231,7 +231,11 @@ impl Retirement<'_> {
         self.states += usize::from(status.exists);
         for problem in &status.problems {
             let problem = message!("{name}: ", then = Message::parse(problem));
-            (self.blockers).push(problem.or_help(Some("run `keyhost rekey` on these directories")));
+            self.blockers.push(match (status.is_retired(), status.encrypted) {
+                (true, _) => problem.without_help().help(recovery_advice(unit.site.source())),
+                (_, true) => problem.or_help(Some("run `keyhost rekey` on these directories")),
+                (_, false) => problem.help("review the state, then run `keyhost rekey --migrate-from unencrypted` on its directory"),
+            });
         }
         if self.edited.as_deref() != Some(session.identity()) {
             let config = shown(session.path());
@@ -239,7 +243,7 @@ impl Retirement<'_> {
                 self.add_fallback(message!(
                     "{config}: {}",
                     fallbacks::describe(&fallback),
-                    help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in this configuration"
+                    help = "remove the fallback, as `keyhost team retire --remove-fallbacks` does in that file's directory"
                 ));
             }
         }

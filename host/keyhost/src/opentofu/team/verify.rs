@@ -29,7 +29,7 @@ impl TeamKey<'_> {
             return Ok(Vec::new());
         };
         let mut causes = violations(&base.contents, &file.contents);
-        let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`";
+        let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
         if causes.is_empty() {
             causes = exposures(&base.contents, &file.contents);
             help = "pass the base to `keyhost team merge FILE`, which retires such generations";

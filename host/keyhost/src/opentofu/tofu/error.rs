@@ -77,7 +77,7 @@ impl Explain for TofuError {
                 diagnostic,
             } => message!(
                 "{summary}\n  {diagnostic}",
-                help = "try again later or raise --lock-timeout; `tofu force-unlock` removes the lock of a killed run"
+                help = "try again later or raise --lock-timeout; `keyhost exec -- tofu force-unlock` removes the lock of a killed run"
             ),
             Self::Unencrypted(summary) => message!(
                 "{summary}\n  found an unencrypted state",

@@ -51,7 +51,7 @@ impl<'a> Module<'a> {
         let needs_module = matches!(runner.migration.method(), Some(OtherMethod::Module(address))
             if Outline::read(&site.working, &Inputs::default()).methods.contains(address));
         let scratch = (!needs_module).then(|| Scratch::new(site)).transpose()?;
-        let module = Self {
+        let mut module = Self {
             scratch,
             lock_timeout: Duration::from_secs(60),
             runner,
@@ -61,6 +61,14 @@ impl<'a> Module<'a> {
         module.register();
         if module.location.may_be_stale {
             module.confirm_saved_backend()?;
+        }
+        if let Some(backend) = module.location.with_saved.take()
+            && module.scratch.is_some()
+            && module.confirm_saved_backend().is_ok()
+        {
+            let mut location = module.location.clone();
+            location.site.backend = backend;
+            return Self::at(module.runner.clone(), location, module.launch.clone());
         }
         module.initialize()?;
         Ok(module)

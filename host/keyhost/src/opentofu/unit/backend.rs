@@ -1,7 +1,7 @@
 //! A module's backend: its settings, and what keyhost knows about each type.
 
 mod describe;
-mod identity;
+pub(super) mod identity;
 
 use std::path::{Path, PathBuf};
 
@@ -127,6 +127,8 @@ impl Backend {
         match self.kind.as_str() {
             "consul" if is("lock", false) => Some("lock"),
             "http" if !is_set("lock_address", "TF_HTTP_LOCK_ADDRESS") => Some("lock_address"),
+            // Without it, the first command would leave the state locked.
+            "http" if !is_set("unlock_address", "TF_HTTP_UNLOCK_ADDRESS") => Some("unlock_address"),
             "oss" if self.text("tablestore_table").is_none() => Some("tablestore_table"),
             "s3" if self.text("dynamodb_table").is_none() && !is("use_lockfile", true) => {
                 Some("use_lockfile")

@@ -1,13 +1,21 @@
 //! Collects what the `states` blocks above a module declare for it.
 
+use std::mem;
 use std::path::{Path, PathBuf};
 
+use keyhost_config::Context;
+use keyhost_config::backend::BackendBlock;
+use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup::FILE_NAME;
+use keyhost_config::source::ConfigError;
 use keyhost_config::states::{Declaration, States};
+use keyhost_secrets::message::message;
 
 use super::caller::{directory_of, identity};
-use super::error::UnitError;
+use super::command_line::CommandLine;
+use super::error::{UnitError, module_name};
 use super::lookup::Lookup;
+use super::site::Module;
 use super::sparse;
 use super::tree::repository;
 use crate::error::{Error, Result};
@@ -39,6 +47,7 @@ impl Lookup {
         if self.is_enabled {
             self.check_unseen_declarations(source, &candidates)?;
         }
+        let mut passed_over = None;
         for config in candidates.into_iter().flatten() {
             let top = directory_of(&config);
             let Ok(path) = source.strip_prefix(&top) else {
@@ -47,9 +56,30 @@ impl Lookup {
             let mut states = States::read(&config)?;
             declared.is_excluded |= states.excludes(path);
             declared.locations.extend(states.locations(path, source)?);
+            let mut modules = mem::take(&mut states.modules).into_iter();
+            let sets_variables = modules.find(|it| it.applies_to(path) && !it.var_files.is_empty());
+            passed_over = passed_over.or(sets_variables);
             declared.nearest.get_or_insert((config, path.to_owned()));
-            states.modules = Vec::new();
             declared.blocks.push((top, states));
+        }
+        // A pattern also matches child modules, to which backend settings cannot apply.
+        declared.locations.retain(|it| {
+            let needs_block =
+                it.is_pattern() && it.backend.is_none() && !it.backend_config.is_empty();
+            !needs_block || !matches!(BackendBlock::read(source), Ok(None))
+        });
+        // The variables' defaults would choose the key of all its locations.
+        if let Some(block) = passed_over
+            && declared.locations.is_empty()
+            && !declared.is_excluded
+            && has_several_locations(source)
+        {
+            return Err(Error::Config(ConfigError::from(message!(
+                "{}: the block matches {}, but none of its files",
+                block.place,
+                module_name(source),
+                help = "declare that module's locations in a block of its own, or exclude it"
+            ))));
         }
         Ok(declared)
     }
@@ -91,4 +121,17 @@ impl Lookup {
             .into()),
         }
     }
+}
+
+/// Whether a module's backend is partial, or depends on a variable.
+fn has_several_locations(source: &Path) -> bool {
+    let module = Module {
+        source,
+        working: source,
+        context: &Context::default(),
+        inputs: &Inputs::default(),
+        init: &CommandLine::default(),
+    };
+    let backend = module.backend(&Declaration::default()).ok();
+    backend.is_none_or(|(backend, variables)| backend.missing.is_some() || !variables.is_empty())
 }

@@ -71,6 +71,8 @@ pub(crate) struct Candidate {
     pub(crate) declared: Declared,
     /// The backend files that no declaration uses, as paths relative to the directory.
     pub(crate) backend_files: Vec<String>,
+    /// Those that only other modules use, beside one that they share with this one.
+    pub(crate) shared_files: Vec<String>,
     /// The other absolute paths of a module, which lead through a symbolic link.
     pub(crate) links: Vec<PathBuf>,
 }
@@ -210,8 +212,13 @@ impl Search<'_> {
                 source: source.clone(),
                 declared,
                 backend_files: Vec::new(),
+                shared_files: Vec::new(),
                 links: Vec::new(),
             };
+            // The search can also start at a link, or behind one.
+            if candidate.listing.is_unit() || candidate.listing.is_stack() {
+                (self.lookup).check_link(&candidate.logical_path(&self.lookup.environment))?;
+            }
             self.found
                 .insert(path.to_owned(), Found::Directory(candidate));
         }

@@ -25,9 +25,10 @@ pub(crate) enum Sign {
         cause: String,
         suggestion: Suggestion,
     },
-    /// A backend file leads to a location that no declaration has.
-    UnusedBackendFile {
+    /// A file leads to a location that no declaration has.
+    UnusedFile {
         file: PathBuf,
+        kind: FileKind,
         suggestion: Suggestion,
     },
     /// The module encrypts a state or has declared backend settings, but has no backend or state.
@@ -46,6 +47,15 @@ pub(crate) enum Sign {
     Overridden,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FileKind {
+    Backend,
+    /// A backend file that other modules use. This one need not exist in that environment.
+    Shared,
+    /// A variables file, which may be only an example.
+    Variables,
+}
+
 impl Gap {
     pub(crate) fn new(module: impl Into<PathBuf>, sign: Sign) -> Self {
         let module = module.into();
@@ -56,7 +66,7 @@ impl Gap {
     /// only name the others. Any gap blocks `team retire`.
     pub fn is_mistake(&self) -> bool {
         match &self.sign {
-            Sign::UnusedBackendFile { .. } => true,
+            Sign::UnusedFile { kind, .. } => *kind == FileKind::Backend,
             Sign::SharedLocation { variable, .. } => variable.is_some(),
             _ => false,
         }
@@ -70,8 +80,9 @@ impl Gap {
                 "{module} may have other states; keyhost covers only {}\n  {cause}",
                 covered.join(" and ")
             ),
-            Sign::UnusedBackendFile { file, .. } => format!(
-                "{module} has a location that is not declared\n  no declaration uses {}",
+            Sign::UnusedFile { file, .. } => format!(
+                "{module} {} a location that is not declared\n  none of its declarations uses {}",
+                if self.is_mistake() { "has" } else { "may have" },
                 shown(file)
             ),
             Sign::NoBackend(_) => format!(
@@ -106,7 +117,8 @@ impl Gap {
     fn advice(&self) -> Vec<String> {
         match &self.sign {
             Sign::OtherLocations { suggestion, .. } => vec![suggestion.declare()],
-            Sign::UnusedBackendFile { file, suggestion } => vec![
+            Sign::UnusedFile { kind: FileKind::Shared, suggestion, .. } => vec![suggestion.declare()],
+            Sign::UnusedFile { file, suggestion, .. } => vec![
                 suggestion.declare(),
                 format!("if the file is not in use, {}", suggestion.exclude_file(file)),
             ],

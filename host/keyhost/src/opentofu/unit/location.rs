@@ -1,11 +1,11 @@
 //! Decides in which backend locations a module has states.
 
 mod gaps;
+mod unused;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use keyhost_config::backend::BackendBlock;
 use keyhost_config::states::Declaration;
 use keyhost_config::workspace;
 use keyhost_secrets::message::Explain;
@@ -28,6 +28,9 @@ pub(crate) struct Location {
     pub(crate) workspaces: Vec<String>,
     /// Whether a `states` block declares it.
     pub(crate) is_declared: bool,
+    /// The backend with the credentials and options that `tofu init` saved. They apply only if
+    /// `tofu` confirms that they are current.
+    pub(crate) with_saved: Option<Backend>,
     /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
     /// current.
     pub(crate) may_be_stale: bool,
@@ -39,6 +42,7 @@ impl Location {
             site,
             workspaces: Vec::new(),
             is_declared: false,
+            with_saved: None,
             may_be_stale: false,
         }
     }
@@ -51,6 +55,8 @@ pub(crate) struct Evidence<'a> {
     pub(crate) environment: &'a Environment,
     /// The backend files that no declaration uses, relative to the module.
     pub(crate) backend_files: &'a [String],
+    /// The backend files that only other modules use, beside one that they share with this one.
+    pub(crate) shared_files: &'a [String],
     /// The module's paths through symbolic links.
     pub(crate) links: &'a [PathBuf],
     /// Whether Terragrunt supplied the arguments of `tofu init`, so that none are missing.
@@ -95,7 +101,12 @@ impl Evidence<'_> {
             let backend = inferred.backend.take();
             locations.extend(backend.map(|it| self.location(it, StateVariables::default())));
         }
-        let is_covered = |saved: &Backend| locations.iter().any(|it| it.site.backend.covers(saved));
+        if let Some(saved) = &saved {
+            self.apply_saved(&mut locations, saved);
+        }
+        let is_covered = |saved: &Backend| {
+            (locations.iter()).any(|it| it.site.backend.is_at(saved, self.environment))
+        };
         if let Some(saved) = saved.clone().filter(|saved| !is_covered(saved)) {
             // Refuse a backend saved by `tofu init` if it contradicts the one that Terragrunt or
             // this command's inputs select. It may be left over from another environment, branch or
@@ -115,7 +126,7 @@ impl Evidence<'_> {
             let cause = "it is initialized with a location that is not declared";
             inferred.uncertainty.get_or_insert_with(|| cause.to_owned());
         }
-        let mut gaps = self.unused_backend_files(&locations);
+        let mut gaps = self.unused_files(&locations);
         if let Some(cause) = inferred.uncertainty {
             if locations.is_empty() {
                 return Err(self.unknown(cause, self.suggestion()).into());
@@ -127,10 +138,23 @@ impl Evidence<'_> {
         }
         gaps.extend(self.missing_backend());
         locations.extend(self.unmigrated(&locations, saved.is_some())?);
-        for (location, saved) in locations.iter_mut().zip(saved.iter().cycle()) {
-            location.site.backend.add_saved(saved);
-        }
         Ok((locations, gaps))
+    }
+
+    fn apply_saved(&self, locations: &mut [Location], saved: &Backend) {
+        let is_known = (locations.iter()).any(|it| it.site.backend.is_at(saved, self.environment));
+        for location in locations {
+            let backend = &mut location.site.backend;
+            if backend.is_at(saved, self.environment) {
+                location.with_saved = backend.with_saved(saved);
+            } else if !is_known
+                && backend.covers(saved)
+                && !backend.is_completed_by(self.environment)
+            {
+                // Nothing else supplies the connection string.
+                *backend = backend.with_saved(saved).unwrap_or_else(|| backend.clone());
+            }
+        }
     }
 
     /// The local states beside the module, if `tofu init` has yet to move them to its backend, or
@@ -176,7 +200,7 @@ impl Evidence<'_> {
             Err(error) if self.is_unit && saved.is_none() => return Err(error),
             Err(error) => return Ok(only(None, Some(cause_of(&error)))),
         };
-        let has_block = matches!(BackendBlock::read(self.module.working), Ok(Some(_)));
+        let has_block = self.module.has_block();
         let has_options = has_block && init.has("backend-config");
         let is_chosen = self.is_unit || has_options || self.is_given(&variables);
         let uncertainty = if self.is_unit || !has_block || backend.receives_plaintext() {

@@ -109,10 +109,24 @@ pub(crate) struct Module<'a> {
 impl Module<'_> {
     /// The backend of a declared location, and the variables that it depends on.
     pub(crate) fn backend(&self, declared: &Declaration) -> Result<(Backend, BTreeSet<String>)> {
-        let block = match &declared.backend {
-            Some(kind) => empty_block(kind)?,
-            None => BackendBlock::read(self.working)?,
-        };
+        let own = BackendBlock::read(self.working).map_err(Into::into);
+        let own = own.and_then(|block| self.evaluate(block, declared));
+        match (&declared.backend, own) {
+            (Some(kind), Ok(own)) if own.0.kind == *kind && self.has_block() => Ok(own),
+            (Some(kind), _) => self.evaluate(empty_block(kind)?, declared),
+            (None, own) => own,
+        }
+    }
+
+    pub(super) fn has_block(&self) -> bool {
+        matches!(BackendBlock::read(self.working), Ok(Some(_)))
+    }
+
+    fn evaluate(
+        &self,
+        block: Option<BackendBlock>,
+        declared: &Declaration,
+    ) -> Result<(Backend, BTreeSet<String>)> {
         let Some(block) = block else {
             return Ok((Backend::implicit(self.working), BTreeSet::new()));
         };

@@ -30,6 +30,8 @@ pub(super) enum Block {
     VariablesFile(String),
     /// The backend's type and all of its settings, because the module cannot be evaluated.
     Everything,
+    /// As much as the block at this place, which has several settings.
+    Like(String),
 }
 
 impl Suggestion {
@@ -66,7 +68,7 @@ impl Suggestion {
 
     pub(super) fn declaration(&self) -> String {
         let body = match &self.block {
-            Block::Empty | Block::Everything => String::new(),
+            Block::Empty | Block::Everything | Block::Like(_) => String::new(),
             Block::BackendFile(file) => format!(" backend_config = [\"{}\"] ", escape(file)),
             Block::VariablesFile(file) => format!(" var_files = [\"{}\"] ", escape(file)),
         };
@@ -75,7 +77,10 @@ impl Suggestion {
 
     pub(super) fn declare(&self) -> String {
         let (config, declaration) = (shown(&self.config), self.declaration());
-        let settings = match self.block {
+        let settings = match &self.block {
+            Block::Like(place) => {
+                return format!("declare that location too, with a block like the one at {place}");
+            }
             Block::Everything => ", with `backend = \"TYPE\"` and `backend_config = [\"FILE\"]`",
             _ => "",
         };

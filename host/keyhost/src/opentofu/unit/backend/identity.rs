@@ -3,6 +3,7 @@
 //! Every setting counts, apart from the known credentials and options. So a setting of a newer
 //! `tofu`, or a backend that keyhost does not know, never makes two locations look like one.
 
+use keyhost_config::workspace;
 use serde_json::Value;
 
 use super::Backend;
@@ -69,6 +70,17 @@ pub(super) fn required(kind: &str) -> impl Iterator<Item = &'static str> {
     rows.flat_map(|row| row.1.split_whitespace())
 }
 
+/// Whether a setting is a credential or option of some backend.
+pub(crate) fn is_any_option(name: &str) -> bool {
+    BACKENDS.iter().any(|row| is_option(row.0, name))
+}
+
+pub(crate) fn is_ever_required(name: &str) -> bool {
+    BACKENDS
+        .iter()
+        .any(|row| required(row.0).any(|it| it == name))
+}
+
 fn is_option(kind: &str, name: &str) -> bool {
     let rows = BACKENDS.iter().filter(|row| row.0 == kind);
     let mut options = rows.flat_map(|row| row.2.split_whitespace());
@@ -108,14 +120,26 @@ impl Backend {
             })
     }
 
-    /// Adds the credentials and options that `tofu init` saved, if it saved this location.
-    pub(crate) fn add_saved(&mut self, saved: &Self) {
-        if !self.covers(saved) {
-            return;
+    /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.
+    pub(crate) fn is_at(&self, other: &Self, environment: &Environment) -> bool {
+        let describe = |it: &Self| it.describe(workspace::DEFAULT, environment);
+        self.covers(other) && describe(self) == describe(other)
+    }
+
+    /// This backend with the settings of `saved` that it lacks, if there are any.
+    pub(crate) fn with_saved(&self, saved: &Self) -> Option<Self> {
+        let mut merged = self.clone();
+        for (name, value) in saved
+            .settings
+            .iter()
+            .filter(|it| comparable(Some(it.1)).is_some())
+        {
+            merged.settings.entry(name).or_insert_with(|| value.clone());
         }
-        for (name, value) in &saved.settings {
-            self.settings.entry(name).or_insert_with(|| value.clone());
-        }
+        merged.missing = merged
+            .missing
+            .filter(|it| !merged.settings.contains_key(*it));
+        (merged.settings.len() > self.settings.len()).then_some(merged)
     }
 
     /// The environment variable that supplies the missing setting, if the backend has one.

@@ -23,7 +23,7 @@ impl Explain for UnitError {
             ),
             Self::StaleBackend { location } => message!(
                 "the module is initialized with another backend than it has now\n  {location}",
-                help = "run `tofu init -reconfigure`, or `tofu init -migrate-state` to move the states; if both locations are in use, declare them in the `states` block"
+                help = "run `keyhost exec -- tofu init -reconfigure`, or `keyhost exec -- tofu init -migrate-state` to move the states; if both locations are in use, declare them in the `states` block"
             ),
             Self::MissingModule { place } => message!(
                 "{place}: the declared directory is not a module or Terragrunt unit",

@@ -9,7 +9,7 @@ use keyhost_config::workspace;
 
 use super::{Evidence, Location, cause_of};
 use crate::error::Error;
-use crate::opentofu::unit::backend::{Backend, absolute};
+use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Gap, Sign};
 use crate::opentofu::unit::site::Module;
@@ -19,30 +19,6 @@ use crate::opentofu::unit::suggestion::{Block, Suggestion, pattern_of};
 const PLACEHOLDER: &str = "FILE";
 
 impl Evidence<'_> {
-    /// The backend files that would lead a declared module to another location. A file with only
-    /// credentials or options, or with the settings of a declaration, leads nowhere new.
-    pub(super) fn unused_backend_files(&self, locations: &[Location]) -> Vec<Gap> {
-        let Some(first) = self.declared.locations.first() else {
-            return Vec::new();
-        };
-        let is_covered = |file: &&String| {
-            let mut declaration = first.clone();
-            declaration.backend_config.push((*file).clone());
-            let mut known = locations.iter().filter(|it| it.is_declared);
-            (self.module.backend(&declaration))
-                .is_ok_and(|(other, _)| known.any(|it| it.site.backend.covers(&other)))
-        };
-        let gap = |file: &String| {
-            let sign = Sign::UnusedBackendFile {
-                file: absolute(self.module.source, file),
-                suggestion: self.suggest(Block::BackendFile(file.clone())),
-            };
-            Gap::new(self.module.source, sign)
-        };
-        let files = self.backend_files.iter();
-        files.filter(|file| !is_covered(file)).map(gap).collect()
-    }
-
     /// `tofu` does not resolve a link in `abspath` and `path.cwd`.
     pub(super) fn link_with_other_backend(&self, backend: &Backend) -> Option<&PathBuf> {
         self.links.iter().find(|working| {
@@ -136,7 +112,7 @@ impl Evidence<'_> {
         names
     }
 
-    fn suggest(&self, block: Block) -> Suggestion {
+    pub(super) fn suggest(&self, block: Block) -> Suggestion {
         Suggestion::new(self.declared, self.module.source).with(block)
     }
 }

@@ -1,5 +1,7 @@
 //! The syntax and limits of the key file, as `docs/formats.md` specifies them.
 
+use keyhost_secrets::message::Explain;
+
 use super::BOB;
 use crate::TeamError;
 use crate::keys::key_provider::team::file::KeyFile;
@@ -94,8 +96,15 @@ fn only_a_header_with_another_version_number_suggests_upgrading_keyhost() {
         ("keyhost team key v2x", false),
         ("some other file", false),
     ] {
-        let cause = refusal(&file().replace("keyhost team key v1", header)).expect("refused");
-        assert_eq!(cause.contains("upgrade keyhost"), is_version, "{header}");
+        let text = file().replace("keyhost team key v1", header);
+        let error = KeyFile::parse(text.as_bytes(), "file")
+            .err()
+            .expect("refused");
+        assert_eq!(
+            error.explain().advice() == ["upgrade keyhost"],
+            is_version,
+            "{header}"
+        );
     }
 }
 

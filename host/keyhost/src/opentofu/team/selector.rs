@@ -1,0 +1,64 @@
+//! What a suggested `keyhost team` command needs in order to act on one state's key file.
+
+use std::path::{Path, PathBuf};
+
+use keyhost_config::target::TargetName;
+use keyhost_config::workspace;
+use keyhost_secrets::message::shell_word;
+
+use super::TeamKey;
+use crate::opentofu::tofu::Module;
+use crate::opentofu::unit::error::shown;
+
+/// The inputs that select a key file.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Selector {
+    /// The file's name in messages.
+    pub file: String,
+    /// The absolute path of its configuration.
+    pub config: PathBuf,
+    /// Whether variables or the workspace choose the file.
+    pub varies: bool,
+    /// The workspace, if it chooses the file and is not the default one.
+    pub workspace: Option<String>,
+    /// The location's `var_files`, if they may choose the file.
+    pub var_files: Vec<PathBuf>,
+    /// The names of the command's `--var` values that choose the file.
+    pub variables: Vec<String>,
+}
+
+impl Module<'_> {
+    /// Selects the team key file that is configured for a workspace, if there is one.
+    #[doc(hidden)]
+    pub fn key_selector(&self, name: &str) -> Option<Selector> {
+        let (agent, unit) = (self.runner.agent(), self.unit(name).ok()?);
+        let session = agent.session(&unit.loaded);
+        let (providers, config) = (session.providers(), session.config());
+        let key =
+            TeamKey::new(providers, &providers.decide(&TargetName::State).ok()?.team?).ok()?;
+        let sets = |file: &Path| config.context().variables_in(file).unwrap_or_default();
+        let mut var_files = unit.site.variables.files.clone();
+        var_files.retain(|file| sets(file).iter().any(|it| key.depends_on(it)));
+        let given = agent.resolver.loader.inputs.values.iter().map(|it| &it.0);
+        let is_used = |it: &&String| {
+            key.depends_on(it) && !var_files.iter().any(|file| sets(file).contains(it))
+        };
+        let has_workspace =
+            key.varies() && config.depends_on_workspace() && name != workspace::DEFAULT;
+        Some(Selector {
+            file: key.block.name(),
+            config: session.identity().to_owned(),
+            varies: key.varies(),
+            workspace: has_workspace.then(|| name.to_owned()),
+            variables: given.filter(is_used).cloned().collect(),
+            var_files,
+        })
+    }
+}
+
+/// The advice for a module with a retired state.
+pub fn recovery_advice(module: &Path) -> String {
+    let module = shell_word(&shown(module));
+    format!("review the retired state, then run `keyhost rekey --allow-retired {module}`")
+}
