@@ -67,7 +67,8 @@ pub(crate) fn outcome(repository: &Repository, module: usize, caller: &Caller) -
             Refusal::NoConfiguration,
             is_lost
                 || lacks_git && !is_reached
-                || repository.is_cut_off(zone) && caller.omitted == Some(starting),
+                || repository.is_cut_off(zone)
+                    && (caller.route == Route::Nested || caller.omitted == Some(starting)),
         ),
         (
             Refusal::Exported,
