@@ -56,11 +56,16 @@ fn an_interrupted_remove_leaves_the_old_or_the_new_key_file() {
 
 #[test]
 fn an_interrupted_merge_leaves_the_old_or_the_new_key_file() {
-    interrupt_change(
-        converted,
-        &["team", "merge", "base"],
-        "started generation 2",
-    );
+    let prepare = |fixture: &Fixture| {
+        converted(fixture);
+        let copy = |from, to| fs::copy(fixture.path(from), fixture.path(to)).expect("copy");
+        fixture.succeed(&["team", "rotate"], "");
+        copy("keyhost.team", "other");
+        copy("base", "keyhost.team");
+        fixture.succeed(&["team", "rotate"], "");
+        copy("keyhost.team", "base");
+    };
+    interrupt_change(prepare, &["team", "merge", "other"], "started generation 3");
 }
 
 #[test]
