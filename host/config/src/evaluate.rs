@@ -322,7 +322,8 @@ impl<'a> Evaluator<'a> {
             context.declare_var("path", paths(Path::new(""), directory));
         }
         let _access = files::Access::enter(directory, &self.sources.data_files);
-        let expression = operators::replace(&value.expression);
+        let expression =
+            operators::replace(&value.expression, &|it| self.scope.symbols.may_be_typed(it));
         let expression = try_can::resolve(&expression, &context);
         hcl::Expression::from(expression)
             .evaluate(&context)

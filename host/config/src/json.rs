@@ -112,7 +112,7 @@ fn body(source: &Source, object: &ast::Object<'_>, layout: &Layout) -> Result<Bo
                 span: value_span,
                 from_json: true,
             },
-            Err(error) if layout.is_lazy(name) => {
+            Err(error) if layout.is_lazy(name) && is_module_file(source.name()) => {
                 unreadable::placeholder(value_span, error.without_place())
             }
             Err(error) => return Err(error),

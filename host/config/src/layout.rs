@@ -192,6 +192,9 @@ static MODULE_VARIABLE: Layout = Layout {
 
 static MODULE_LOCALS: Layout = ANY;
 
+/// The body of a key provider or method.
+static SETTINGS: Layout = ANY;
+
 static SKIPPED: Layout = Layout {
     attributes: Attributes::Only(&[]),
     blocks: &[],
@@ -207,8 +210,8 @@ static ENCRYPTION: Layout = Layout {
     blocks: &[KEY_PROVIDER, METHOD, STATE, PLAN, REMOTE],
 };
 
-const KEY_PROVIDER: BlockLayout = block("key_provider", &["type", "name"], false, &ATTRIBUTES);
-const METHOD: BlockLayout = block("method", &["type", "name"], false, &ATTRIBUTES);
+const KEY_PROVIDER: BlockLayout = block("key_provider", &["type", "name"], false, &SETTINGS);
+const METHOD: BlockLayout = block("method", &["type", "name"], false, &SETTINGS);
 const STATE: BlockLayout = block("state", &[], true, &ENFORCED_TARGET);
 const PLAN: BlockLayout = block("plan", &[], true, &ENFORCED_TARGET);
 const REMOTE: BlockLayout = block("remote_state_data_sources", &[], true, &REMOTE_STATES);
@@ -258,11 +261,12 @@ impl Layout {
         matches!(self.attributes, Attributes::Only(_)) || is(&VARIABLES_FILE) || is(&BACKEND)
     }
 
-    /// Whether an attribute may never be needed, so that a syntax error in it can wait until it is
+    /// Whether an attribute of a module may never be needed, so that a syntax error in it can wait until it is
     /// evaluated.
     pub(super) fn is_lazy(&self, name: &str) -> bool {
         let is = |layout| std::ptr::eq(self, layout);
         is(&MODULE_LOCALS)
+            || is(&SETTINGS)
             || is(&VARIABLES_FILE)
             || is(&MODULE_VARIABLE) && ["default", "type"].contains(&name)
     }

@@ -85,6 +85,12 @@ impl Symbols {
         Ok(())
     }
 
+    /// Whether an expression may contain a list, set or map, as opposed to a tuple or object.
+    pub(super) fn may_be_typed(&self, expression: &Expression) -> bool {
+        let is_typed = |name: &String| self.variables.get(name).is_some_and(|it| it.kind.is_some());
+        (self.uses(expression, Uses::of)).any(|it| it.converts || it.variables.iter().any(is_typed))
+    }
+
     /// The names of the sensitive variables.
     pub(super) fn sensitive(&self) -> impl Iterator<Item = &str> {
         let variables = self.variables.iter();

@@ -3,6 +3,7 @@
 use hcl::eval::FuncArgs;
 use hcl::{Number, Value};
 
+use super::exact::unsupported;
 use crate::convert::{number, text, type_of};
 use crate::nfc;
 
@@ -30,7 +31,17 @@ pub(super) fn to_text(value: Value) -> Result<String, String> {
 }
 
 pub(super) fn to_number(value: &Value) -> Result<Number, String> {
-    number(value).ok_or_else(|| format!("expected a number, found {}", type_of(value)))
+    let found = number(value);
+    let found = found.ok_or_else(|| format!("expected a number, found {}", type_of(value)))?;
+    match found.as_f64() == Some(0.0) && value.as_str().is_some_and(|it| it.starts_with('-')) {
+        true => Err(negative_zero()),
+        false => Ok(found),
+    }
+}
+
+/// OpenTofu prints that number as `-0`, and keyhost cannot represent it.
+pub(super) fn negative_zero() -> String {
+    unsupported("negative zero")
 }
 
 pub(super) fn to_list(value: Value) -> Result<Vec<Value>, String> {

@@ -6,6 +6,7 @@ use keyhost_policy::descriptor::AttributeType;
 use unicode_segmentation::UnicodeSegmentation;
 
 use super::arguments::{to_list, to_number, to_object, to_text, values};
+use super::exact::is_unsupported;
 use crate::convert::convert;
 
 /// The first argument that is neither null nor an empty string.
@@ -198,6 +199,12 @@ pub(super) fn tobool(arguments: FuncArgs) -> Result<Value, String> {
 }
 
 pub(super) fn tonumber(arguments: FuncArgs) -> Result<Value, String> {
+    if let [text @ Value::String(_)] = &arguments[..]
+        && let Err(error) = to_number(text)
+        && is_unsupported(&error)
+    {
+        return Err(error);
+    }
     convert_argument(arguments, AttributeType::Number)
 }
 

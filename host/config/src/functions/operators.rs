@@ -10,17 +10,21 @@ use hcl_edit::template::{Element, ForTemplateExpr, Interpolation, StringTemplate
 use hcl_edit::visit_mut::{self, VisitMut};
 
 use super::Function;
-use super::arguments::{to_number, to_text, values};
+use super::arguments::{negative_zero, to_number, to_text, values};
+use super::exact::unsupported;
 use crate::nfc;
 
 /// The prefix of the internal functions' names.
 pub(crate) const PREFIX: &str = "keyhost_";
 
 const SORTED: &str = "keyhost_sorted";
+const TYPED_EQUAL: &str = "keyhost_typed_equal";
+const TYPED_DIFFER: &str = "keyhost_typed_differ";
+const NEGATIVE_ZERO: &str = "keyhost_negative_zero";
 const TEXT: &str = "keyhost_text";
 
 /// The functions, by name.
-pub(super) const FUNCTIONS: [(&str, Function); 13] = [
+pub(super) const FUNCTIONS: [(&str, Function); 16] = [
     ("keyhost_add", |pair| {
         let exact_operation = |a: i128, b, exponent| Some((a.checked_add(b)?, exponent));
         compute(pair, exact_operation, |a, b| a + b)
@@ -31,11 +35,11 @@ pub(super) const FUNCTIONS: [(&str, Function); 13] = [
     }),
     ("keyhost_multiply", |pair| {
         let exact_operation = |a: i128, b, exponent| Some((a.checked_mul(b)?, 2 * exponent));
-        compute(pair, exact_operation, |a, b| a * b)
+        compute(without_negative_zero(pair)?, exact_operation, |a, b| a * b)
     }),
     ("keyhost_divide", |pair| {
         let exact_operation = |a: i128, b, _| (a.checked_rem(b)? == 0).then(|| (a / b, 0));
-        compute(pair, exact_operation, |a, b| a / b)
+        compute(without_negative_zero(pair)?, exact_operation, |a, b| a / b)
     }),
     ("keyhost_remain", |pair| {
         let exact_operation = |a: i128, b, exponent| Some((a.checked_rem(b)?, exponent));
@@ -47,6 +51,9 @@ pub(super) const FUNCTIONS: [(&str, Function); 13] = [
     ("keyhost_most", |pair| compare(pair, |a, b| a <= b)),
     ("keyhost_more", |pair| compare(pair, |a, b| a > b)),
     ("keyhost_least", |pair| compare(pair, |a, b| a >= b)),
+    (TYPED_EQUAL, |pair| Ok(is_equal_if_typed(pair)?.into())),
+    (TYPED_DIFFER, |pair| Ok((!is_equal_if_typed(pair)?).into())),
+    (NEGATIVE_ZERO, |_| Err(negative_zero())),
     (SORTED, sorted),
     (TEXT, |value| {
         let [value] = values(value)?;
@@ -139,6 +146,26 @@ fn is_equal(pair: FuncArgs) -> Result<bool, String> {
     Ok(nfc::value(a) == nfc::value(b))
 }
 
+/// In OpenTofu, a list differs from a tuple or set with the same elements, and a map from an object.
+fn is_equal_if_typed(pair: FuncArgs) -> Result<bool, String> {
+    let is_collection = pair.iter().any(|it| it.is_array() || it.is_object());
+    match is_equal(pair)? {
+        true if is_collection => Err(unsupported(
+            "comparing collections that may differ only in type; compare their `length` or `jsonencode`",
+        )),
+        is_equal => Ok(is_equal),
+    }
+}
+
+/// Checks the operands of a product or quotient.
+fn without_negative_zero(pair: FuncArgs) -> Result<FuncArgs, String> {
+    let numbers = pair.iter().filter_map(|it| to_number(it).ok()?.as_f64());
+    match numbers.product::<f64>() {
+        product if product == 0.0 && product.is_sign_negative() => Err(negative_zero()),
+        _ => Ok(pair),
+    }
+}
+
 fn compare(pair: FuncArgs, holds: fn(&Number, &Number) -> bool) -> Result<Value, String> {
     let [a, b] = numbers(pair)?;
     Ok(holds(&a, &b).into())
@@ -154,14 +181,19 @@ fn sorted(value: FuncArgs) -> Result<Value, String> {
 }
 
 /// Rewrites an expression's operators, loops and templates into calls of this module's functions,
-/// which have OpenTofu's semantics.
-pub(crate) fn replace(expression: &Expression) -> Expression {
+/// which have OpenTofu's semantics. `is_typed` says whether an operand may be a list, set or map.
+pub(crate) fn replace(
+    expression: &Expression,
+    is_typed: &dyn Fn(&Expression) -> bool,
+) -> Expression {
     let mut expression = expression.clone();
-    Operators.visit_expr_mut(&mut expression);
+    Operators { is_typed }.visit_expr_mut(&mut expression);
     expression
 }
 
-struct Operators;
+struct Operators<'a> {
+    is_typed: &'a dyn Fn(&Expression) -> bool,
+}
 
 fn wrap(node: &mut Expression, function: &str) {
     let inner = std::mem::replace(node, Expression::null());
@@ -172,14 +204,29 @@ fn call(function: &str, arguments: impl IntoIterator<Item = Expression>) -> Expr
     FuncCall::new(Ident::new(function), arguments.into_iter().collect()).into()
 }
 
-impl VisitMut for Operators {
+impl VisitMut for Operators<'_> {
     fn visit_expr_mut(&mut self, node: &mut Expression) {
+        let typed = node.as_binary_op().and_then(|it| {
+            let name = match it.operator.value() {
+                BinaryOperator::Eq => TYPED_EQUAL,
+                BinaryOperator::NotEq => TYPED_DIFFER,
+                _ => return None,
+            };
+            ((self.is_typed)(&it.lhs_expr) || (self.is_typed)(&it.rhs_expr)).then_some(name)
+        });
         visit_mut::visit_expr_mut(self, node);
         let replaced = match node {
             Expression::UnaryOp(it) if *it.operator.value() == UnaryOperator::Neg => {
-                Some(call("keyhost_subtract", [0.into(), it.expr.clone()]))
+                Some(call("keyhost_multiply", [(-1).into(), it.expr.clone()]))
             }
-            Expression::BinaryOp(it) => name(*it.operator.value())
+            Expression::Number(it)
+                if it.as_f64() == Some(0.0)
+                    && it.as_repr().is_some_and(|it| it.starts_with('-')) =>
+            {
+                Some(call(NEGATIVE_ZERO, []))
+            }
+            Expression::BinaryOp(it) => typed
+                .or(name(*it.operator.value()))
                 .map(|name| call(name, [it.lhs_expr.clone(), it.rhs_expr.clone()])),
             // The only namespace that gets this far is `core`, which names the same functions.
             Expression::FuncCall(it) => {

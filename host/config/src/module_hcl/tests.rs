@@ -131,6 +131,15 @@ fn an_unreadable_resource_does_not_hide_the_encryption_block() {
 }
 
 #[test]
+fn an_unreadable_setting_does_not_hide_the_rest_of_the_encryption_block() {
+    let file =
+        b"terraform {\n encryption {\n key_provider \"pbkdf2\" \"a\" { iterations = 1e400 }\n\
+        state { method = method.aes_gcm.a }\n }\n}\n";
+    let outline = Outline::read(module(&[("m.tf", file)]).path(), &Inputs::default());
+    assert_eq!(outline.state, ["method.aes_gcm.a"]);
+}
+
+#[test]
 fn only_comments_may_have_another_encoding() {
     let file = b"\xef\xbb\xbf/* \xf6 */\nlocals { a = 1 } // \xf6\n# Gr\xf6\xdfe";
     assert_eq!(local(&[("m.tf", file)]), Ok(json!(1)));
