@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{bail, ensure};
-use keyhost::inventory::{Entry, Schedule, Verdict};
+use keyhost::inventory::{Entry, Location, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
@@ -62,19 +62,23 @@ struct Label {
 
 impl Label {
     fn of(entries: &[Entry]) -> Vec<Self> {
-        let mut counts = BTreeMap::<_, usize>::new();
-        for entry in entries {
-            *counts.entry(&entry.directory).or_default() += 1;
-        }
-        let label = |entry: &Entry| {
-            let location = match &entry.verdict {
+        fn location(entry: &Entry) -> Option<&Location> {
+            match &entry.verdict {
                 Verdict::Covered(location) => Some(location),
                 _ => None,
-            };
-            let has_several = counts[&entry.directory] > 1;
+            }
+        }
+        let mut modules = BTreeMap::<_, Vec<_>>::new();
+        for entry in entries {
+            modules.entry(&entry.directory).or_default().push(entry);
+        }
+        let label = |entry: &Entry| {
+            let siblings = &modules[&entry.directory];
+            let others = Vec::from_iter(siblings.iter().filter_map(|it| location(it)));
+            let own = location(entry).filter(|_| siblings.len() > 1);
             Self {
                 directory: entry.directory.clone(),
-                location: location.filter(|_| has_several).map(|it| it.describe()),
+                location: own.map(|it| it.describe_among(&others)),
             }
         };
         entries.iter().map(label).collect()

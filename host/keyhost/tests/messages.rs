@@ -22,7 +22,7 @@ const ADAPTERS: [&str; 20] = [
     "host/keyhost/src/kms/credentials.rs",
     "host/keyhost/src/kms/error.rs",
     "host/keyhost/src/opentofu/agent/protocol.rs",
-    "host/keyhost/src/opentofu/team/retire.rs",
+    "host/keyhost/src/opentofu/team/retire/states.rs",
     "host/keyhost/src/opentofu/tofu/encryption.rs",
     "host/keyhost/src/opentofu/tofu/error.rs",
     "host/native/src/provider.rs",

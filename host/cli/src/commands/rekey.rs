@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
-use super::advice;
+use super::advice::Prefixes;
 use super::key_versions::KeyVersions;
 use crate::cli::{Global, Rekey};
 use crate::modules::{self, Place, Purpose};
@@ -22,25 +22,13 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let mut key_versions = KeyVersions::default();
     let migration = command.migrate_to.clone().map(Migration::To);
     let migration = migration.unwrap_or_else(|| command.modules.migration());
-    let rekey = |module: &Module<'_>, workspace: &str| -> keyhost::Result<_> {
-        if !command.allow_unlocked {
-            module.require_locking()?;
-        }
-        if command.dry_run {
-            return Ok((module.preview_rekey(workspace)?, Vec::new()));
-        }
-        let result = module.rekey(workspace, command.modules.lock_timeout)?;
-        let is_migrating_away = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
-        match is_migrating_away || command.migrate_to.is_some() {
-            true => Ok((result, Vec::new())),
-            false => Ok((result, module.unencrypted_backups())),
-        }
-    };
-    let rekey = |module: &Module<'_>, workspace: &str| {
-        let (result, backups) = rekey(module, workspace)?;
-        let key = result.as_ref().and_then(|_| module.key_selector(workspace));
-        let prefix = key.map_or_else(|| global.keyhost(), |key| advice::prefix(global, &key));
-        Ok((result.map(|it| (it, prefix)), backups))
+    let prefixes = Prefixes::new(global);
+    let work = |module: &Module<'_>, workspace: &str| {
+        let (result, backups) = rekey(command, module, workspace)?;
+        Ok((
+            result.map(|it| (it, prefixes.of(module, workspace))),
+            backups,
+        ))
     };
     let would = if command.dry_run { "would be " } else { "" };
     let report = |place: &Place<'_>, result: anyhow::Result<Finished>| {
@@ -54,7 +42,6 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         match result {
             Ok(None) => progress("no state"),
             Ok(Some((result, prefix))) => {
-                rekeyed += 1;
                 key_versions.add(&result.member_versions, &prefix);
                 if result.needs_retire || result.has_forgeable_fallback {
                     *retirements.entry(prefix).or_default() |= result.has_forgeable_fallback;
@@ -62,7 +49,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
                 let is_to_plaintext = result.migrated_to == Some(OtherMethod::Unencrypted);
                 match result.was_unencrypted && is_to_plaintext {
                     true => progress("already unencrypted"),
-                    false => progress(&format!("{would}{}", outcome(&result))),
+                    false => {
+                        rekeyed += 1;
+                        progress(&format!("{would}{}", outcome(&result)));
+                    }
                 }
                 if result.migrated_to.is_none() {
                     for change in result.before.changes(&result.after) {
@@ -88,7 +78,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         Purpose::Rewrite,
         encryption,
         migration,
-        rekey,
+        work,
         report,
     )?;
     let guards = guards.into_iter().filter(|path| path.exists());
@@ -129,6 +119,26 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         stderr::warning(&message);
     }
     error::fail_if_any(&errors)
+}
+
+/// Rewrites one state, and returns the module's unencrypted backups too.
+fn rekey(
+    command: &Rekey,
+    module: &Module<'_>,
+    workspace: &str,
+) -> keyhost::Result<(Option<Rekeyed>, Vec<PathBuf>)> {
+    if !command.allow_unlocked {
+        module.require_locking()?;
+    }
+    if command.dry_run {
+        return Ok((module.preview_rekey(workspace)?, Vec::new()));
+    }
+    let result = module.rekey(workspace, command.modules.lock_timeout)?;
+    let is_migrating_away = result.as_ref().is_some_and(|it| it.migrated_to.is_some());
+    match is_migrating_away || command.migrate_to.is_some() {
+        true => Ok((result, Vec::new())),
+        false => Ok((result, module.unencrypted_backups())),
+    }
 }
 
 fn outcome(result: &Rekeyed) -> &'static str {

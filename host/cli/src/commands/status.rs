@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use self::findings::Findings;
 use self::text::Keys;
-use super::advice;
+use super::advice::Prefixes;
 use crate::cli::{Format, Global, Status};
 use crate::error;
 use crate::modules::{self, Place, Purpose};
@@ -20,15 +20,14 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     // every state.
     let is_drill = global.recovery_identity.is_some();
     let (mut entries, mut errors, mut findings) = (Vec::new(), Vec::new(), Findings::default());
+    let prefixes = Prefixes::new(global);
     let status = |module: &tofu::Module<'_>, workspace: &str| {
         let status = module.status(workspace)?;
         // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
         // nothing about the state.
         let is_cancelled =
             terminal::is_interrupted() && status.encrypted && status.method.is_none();
-        let key = module.key_selector(workspace);
-        let prefix = key.map_or_else(|| global.keyhost(), |key| advice::prefix(global, &key));
-        Ok((!is_cancelled).then_some((status, prefix)))
+        Ok((!is_cancelled).then(|| (status, prefixes.of(module, workspace))))
     };
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
     let mut keys = Keys::default();

@@ -15,7 +15,7 @@ use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::message;
 use zeroize::Zeroizing;
 
-use super::advice;
+use super::advice::command_prefix;
 use crate::cli::Global;
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand};
 use crate::error::{self, UsageError};
@@ -151,16 +151,6 @@ forged it. Review such a state, then move it, naming only its module:
         false => "",
     };
     files::print(format!("{}{others}\n{next}", changes(key, outcome)))
-}
-
-/// The prefix of suggested commands, with the options that select the same key file.
-fn command_prefix(global: &Global, key: &TeamKey<'_>) -> String {
-    let mut words = global.keyhost();
-    words += &advice::variables(global, |name| key.depends_on(name));
-    for file in global.var_file.iter().filter(|_| key.varies()) {
-        words += &format!(" --var-file {}", files::in_shell(file));
-    }
-    words
 }
 
 /// The `rekey` command line that covers the key file's states below the configuration's directory.

@@ -93,6 +93,13 @@ impl Location {
         backend.describe(keyhost_config::workspace::DEFAULT, &self.launch.environment)
     }
 
+    /// Like [`Location::describe`], with the settings that tell it apart from `others`.
+    #[doc(hidden)]
+    pub fn describe_among(&self, others: &[&Self]) -> String {
+        let others = Vec::from_iter(others.iter().map(|it| &it.inner.site.backend));
+        (self.inner.site.backend).describe_among(&others, &self.launch.environment)
+    }
+
     /// A warning for the user that the module may have states in other locations too.
     #[deprecated(note = "`Entry::gaps` has every gap")]
     pub fn warning(&self) -> Option<&str> {

@@ -1,4 +1,4 @@
-# State encryption for this module. The passphrase is read when a key is needed.
+# State encryption in and below this directory. The passphrase is read when a key is needed.
 variable "passphrase" {
   SOURCE
 }

@@ -1,4 +1,4 @@
-# State encryption for this module. Everyone in the recipients file can decrypt.
+# State encryption in and below this directory. Everyone in the recipients file can decrypt.
 encryption {
   key_provider "age" "team" {
     recipients_file = SOURCE

@@ -1,4 +1,4 @@
-# State encryption for this module. `keyhost team` manages who can decrypt.
+# State encryption in and below this directory. `keyhost team` manages who can decrypt.
 encryption {
   key_provider "team" "main" {
     file = FILE

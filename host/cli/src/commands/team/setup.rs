@@ -164,7 +164,11 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         recovery: Vec::new(),
     };
     let mut report = create_for(global, &path, &setup.text, &keys)?;
-    let [old, new] = [AGE_TEMPLATE, TEMPLATE].map(|text| text.lines().next().unwrap_or_default());
+    // The second sentence of the comment that `init` writes says who can decrypt.
+    let [old, new] = [AGE_TEMPLATE, TEMPLATE].map(|text| {
+        let comment = text.lines().next().unwrap_or_default();
+        comment.split_once(". ").map_or(comment, |(_, rest)| rest)
+    });
     file.replace(&setup.text.replacen(old, new, 1))?;
     report += &format!("changed {name}, where {fallback} is now the fallback: commit it\n");
     for module in find_root_modules(files::parent(&path)).unwrap_or_default() {

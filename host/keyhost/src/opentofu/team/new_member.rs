@@ -23,8 +23,8 @@ const HELP: &str = "use an ssh-ed25519, ssh-rsa or age public key";
 #[derive(Clone, Debug)]
 pub struct NewMember {
     pub(super) candidate: Candidate,
-    /// If the user did not choose the name because it is the key's comment, the fingerprints of the
-    /// keys in the same file. Those may have the same name.
+    /// If the user did not choose the name because it is the key's comment or a common file name, the
+    /// fingerprints of the keys in the same file. Those may have the same name.
     siblings: Option<Arc<BTreeSet<String>>>,
 }
 
@@ -80,7 +80,10 @@ impl NewMember {
         let is_own_file = keys.len() == 1 && path.extension() == Some("pub".as_ref());
         let siblings = fingerprints(&keys);
         let name = |key: Key| match sanitize(stem) {
-            Some(name) if is_own_file => Self::new(Candidate::Key(NamedKey::new(&name, key))),
+            Some(name) if is_own_file => Self {
+                siblings: is_common_name(&name).then(|| Arc::clone(&siblings)),
+                ..Self::new(Candidate::Key(NamedKey::new(&name, key)))
+            },
             _ => Self::of_given_key(key, stem, &siblings),
         };
         Ok(keys.into_iter().map(name).collect())
@@ -137,8 +140,8 @@ impl NewMember {
     }
 }
 
-/// Refuses a new key whose comment is the name of another key, unless one file has both. Many people
-/// have a comment such as `user@laptop`, and `remove` drops all keys of a name.
+/// Refuses a new key that would get the name of another by accident, unless one file has both. Many
+/// people have the comment `user@laptop` or a `key.pub`, and `remove` drops all keys of a name.
 pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Result<()> {
     let listed = Vec::from_iter(contents.member_keys().chain(&contents.recovery));
     let added = new.iter().filter_map(|it| match &it.candidate {
@@ -169,6 +172,13 @@ pub(super) fn refuse_shared_names(contents: &Contents, new: &[NewMember]) -> Res
         }
     }
     Ok(())
+}
+
+/// Whether a file name says only what the file is, so that unrelated people may both use it.
+fn is_common_name(name: &str) -> bool {
+    let common = "age ed25519 id identity key my pub pubkey public publickey recipient rsa ssh";
+    let mut words = name.split(['-', '_', '.']);
+    words.all(|word| common.split(' ').any(|it| it.eq_ignore_ascii_case(word)))
 }
 
 fn fingerprints(keys: &[Key]) -> Arc<BTreeSet<String>> {

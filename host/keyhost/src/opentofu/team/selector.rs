@@ -14,8 +14,6 @@ use crate::opentofu::unit::error::shown;
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Selector {
-    /// The file's name in messages.
-    pub file: String,
     /// The absolute path of its configuration.
     pub config: PathBuf,
     /// Whether variables or the workspace choose the file.
@@ -47,7 +45,6 @@ impl Module<'_> {
         let has_workspace =
             key.varies() && config.depends_on_workspace() && name != workspace::DEFAULT;
         Some(Selector {
-            file: key.block.name(),
             config: session.identity().to_owned(),
             varies: key.varies(),
             workspace: has_workspace.then(|| name.to_owned()),

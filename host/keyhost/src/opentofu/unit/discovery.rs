@@ -1,25 +1,21 @@
 //! Finds the directories that have a module or a Terragrunt configuration.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Component, Path, PathBuf};
+mod candidate;
 
-use keyhost_config::backend::BackendBlock;
-use keyhost_config::inputs::Inputs;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
 use keyhost_config::lookup::{FILE_NAME, relative};
-use keyhost_config::module::GUARD_FILE;
-use keyhost_config::outline::Outline;
 use keyhost_config::states::States;
 
-use super::backend::Backend;
 use super::backend_files;
 use super::caller::{canonical, directory_of};
-use super::declared::Declared;
-use super::download::to_logical_path;
-use super::environment::Environment;
 use super::error::UnitError;
 use super::lookup::Lookup;
 use super::tree::Listing;
 use crate::error::{Error, Result};
+
+pub(crate) use candidate::Candidate;
 
 /// Why keyhost skips a directory when it searches for states.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -64,73 +60,12 @@ pub(crate) enum Found {
     Failed(Error),
 }
 
-pub(crate) struct Candidate {
-    pub(crate) listing: Listing,
-    /// The absolute path.
-    pub(crate) source: PathBuf,
-    pub(crate) declared: Declared,
-    /// The backend files that no declaration uses, as paths relative to the directory.
-    pub(crate) backend_files: Vec<String>,
-    /// Those that only other modules use, beside one that they share with this one.
-    pub(crate) shared_files: Vec<String>,
-    /// The other absolute paths of a module, which lead through a symbolic link.
-    pub(crate) links: Vec<PathBuf>,
-}
-
 impl Found {
     pub(crate) fn candidate(&self) -> Option<&Candidate> {
         match self {
             Self::Directory(candidate) => Some(candidate),
             Self::Skipped(_) | Self::Failed(_) => None,
         }
-    }
-}
-
-impl Candidate {
-    /// The absolute path with symbolic links unresolved, as in a shell. Terragrunt derives the
-    /// state's location and its download directory from it.
-    pub(crate) fn logical_path(&self, environment: &Environment) -> PathBuf {
-        let path = &self.listing.path;
-        match path.components().any(|part| part == Component::ParentDir) {
-            true => to_logical_path(&self.source, environment),
-            false => to_logical_path(&canonical("".as_ref()), environment)
-                .join(path)
-                .components()
-                .collect(),
-        }
-    }
-
-    /// The module's variables that its backend depends on.
-    pub(crate) fn backend_variables(&self) -> BTreeSet<String> {
-        let block = BackendBlock::read(&self.source).ok().flatten();
-        block
-            .map(|block| block.variables(&self.source))
-            .unwrap_or_default()
-    }
-
-    /// Whether this directory has a local state, extra local workspaces or an initialized backend,
-    /// or the `states` block declares a location for it.
-    pub(crate) fn is_in_use(&self, environment: &Environment) -> bool {
-        let local = Backend::implicit(&self.source);
-        !self.declared.locations.is_empty()
-            || local.local_workspaces().len() > 1
-            || local.has_local_state("default")
-            || Backend::saved(&self.source, &environment.data_directory(&self.source)).is_some()
-    }
-
-    /// Whether the module is set up to encrypt a state, which only a root module can have.
-    pub(crate) fn encrypts_state(&self) -> bool {
-        self.listing.has(GUARD_FILE)
-            || (Outline::read(&self.source, &Inputs::default()).state_provider)
-                .is_some_and(|provider| provider.keyhost_address.is_some())
-    }
-
-    /// Whether this is a root module that can have a state. A module that cannot be parsed counts
-    /// as one, because it may have a backend.
-    pub(crate) fn is_root_module(&self, environment: &Environment) -> bool {
-        self.listing.is_module()
-            && (self.is_in_use(environment)
-                || !matches!(BackendBlock::read(&self.source), Ok(None)))
     }
 }
 

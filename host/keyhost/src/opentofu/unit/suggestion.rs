@@ -114,7 +114,7 @@ impl Suggestion {
 pub(super) fn pattern_of(files: &[String]) -> Option<String> {
     let first = files.first()?;
     let parts = Vec::from_iter(first.split('/'));
-    let patterns = (0..parts.len()).map(|position| {
+    let mut patterns = (0..parts.len()).map(|position| {
         let mut pattern = parts.clone();
         let name = format!("*.{}", first.rsplit('.').next().unwrap_or_default());
         pattern[position] = if position + 1 == parts.len() {
@@ -134,12 +134,7 @@ pub(super) fn pattern_of(files: &[String]) -> Option<String> {
         };
         files.len() > 1 && files.iter().all(is_match)
     };
-    Some(
-        Vec::from_iter(patterns)
-            .into_iter()
-            .find(covers_all)
-            .unwrap_or_else(|| first.clone()),
-    )
+    patterns.find(covers_all).or_else(|| Some(first.clone()))
 }
 
 fn escape(text: &str) -> String {

@@ -1,5 +1,7 @@
 //! Names a state's location without the credentials that a backend's settings can have.
 
+use std::collections::BTreeSet;
+
 use keyhost_config::workspace;
 use keyhost_secrets::shown_text::sanitize;
 use url::Url;
@@ -7,6 +9,22 @@ use url::Url;
 use super::Backend;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::shown;
+
+/// The settings that are not part of a description, but are known not to be secret.
+const SHOWN_SETTINGS: [&str; 12] = [
+    "address",
+    "config_context",
+    "config_path",
+    "datacenter",
+    "endpoint",
+    "endpoints",
+    "environment",
+    "host",
+    "storage_custom_endpoint",
+    "table_name",
+    "workspace_dir",
+    "workspace_key_prefix",
+];
 
 impl Backend {
     /// The backend's type and the location of a workspace's state in it.
@@ -54,6 +72,30 @@ impl Backend {
         };
         sanitize(format!("{} {}", self.kind, location.trim_start()).trim_end())
     }
+
+    /// Describes the default workspace, with the settings that tell it apart from those of `others`
+    /// that have the same description.
+    pub(crate) fn describe_among(&self, others: &[&Self], environment: &Environment) -> String {
+        let describe = |it: &Self| it.describe(workspace::DEFAULT, environment);
+        let own = describe(self);
+        let alike = others.iter().filter(|other| describe(other) == own);
+        let names = BTreeSet::from_iter(alike.flat_map(|other| self.differences(other)));
+        let setting = |name: &String| match self.settings.get(name) {
+            None => format!("no {name}"),
+            Some(value) if SHOWN_SETTINGS.contains(&name.as_str()) => {
+                let text = value.as_str().or(value["s3"].as_str()).unwrap_or_default();
+                match text.contains(['@', '?']) {
+                    true => format!("{name} {}", without_credentials(text)),
+                    false => format!("{name} {text}"),
+                }
+            }
+            Some(_) => format!("its own {name}"),
+        };
+        match Vec::from_iter(names.into_iter().map(setting)).join(", ") {
+            settings if settings.is_empty() => own,
+            settings => format!("{own} with {}", sanitize(&settings)),
+        }
+    }
 }
 
 /// The host and path of a URL, or the host and database of a PostgreSQL connection string.
@@ -75,7 +117,45 @@ fn without_credentials(address: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::without_credentials;
+    use serde_json::{Value, json};
+
+    use super::{Backend, without_credentials};
+
+    #[test]
+    fn locations_that_look_alike_are_described_with_their_differences() {
+        let backend = |mut settings: Value| {
+            settings["path"] = "app".into();
+            let settings = settings.as_object().expect("object").clone();
+            Backend::new("consul", settings, "/".as_ref())
+        };
+        let environment = std::iter::empty().collect();
+        for (own, other, expected) in [
+            (json!({"access_token": "a"}), json!({}), "consul app"),
+            (
+                json!({"address": "a:1"}),
+                json!({}),
+                "consul app with address a:1",
+            ),
+            (
+                json!({}),
+                json!({"address": "a:1"}),
+                "consul app with no address",
+            ),
+            (
+                json!({"address": "https://u:hunter2@a/"}),
+                json!({}),
+                "consul app with address a/",
+            ),
+            (
+                json!({"new": "hunter2"}),
+                json!({}),
+                "consul app with its own new",
+            ),
+        ] {
+            let (own, other) = (backend(own), backend(other));
+            assert_eq!(own.describe_among(&[&own, &other], &environment), expected);
+        }
+    }
 
     #[test]
     fn an_address_is_shown_without_credentials() {

@@ -111,13 +111,16 @@ impl Backend {
     }
 
     fn compare(&self, other: &Self, is_ignored: impl Fn(&str) -> bool) -> bool {
-        let mut names = self.settings.keys().chain(other.settings.keys());
-        self.kind == other.kind
-            && names.all(|name| {
-                is_option(&self.kind, name)
-                    || is_ignored(name)
-                    || comparable(self.settings.get(name)) == comparable(other.settings.get(name))
-            })
+        self.kind == other.kind && self.differences(other).all(|name| is_ignored(name))
+    }
+
+    /// The settings that differ, apart from credentials and options.
+    pub(super) fn differences<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a String> {
+        let names = self.settings.keys().chain(other.settings.keys());
+        names.filter(|name| {
+            !is_option(&self.kind, name)
+                && comparable(self.settings.get(*name)) != comparable(other.settings.get(*name))
+        })
     }
 
     /// Like [`Backend::covers`], but an omitted connection string is the one in `environment`.

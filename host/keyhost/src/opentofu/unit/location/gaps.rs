@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use keyhost_config::backend::BackendBlock;
 use keyhost_config::states::Declaration;
-use keyhost_config::workspace;
 
 use super::{Evidence, Location, cause_of};
 use crate::error::Error;
@@ -41,8 +40,8 @@ impl Evidence<'_> {
     }
 
     pub(super) fn other_locations(&self, locations: &[Location], cause: String) -> Gap {
-        let backends = locations.iter().map(|it| &it.site.backend);
-        let covered = backends.map(|it| it.describe(workspace::DEFAULT, self.environment));
+        let backends = Vec::from_iter(locations.iter().map(|it| &it.site.backend));
+        let covered = (backends.iter()).map(|it| it.describe_among(&backends, self.environment));
         let sign = Sign::OtherLocations {
             covered: covered.collect(),
             cause,
