@@ -138,6 +138,8 @@ for options in [
     {"wrap_object": "Key", "unwrap_object": "Key", "key_field": "Plain", "headers": {"Bluemix-Instance": "a"}},
 ]:
     seed("kms_description", json.dumps(service | options) + '\n{"fields":{"ciphertext":"a"},"version":null}')
+free = {"key_field": "msg", "response_key_field": "clear", "response_object": "result", "unwrap_fields": ["msg", "n"]}
+seed("kms_description", json.dumps(service | free) + '\n{"fields":{"msg":"a","n":1}}')
 login = {"url": "https://a.test/login", "token_field": "auth.token", "expires_in_field": "ttl"}
 for options in [
     {"json": {"secret_id": ""}, "headers": {"a": "b"}},
@@ -147,6 +149,8 @@ for options in [
     seed("kms_login", json.dumps(login | options) + '\n{"auth":{"token":"$SECRET"},"ttl":60,"errors":["bad $SECRET"]}')
 seed("kms_response", '{"data":{"ciphertext":"vault:v1:abc","plaintext":"$KEY"}}')
 seed("kms_response", '{"message":"cannot process $KEY","errors":["bad $TOKEN"]}')
+seed("kms_response", '{"result":{"kid":"k","clear":"$KEY"}}')
+seed("kms_response", "cannot process $KEY with $TOKEN")
 seed("kms_urls", "https://a.test/k/encrypt https://a.test/k/{version}/decrypt 01ab")
 seed("storage_entry", "value")
 # Message 1 of protocol 6's DynamicValue: MessagePack.

@@ -47,7 +47,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/key-field",
-        "The data key travels in a known field and encoding, not where a service might log it."
+        "The data key has a valid field and encoding, and returns in a field that does not repeat the unwrap request."
     ),
     rule!(
         "kms/fields",

@@ -73,15 +73,16 @@ fn substitute(template: &mut Value, block: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// Copies the string at each JSON pointer to the field of the given name.
+/// Copies the string or integer at each JSON pointer to the field of the given name.
 fn extract<'a>(
     source: &Value,
     pointers: impl Iterator<Item = (&'a String, String)>,
 ) -> Result<Value, String> {
     let mut fields = Map::new();
     for (name, pointer) in pointers {
-        let value = source.pointer(&pointer).and_then(Value::as_str);
-        fields.insert(name.clone(), value.ok_or(format!("no {pointer}"))?.into());
+        let value = source.pointer(&pointer);
+        let value = value.filter(|value| value.is_string() || value.is_u64());
+        fields.insert(name.clone(), value.ok_or(format!("no {pointer}"))?.clone());
     }
     Ok(fields.into())
 }

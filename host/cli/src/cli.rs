@@ -263,6 +263,9 @@ pub(crate) struct Pin {
     /// The components to pin [default: all]
     #[arg(value_name = "TYPE")]
     pub(crate) components: Vec<String>,
+    /// Let a KMS component send data keys in this field, which keyhost does not know
+    #[arg(long, value_name = "FIELD")]
+    pub(crate) allow_key_field: Vec<String>,
 }
 
 #[cfg(feature = "compiler")]

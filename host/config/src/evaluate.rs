@@ -174,6 +174,11 @@ impl<'a> Evaluator<'a> {
         })
     }
 
+    /// The expression of a local value.
+    pub(super) fn local(self, name: &str) -> Option<&'a Expression> {
+        self.scope.symbols.locals.get(name)
+    }
+
     /// Describes the first secret that an expression refers to.
     pub(super) fn secret_in(self, value: &Expression) -> Option<String> {
         self.scope.symbols.secret_in(&value.expression)

@@ -46,6 +46,7 @@ mod key_graph;
 mod key_secrets;
 mod layout;
 mod locals;
+mod member;
 mod merge;
 mod module_hcl;
 mod names;

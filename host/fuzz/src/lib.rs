@@ -81,8 +81,9 @@ pub fn http(data: &[u8]) {
 }
 
 /// Parses a KMS component's service description and unwrap request, one per line. If the host
-/// accepts them, the wrap request must have the key in its key field, and the unwrap request must
-/// keep the values of the fixed fields.
+/// accepts them, the wrap request must have the key in its key field and no undescribed field. The
+/// unwrap request must keep the values of the fixed fields, and add only declared strings and
+/// integers.
 pub fn kms_description(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (description, unwrap) = text.split_once('\n').unwrap_or((&text, ""));
@@ -94,13 +95,19 @@ pub fn kms_description(data: &[u8]) {
         let body: serde_json::Value = serde_json::from_slice(body).expect("JSON");
         object.as_ref().map_or(&body, |name| &body[name]).clone()
     };
-    assert_eq!(
-        fields(wrap.expose(), &service.wrap_object)[&service.key_field],
-        "KEY"
-    );
+    let mut described = service.wrap_values();
+    described.push((service.key_field.clone(), "KEY".into()));
+    let wrap = fields(wrap.expose(), &service.wrap_object);
+    assert_eq!(wrap.as_object().expect("object").len(), described.len());
+    assert_eq!(wrap, serde_json::Value::from_iter(described));
     let unwrap = fields(unwrap.as_bytes(), &service.unwrap_object);
     for (name, value) in &service.fixed_unwrap_fields {
         assert_eq!(unwrap[name], *value);
+    }
+    for (name, value) in unwrap.as_object().expect("object") {
+        let mut fixed = service.fixed_unwrap_fields.iter();
+        assert!(service.unwrap_field_names.contains(name) || fixed.any(|it| it.0 == *name));
+        assert!(value.is_string() || value.as_u64().is_some_and(|it| it <= u32::MAX.into()));
     }
 }
 

@@ -14,6 +14,7 @@ mod grants;
 mod http;
 mod influence;
 mod interface;
+mod key_field;
 mod login;
 mod protocol;
 mod provider;
@@ -27,6 +28,8 @@ mod summary;
 mod upgrade;
 
 pub use component::KmsComponent;
+#[doc(hidden)]
+pub use component::visible_descriptor;
 pub use error::{Error, Rule};
 #[doc(hidden)]
 pub use interface::StoredParts;

@@ -13,6 +13,7 @@ use keyhost::agent::Agent;
 use keyhost::credentials::Credentials;
 use keyhost::envelope::{Contents, Kind};
 use keyhost::ephemeral::EphemeralResources;
+use keyhost::key_provider::kms::visible_descriptor;
 use keyhost::key_provider::metadata::Purpose;
 use keyhost::state::{Sealed, StateEncryption};
 use keyhost::team::{self, TeamKey};
@@ -275,7 +276,8 @@ fn visible_attributes(
 ) -> anyhow::Result<Vec<String>> {
     config.require_pin(component)?;
     let loaded = global.load_component(&component.name, &keyhost::request(component))?;
-    Ok(config.visible_attributes(component, &loaded.describe()?))
+    let descriptor = visible_descriptor(&loaded, loaded.describe()?);
+    Ok(config.visible_attributes(component, &descriptor))
 }
 
 /// Tests the primary method of the `state`, `plan` and `storage` targets.

@@ -1,5 +1,5 @@
 use anyhow::Context;
-use keyhost::key_provider::kms::Review;
+use keyhost::key_provider::kms::{Review, visible_descriptor};
 use keyhost_config::Config;
 use keyhost_config::components::{ComponentConfig, ComponentEditor};
 use keyhost_config::module::own_file;
@@ -43,12 +43,14 @@ pub(crate) fn run(global: &Global, command: &Pin) -> anyhow::Result<()> {
         // A component that cannot describe itself never receives an attribute, so there is nothing
         // to list for it.
         if let Ok(descriptor) = component.describe() {
+            let descriptor = visible_descriptor(&component, descriptor);
             for line in config.visible_attributes(configured, &descriptor) {
                 report += &format!("  {line}\n");
             }
         }
         if component.is_kms() {
-            let review = Review::new(&config, configured, &component, &component.describe()?)?;
+            let (declared, key_fields) = (component.describe()?, &command.allow_key_field);
+            let review = Review::allowing(&config, configured, &component, &declared, key_fields)?;
             report += &review.summary;
             if let Some(grant) = review.grant {
                 let mut editor = ComponentEditor::new(&text, &path, name);

@@ -26,7 +26,8 @@ impl Transport for Service {
     fn post(&self, url: &str, body: &Secret) -> Result<Response, Error> {
         let random = &mut StdRng::seed_from_u64(self.seed);
         let request: Value = serde_json::from_slice(body.expose()).expect("JSON");
-        let key = request["plaintext"].as_str().unwrap_or(&self.token);
+        let key = request["plaintext"].as_str().or(request["msg"].as_str());
+        let key = key.unwrap_or(&self.token);
         let echo = *["nothing", key, &self.token]
             .choose(random)
             .expect("choice");
@@ -43,9 +44,11 @@ impl Transport for Service {
                 _ => json!(format!("received {value}")),
             };
         }
-        let mut response = json!({ "ciphertext": "AAAA", "id": "k", "message": value });
+        let name = *["message", "msg", "clear"].choose(random).expect("choice");
+        let mut response = json!({ "ciphertext": "AAAA", "id": "k", name: value });
         if url.ends_with("decrypt") {
             response["plaintext"] = key.into();
+            response["result"] = json!({ "id": "k", "clear": key });
         }
         let status = *[200, 200, 201, 307, 400, 500]
             .choose(random)
@@ -66,6 +69,11 @@ fn secrets_that_a_service_echoes_do_not_reach_a_v1_component() {
 #[test]
 fn secrets_that_a_service_echoes_do_not_reach_a_v2_component() {
     search("kms2_no_fault");
+}
+
+#[test]
+fn secrets_that_a_service_echoes_do_not_reach_a_component_with_its_own_field_names() {
+    search("kms2_free_names");
 }
 
 fn search(guest: &str) {

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::description::TOKEN_FIELD;
 use super::error::{Error, Rule};
 use super::fields;
+use super::interface::StoredParts;
 
 pub(super) fn wrap(service: &Service, encoded_key: &Secret) -> Secret {
     let (open, close) = enclosure(service.wrap_object.as_deref());
@@ -22,10 +23,13 @@ pub(super) fn wrap(service: &Service, encoded_key: &Secret) -> Secret {
 
 /// Builds the body of an unwrap request from the fixed fields and the fields from stored metadata,
 /// which it validates first.
-pub(super) fn unwrap(service: &Service, stored: &[(String, String)]) -> Result<String, Error> {
-    let names: Vec<_> = stored.iter().map(|(name, _)| name).collect();
-    let stored = stored.iter().cloned();
-    let stored: Vec<_> = stored.map(|(name, value)| (name, value.into())).collect();
+pub(super) fn unwrap(service: &Service, stored: &StoredParts) -> Result<String, Error> {
+    let names: Vec<_> = stored.fields.iter().map(|(name, _)| name).collect();
+    let typed = |(name, text): &(String, String)| match text.parse::<u32>() {
+        Ok(number) if stored.integers.contains(name) => (name.clone(), Value::from(number)),
+        _ => (name.clone(), text.as_str().into()),
+    };
+    let stored: Vec<_> = stored.fields.iter().map(typed).collect();
     fields::check_size(stored.iter().map(|(_, value)| value))?;
     fields::check_names(&names)?;
     let mut undeclared = names.iter();

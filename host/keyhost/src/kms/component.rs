@@ -1,7 +1,9 @@
 //! A KMS component, and the division of a block's attributes between it and the host.
 
-use keyhost_policy::descriptor::Descriptor;
+use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_sandbox::plugins::component::{Component, Given};
+use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message::message;
 use keyhost_secrets::sha256::Digest;
 use serde_json::{Map, Value};
 
@@ -24,7 +26,10 @@ const EARLIER_RELEASES: [&str; 2] = [
 #[derive(Clone)]
 pub struct KmsComponent {
     component: Component,
+    /// The declarations, with only the attributes that the component sees.
     pub(super) declared: Descriptor,
+    /// The attributes that the component declares but may not see.
+    withheld: Vec<Attribute>,
     /// The declared authentication schemes. Never empty.
     pub(super) schemes: Vec<Scheme>,
     is_bundled: bool,
@@ -37,10 +42,10 @@ impl KmsComponent {
         let is_bundled = keyhost_components::named(&declared.id).is_some_and(|bundled| {
             Digest::of(bundled.bytes) == digest || EARLIER_RELEASES.contains(&&*digest.to_string())
         });
-        let interface = Interface::of(component);
+        let interface = interface::of(component);
         let mut schemes = Vec::new();
-        for name in interface::scheme_names(component)? {
-            let scheme = Scheme::parse(&name, interface, is_bundled)?;
+        for name in interface.scheme_names(component)? {
+            let scheme = Scheme::parse(&name, interface.schemes(), is_bundled)?;
             if !schemes.contains(&scheme) {
                 schemes.push(scheme);
             }
@@ -50,9 +55,12 @@ impl KmsComponent {
                 .violated("the component declares no authentication scheme; use `none`"));
         }
         check_attributes(declared, interface)?;
+        let mut declared = declared.clone();
+        let withheld = interface.withhold(&mut declared);
         Ok(Self {
             component: component.clone(),
-            declared: declared.clone(),
+            declared,
+            withheld,
             schemes,
             is_bundled,
         })
@@ -95,13 +103,15 @@ impl KmsComponent {
         let given = Given {
             attributes: visible
                 .map(|(name, value)| (name.clone(), value.clone()))
+                .chain(self.withheld.iter().filter_map(substitute))
                 .collect(),
             ..Given::default()
         };
-        self.component.check(&given)?;
-        let service = interface::service(&self.component, &given, self.authentication())?;
+        let interface = interface::of(&self.component);
+        let service = (self.component.check(&given).map_err(Error::from))
+            .and_then(|_| interface.service(&self.component, &given, self.authentication()))
+            .map_err(|error| self.mention_withheld(error))?;
         let scheme = self.scheme(&service.authentication)?;
-        let interface = Interface::of(&self.component);
         let (mut endpoints, encoding) = description::check(&service, interface, &given.attributes)?;
         let host = endpoints.wrap.host_str().unwrap_or_default().to_owned();
         match attributes::string(attributes, "endpoint_override") {
@@ -133,6 +143,17 @@ impl KmsComponent {
         declared.and_then(|attribute| attribute.default.as_ref()) == Some(value)
     }
 
+    /// A component may reject a block because it misses an attribute, which the operator cannot tell.
+    fn mention_withheld(&self, error: Error) -> Error {
+        match (error, self.withheld.first()) {
+            (Error::Component(CallError::Guest { message: text, .. }), Some(attribute)) => {
+                let cause = format!("keyhost withholds `{}` from the component", attribute.name);
+                Error::Configuration(message!("{text}", cause = cause).to_string())
+            }
+            (error, _) => error,
+        }
+    }
+
     fn scheme(&self, name: &str) -> Result<Scheme, Error> {
         let mut schemes = self.schemes.iter().copied();
         schemes.find(|scheme| scheme.name() == name).ok_or_else(|| {
@@ -143,10 +164,23 @@ impl KmsComponent {
     }
 }
 
-fn check_attributes(declared: &Descriptor, interface: Interface) -> Result<(), Error> {
-    let mut reserved = attributes::of(&Scheme::all(interface));
-    // The v1 interface predates `login`, so a v1 component may declare that attribute itself.
-    reserved.retain(|attribute| interface == Interface::V2 || attribute.name != "login");
+/// What a component gets in place of a withheld attribute, so that it can still parse its block.
+fn substitute(attribute: &Attribute) -> Option<(String, Value)> {
+    let empty = attribute.required.then(|| Map::new().into());
+    Some((attribute.name.clone(), attribute.default.clone().or(empty)?))
+}
+
+/// Removes from a component's descriptor the attributes that the host withholds from it. Only a KMS
+/// component has any.
+pub fn visible_descriptor(component: &Component, mut declared: Descriptor) -> Descriptor {
+    if component.is_kms() {
+        interface::of(component).withhold(&mut declared);
+    }
+    declared
+}
+
+fn check_attributes(declared: &Descriptor, interface: &dyn Interface) -> Result<(), Error> {
+    let reserved = interface.reserved_attributes();
     if let Some(attribute) = reserved
         .iter()
         .find_map(|reserved| declared.attribute(&reserved.name))

@@ -1,7 +1,4 @@
 //! Validates the service that a component describes.
-//!
-//! Every name that decides where the data key goes must be on an allowlist here. Otherwise a
-//! component could put the key into a field that the service logs.
 
 use keyhost_policy::kms::Service;
 use keyhost_secrets::crypto::encoding::Encoding;
@@ -11,31 +8,11 @@ use super::endpoints::Endpoints;
 use super::error::{Error, Rule};
 use super::fields::{self, normalize};
 use super::interface::Interface;
-use super::{fixed, signer};
-
-/// The allowed pairs of field names for the data key: in the wrap request, and in the unwrap
-/// response.
-const KEY_FIELDS: [(&str, &str); 9] = [
-    ("plaintext", "plaintext"),
-    ("value", "value"),
-    ("data", "data"),
-    ("plain", "plain"),
-    ("Plain", "Plain"),
-    ("plain_text", "plain_text"),
-    ("payload", "payload"),
-    ("message", "decrypted"),
-    ("plaintext", "result"),
-];
-
-/// The v1 interface supports only this many pairs, from the start of [`KEY_FIELDS`]. A v1
-/// component may use the other names for ordinary fields.
-const V1_KEY_FIELD_COUNT: usize = 3;
+use super::{fixed, key_field, signer};
 
 /// The allowed pairs of names for a JSON object that encloses the fields of the wrap request and of
-/// the unwrap request.
+/// the unwrap request. A service might log any other.
 const REQUEST_OBJECTS: [(&str, &str); 2] = [("Key", "Key"), ("encryptRequest", "decryptRequest")];
-
-const RESPONSE_OBJECTS: [&str; 2] = ["data", "Key"];
 
 /// The headers that a component may set. They select a tenant, and carry no credential.
 const HEADERS: [&str; 3] = ["Bluemix-Instance", "X-Kms-Key-Ring", "X-Vault-Namespace"];
@@ -55,37 +32,21 @@ pub(super) const TOKEN_FIELD: &str = "token";
 /// are the attributes that the component sees.
 pub(super) fn check(
     service: &Service,
-    interface: Interface,
+    interface: &dyn Interface,
     attributes: &Map<String, Value>,
 ) -> Result<(Endpoints, Encoding), Error> {
-    let key_fields = match interface {
-        Interface::V1 => &KEY_FIELDS[..V1_KEY_FIELD_COUNT],
-        Interface::V2 => &KEY_FIELDS,
-    };
-    let encoding = check_key_field(service, key_fields)?;
+    let encoding = encoding(service)?;
     check_objects(service)?;
     check_headers(service)?;
     let endpoints = Endpoints::new(&service.wrap_url, &service.unwrap_url)?;
-    check_fields(service, &endpoints, key_fields)?;
+    check_fields(service, &endpoints, &interface.key_fields())?;
     fixed::check_version(service, &endpoints, attributes)?;
-    if interface == Interface::V2 {
-        fixed::check_description(service, &endpoints)?;
-    }
+    interface.check(service, &endpoints)?;
     signer::check_requests(service, &endpoints)?;
     Ok((endpoints, encoding))
 }
 
-fn check_key_field(service: &Service, known: &[(&str, &str)]) -> Result<Encoding, Error> {
-    let request = service.key_field.as_str();
-    let response = service.response_key_field.as_deref().unwrap_or(request);
-    if !known.contains(&(request, response)) {
-        let pair = |(request, response): &(&str, &str)| match request == response {
-            true => format!("`{request}`"),
-            false => format!("`{request}` with `{response}` in the response"),
-        };
-        let known = either(known.iter().map(pair));
-        return Err(Rule::KeyField.violated(format!("the key field must be {known}")));
-    }
+fn encoding(service: &Service) -> Result<Encoding, Error> {
     match service.encoding.as_str() {
         "base64" => Ok(Encoding::Base64),
         "base64url" => Ok(Encoding::Base64Url),
@@ -94,19 +55,15 @@ fn check_key_field(service: &Service, known: &[(&str, &str)]) -> Result<Encoding
 }
 
 fn check_objects(service: &Service) -> Result<(), Error> {
-    if let Some(known) = expected_pairs(
+    match expected_pairs(
         &service.wrap_object,
         &service.unwrap_object,
         &REQUEST_OBJECTS,
     ) {
-        return Err(Rule::KeyField.violated(format!("the enclosing objects must be {known}")));
-    }
-    match service.response_enclosure() {
-        Some(name) if !RESPONSE_OBJECTS.contains(&name) => Err(Rule::KeyField.violated(format!(
-            "the enclosing object of the response must be {}",
-            either(RESPONSE_OBJECTS.map(|name| format!("`{name}`")))
-        ))),
-        _ => Ok(()),
+        Some(known) => {
+            Err(Rule::KeyField.violated(format!("the enclosing objects must be {known}")))
+        }
+        None => Ok(()),
     }
 }
 
@@ -143,7 +100,7 @@ fn check_headers(service: &Service) -> Result<(), Error> {
 fn check_fields(
     service: &Service,
     endpoints: &Endpoints,
-    key_fields: &[(&str, &str)],
+    key_fields: &[&str],
 ) -> Result<(), Error> {
     let (wrap, query) = (service.wrap_values(), endpoints.query());
     fields::check_size(wrap.iter().map(|(_, value)| value))?;
@@ -151,25 +108,33 @@ fn check_fields(
     let wrap: Vec<_> = wrap.iter().chain(&query).map(|(name, _)| name).collect();
     let unwrap = service.fixed_unwrap_fields.iter().chain(&query);
     let unwrap = unwrap.map(|(name, _)| name);
-    let unwrap: Vec<_> = unwrap.chain(&service.unwrap_field_names).collect();
+    let mut unwrap: Vec<_> = unwrap.chain(&service.unwrap_field_names).collect();
     fields::check_names(&wrap)?;
     fields::check_names(&unwrap)?;
     let holds_key = |name: &str| {
-        let mut known = key_fields.iter();
-        known.any(|(field, _)| normalize(field) == normalize(name))
+        let mut known = key_fields.iter().copied().chain([&*service.key_field]);
+        known.any(|field| normalize(field) == normalize(name))
     };
     if let Some(name) = wrap.iter().find(|name| holds_key(name)) {
         return Err(Rule::DataKey.violated(format!(
             "the wrap request must not set `{name}`: the host generates the data key"
         )));
     }
-    let mut all = wrap.iter().chain(&unwrap);
-    if service.authentication == "body-token" && all.any(|name| normalize(name) == TOKEN_FIELD) {
-        return Err(Rule::Fields.violated(format!(
-            "a request must not set `{TOKEN_FIELD}`: the host sends the credential there"
-        )));
+    let token = TOKEN_FIELD.to_owned();
+    if service.authentication == "body-token" {
+        let mut all = wrap
+            .iter()
+            .chain(&unwrap)
+            .copied()
+            .chain([&service.key_field]);
+        if all.any(|name| normalize(name) == TOKEN_FIELD) {
+            return Err(Rule::Fields.violated(format!(
+                "a request must not set `{TOKEN_FIELD}`: the host sends the credential there"
+            )));
+        }
+        unwrap.push(&token);
     }
-    Ok(())
+    key_field::check(service, &unwrap)
 }
 
 /// Returns `None` if `wrap` and `unwrap` are both unset or form one of the `known` pairs. Otherwise

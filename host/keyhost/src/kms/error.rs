@@ -21,7 +21,8 @@ pub enum Rule {
     Fields,
     /// The host sets every header, apart from a few listed public ones.
     Headers,
-    /// The data key travels in a known field and encoding.
+    /// The data key travels in a known encoding, in a field that is known or that the operator has
+    /// confirmed, and returns in one that does not repeat the request.
     KeyField,
     /// The wrap and unwrap URLs differ only in the verb and the key version.
     Urls,

@@ -42,15 +42,23 @@ pub(super) fn check_names(names: &[&String]) -> Result<(), Error> {
     }
     let mut seen = BTreeSet::new();
     for name in names {
-        if name.len() > MAX_NAME
-            || !name.starts_with(|first: char| first.is_ascii_alphabetic())
-            || !keyhost_policy::descriptor::is_name(name)
-        {
-            return Err(Rule::Fields.violated(format!("a field name must match [A-Za-z][A-Za-z0-9_-]* and have at most {MAX_NAME} characters")));
-        }
+        check_name(name, Rule::Fields)?;
         if !seen.insert(normalize(name)) {
             return Err(Rule::Fields.violated(format!("the field `{name}` appears twice")));
         }
+    }
+    Ok(())
+}
+
+/// Checks the syntax of one name, and reports an invalid one as a violation of `rule`.
+pub(super) fn check_name(name: &str, rule: Rule) -> Result<(), Error> {
+    if name.len() > MAX_NAME
+        || !name.starts_with(|first: char| first.is_ascii_alphabetic())
+        || !keyhost_policy::descriptor::is_name(name)
+    {
+        return Err(rule.violated(format!(
+            "a field name must match [A-Za-z][A-Za-z0-9_-]* and have at most {MAX_NAME} characters"
+        )));
     }
     Ok(())
 }

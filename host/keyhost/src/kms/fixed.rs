@@ -1,7 +1,5 @@
 //! Restricts an unwrap request to the approved key and algorithm, regardless of stored metadata.
 
-use std::num::NonZeroU64;
-
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use keyhost_policy::kms::Service;
@@ -12,7 +10,7 @@ use super::error::{Error, Rule};
 use super::fields::{names_algorithm, names_key, names_version, normalize, unquoted};
 use super::interface::Interface;
 
-/// Checks that a v2 component's `fixed_unwrap_fields` include every unwrap field that selects the
+/// Checks that a description's `fixed_unwrap_fields` include every unwrap field that selects the
 /// key or algorithm, and that those fields match the wrap request.
 pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
     let wrap = service.wrap_values();
@@ -83,8 +81,8 @@ pub(super) fn check_version(
 }
 
 /// The values that stored metadata may supply for an unwrap field: the field's value in the wrap
-/// request, or in another grant of the same block. This check is needed because the v1 interface
-/// cannot declare fixed fields, and neither interface can declare part of a JWE header as fixed.
+/// request, or in another grant of the same block. This covers what a description cannot declare
+/// as fixed, such as part of a JWE header.
 #[derive(Clone, Debug)]
 pub(super) struct ApprovedValues {
     fields: Vec<(String, String)>,
@@ -94,15 +92,9 @@ pub(super) struct ApprovedValues {
 }
 
 impl ApprovedValues {
-    pub(super) fn new(service: &Service, interface: Interface) -> Self {
-        // The service resolves an alias such as `0` or `latest` to an actual version, which is
-        // stored but appears in no grant. So only a positive number in a v1 component's wrap
-        // request restricts the stored version.
+    pub(super) fn new(service: &Service, interface: &dyn Interface) -> Self {
         let allows_any_version = |(name, value): &(String, Value)| {
-            let is_number = value
-                .as_str()
-                .is_some_and(|text| text.parse::<NonZeroU64>().is_ok());
-            names_version(name) && (interface == Interface::V2 || !is_number)
+            names_version(name) && !interface.fixes_version(value)
         };
         let versions = service.wrap_values().into_iter().filter(allows_any_version);
         let mut values = Self {
@@ -202,6 +194,7 @@ pub(super) fn keys_in_body(service: &Service) -> Vec<Value> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kms::interface::First;
 
     fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
@@ -214,7 +207,7 @@ mod tests {
         service.wrap_fields = pairs(wrap);
         service.unwrap_field_names = vec!["key_id".to_owned()];
         let mut fields = pairs(stored);
-        let approved = ApprovedValues::new(&service, Interface::V1);
+        let approved = ApprovedValues::new(&service, &First);
         approved
             .enforce(&service, &mut fields)
             .ok()

@@ -4,11 +4,11 @@ use keyhost_policy::kms::Service;
 use keyhost_secrets::secret::Secret;
 
 pub use super::endpoints::Endpoints;
-use super::interface::{self, Interface};
+use super::interface::{self, Current};
 pub use super::response::parse_all as response;
 use super::{body, description, login};
 
-/// Parses the two JSON results of a v2 component. If the host accepts them, returns the service and
+/// Parses the two JSON results of a component. If the host accepts them, returns the service and
 /// the bodies of both requests.
 pub fn requests(
     description: &str,
@@ -16,9 +16,9 @@ pub fn requests(
     key: &Secret,
 ) -> Option<(Service, Secret, String)> {
     let service = Service::from_description(description).ok()?;
-    description::check(&service, Interface::V2, &Default::default()).ok()?;
+    description::check(&service, &Current, &Default::default()).ok()?;
     let request = interface::parse_unwrap(unwrap).ok()?;
-    let unwrap = body::unwrap(&service, &request.fields).ok()?;
+    let unwrap = body::unwrap(&service, &request).ok()?;
     let wrap = body::wrap(&service, key);
     Some((service, wrap, unwrap))
 }

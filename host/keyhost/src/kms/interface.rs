@@ -1,103 +1,147 @@
-//! Calls a KMS component through the v1 or v2 interface, and converts the results to common types.
+//! Calls a KMS component, and converts its results to the host's types.
 
-use std::collections::BTreeMap;
+mod first;
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use keyhost_policy::descriptor::{Attribute, Descriptor};
 use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::{Answered, Component, Given, Usage};
 use keyhost_sandbox::plugins::error::CallError;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use super::endpoints::Endpoints;
 use super::error::{Error, Rule};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Interface {
-    /// `kms-provider`
-    V1,
-    /// `kms-provider-v2`
-    V2,
-}
+use super::scheme::Scheme;
+use super::{attributes, fixed, key_field};
+pub(super) use first::First;
 
 /// The parts of an unwrap request that come from stored metadata.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoredParts {
-    /// Fields of the body.
+    /// Fields of the body. An integer is in decimal, so that it passes the same checks as a string.
     pub fields: Vec<(String, String)>,
     /// The key version.
     pub version: Option<String>,
+    /// The names of the fields that are sent as integers.
+    pub(super) integers: BTreeSet<String>,
 }
 
-impl Interface {
-    pub(super) fn of(component: &Component) -> Self {
-        match component.contents().interface.is_kms_v2() {
-            true => Self::V2,
-            false => Self::V1,
-        }
+pub(super) fn of(component: &Component) -> &'static dyn Interface {
+    match component.contents().interface.is_kms_v2() {
+        true => &Current,
+        false => &First,
     }
 }
 
-pub(super) fn scheme_names(component: &Component) -> Result<Vec<String>, CallError> {
-    match Interface::of(component) {
-        Interface::V1 => Ok(vec![component.authentication_scheme()?]),
-        Interface::V2 => component.authentication_schemes(),
+/// The calls and rules of `kms-provider-v2`. Only the adapter [`First`] overrides them.
+pub(super) trait Interface {
+    /// The authentication schemes that a component may declare.
+    fn schemes(&self) -> &'static [Scheme] {
+        &Scheme::ALL
     }
-}
 
-/// Describes the service. `scheme` applies only to a v1 component, which has a single scheme.
-pub(super) fn service(
-    component: &Component,
-    given: &Given,
-    scheme: &str,
-) -> Result<Service, Error> {
-    if Interface::of(component) == Interface::V1 {
-        let mut service = component.describe_service(given)?;
-        scheme.clone_into(&mut service.authentication);
-        return Ok(service);
+    /// The attributes that a component must not declare.
+    fn reserved_attributes(&self) -> Vec<Attribute> {
+        attributes::of(self.schemes())
     }
-    Service::from_description(&component.describe_service_v2(given)?).map_err(|cause| {
-        Rule::Description.violated(format!("invalid description of the service: {cause}"))
-    })
-}
 
-pub(super) fn metadata(
-    component: &Component,
-    given: &Given,
-    response: &str,
-) -> Result<Answered<String>, CallError> {
-    match Interface::of(component) {
-        Interface::V1 => component.wrap_metadata(given, response),
-        Interface::V2 => component.wrap_metadata_v2(given, response),
+    /// Removes and returns the declared attributes that belong to the host nevertheless.
+    fn withhold(&self, _declared: &mut Descriptor) -> Vec<Attribute> {
+        Vec::new()
     }
-}
 
-pub(super) fn unwrap(
-    component: &Component,
-    given: &Given,
-    metadata: &str,
-) -> Result<(StoredParts, Usage), Error> {
-    if Interface::of(component) == Interface::V2 {
+    /// The key fields whose names no wrap field may have.
+    fn key_fields(&self) -> Vec<&'static str> {
+        key_field::KNOWN_PAIRS.map(|(request, _)| request).into()
+    }
+
+    /// Applies the rules for a description that depend on the interface.
+    fn check(&self, service: &Service, endpoints: &Endpoints) -> Result<(), Error> {
+        fixed::check_description(service, endpoints)
+    }
+
+    /// Whether this value of a version field in the wrap request also restricts the stored version.
+    fn fixes_version(&self, _value: &Value) -> bool {
+        false
+    }
+
+    fn scheme_names(&self, component: &Component) -> Result<Vec<String>, CallError> {
+        component.authentication_schemes()
+    }
+
+    /// Describes the service. `scheme` is the first that the component declares.
+    fn service(
+        &self,
+        component: &Component,
+        given: &Given,
+        _scheme: &str,
+    ) -> Result<Service, Error> {
+        Service::from_description(&component.describe_service_v2(given)?).map_err(|cause| {
+            Rule::Description.violated(format!("invalid description of the service: {cause}"))
+        })
+    }
+
+    fn metadata(
+        &self,
+        component: &Component,
+        given: &Given,
+        response: &str,
+    ) -> Result<Answered<String>, CallError> {
+        component.wrap_metadata_v2(given, response)
+    }
+
+    fn stored_parts(
+        &self,
+        component: &Component,
+        given: &Given,
+        metadata: &str,
+    ) -> Result<(StoredParts, Usage), Error> {
         let result = component.unwrap_request_v2(given, metadata)?;
-        return Ok((parse_unwrap(&result.answer)?, result.usage));
+        Ok((parse_unwrap(&result.answer)?, result.usage))
     }
-    let result = component.unwrap_request(given, metadata)?;
-    let (fields, version) = (result.answer.fields, result.answer.version);
-    Ok((StoredParts { fields, version }, result.usage))
 }
+
+/// `kms-provider-v2`
+pub(super) struct Current;
+
+impl Interface for Current {}
 
 pub(super) fn parse_unwrap(json: &str) -> Result<StoredParts, Error> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Document {
-        fields: BTreeMap<String, String>,
+        fields: BTreeMap<String, Scalar>,
         version: Option<String>,
+    }
+    #[derive(Deserialize)]
+    #[serde(
+        untagged,
+        expecting = "a field must be a string, or an integer from 0 to 4294967295"
+    )]
+    enum Scalar {
+        String(String),
+        Integer(u32),
     }
     // Read as an object first, since Serde would also accept an array.
     let document: Document = serde_json::from_str::<Map<_, _>>(json)
         .and_then(|object| serde_json::from_value(Value::Object(object)))
         .map_err(|error| Rule::Description.violated(format!("invalid unwrap request: {error}")))?;
-    Ok(StoredParts {
-        fields: document.fields.into_iter().collect(),
+    let mut parts = StoredParts {
         version: document.version,
-    })
+        ..StoredParts::default()
+    };
+    for (name, value) in document.fields {
+        let text = match value {
+            Scalar::String(text) => text,
+            Scalar::Integer(number) => {
+                parts.integers.insert(name.clone());
+                number.to_string()
+            }
+        };
+        parts.fields.push((name, text));
+    }
+    Ok(parts)
 }

@@ -24,6 +24,8 @@ use super::response::{Response, field};
 use jwt::Jwt;
 use object::Object;
 
+pub(super) const ATTRIBUTE: &str = "login";
+
 /// A token is renewed this long before it expires, or halfway through its lifetime if that is
 /// later.
 const RENEWAL_MARGIN: Duration = Duration::from_secs(60);
@@ -64,17 +66,8 @@ impl Login {
             "token_header",
             "expires_in_field",
         ];
-        let login = Object::new("login", attribute, &names)?;
-        let url = Url::parse(login.required("url")?).ok();
-        let url = url.filter(|url| {
-            is_confidential(url) && url.username().is_empty() && url.password().is_none()
-        });
-        let url = url.ok_or_else(|| {
-            login.invalid(
-                "url",
-                "must start with https:// and have no user name; http:// is allowed only on loopback",
-            )
-        })?;
+        let login = Object::new(ATTRIBUTE, attribute, &names)?;
+        let url = url(&login)?;
         let jwt = login
             .get("jwt")
             .map(|jwt| Jwt::new(jwt, settings))
@@ -235,6 +228,25 @@ impl Login {
             .and_then(|lifetime| sent.checked_add(lifetime - RENEWAL_MARGIN.min(lifetime / 2)));
         Ok(Token { value, renew_at })
     }
+}
+
+/// Validates the value of `login.url` alone, since the rest of a login needs secrets.
+pub(super) fn check_url(value: Value) -> Result<(), Error> {
+    let login = Value::from_iter([("url", value)]);
+    url(&Object::new(ATTRIBUTE, &login, &["url"])?).map(drop)
+}
+
+fn url(login: &Object<'_>) -> Result<Url, Error> {
+    let url = Url::parse(login.required("url")?).ok();
+    let url = url.filter(|url| {
+        is_confidential(url) && url.username().is_empty() && url.password().is_none()
+    });
+    url.ok_or_else(|| {
+        login.invalid(
+            "url",
+            "must start with https:// and have no user name; http:// is allowed only on loopback",
+        )
+    })
 }
 
 fn collect_strings(value: &Value, strings: &mut Vec<Secret>) {

@@ -86,7 +86,8 @@ impl Protocol {
         let response = transport
             .post(self.destination(), &body)?
             .for_component(&key)?;
-        let result = match interface::metadata(&self.component, &self.given, &response) {
+        let interface = interface::of(&self.component);
+        let result = match interface.metadata(&self.component, &self.given, &response) {
             Err(CallError::Guest { message, .. }) => return Err(Error::Response(message)),
             result => result?,
         };
@@ -115,7 +116,8 @@ impl Protocol {
         url: &str,
         body: String,
     ) -> Result<Secret, Error> {
-        transport.post(url, &body.into())?.key(&self.service)
+        let response = transport.post(url, &body.clone().into())?;
+        response.key(&self.service, &body)
     }
 
     /// Returns the URL and body that [`Protocol::unwrap`] would send, and the resources
@@ -133,7 +135,7 @@ impl Protocol {
             approved.enforce(&self.service, &mut parts.fields)?;
         }
         let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
-        Ok((url, body::unwrap(&self.service, &parts.fields)?))
+        Ok((url, body::unwrap(&self.service, parts)?))
     }
 
     /// The values that the component extracts from stored metadata, before the host validates them.
@@ -142,7 +144,7 @@ impl Protocol {
         let stored =
             metadata::for_component(self.component.name(), stored, self.component.limits())
                 .map_err(|error| Error::Metadata(error.to_string()))?;
-        match interface::unwrap(&self.component, &self.given, &stored) {
+        match interface::of(&self.component).stored_parts(&self.component, &self.given, &stored) {
             Err(Error::Component(CallError::Guest {
                 kind: ErrorKind::InvalidMetadata,
                 message,

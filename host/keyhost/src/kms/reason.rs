@@ -43,10 +43,7 @@ pub(super) enum Hidden<'a> {
 }
 
 pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> Option<String> {
-    let body: Value = serde_json::from_slice(body).ok()?;
-    let reason = REASONS
-        .iter()
-        .find_map(|pointer| body.pointer(pointer)?.as_str())?;
+    let reason = &text(body)?;
     let key = match hidden {
         Hidden::Key(key) => Some(key),
         Hidden::AnyKey(_) | Hidden::Login => None,
@@ -64,6 +61,21 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     };
     let words: Vec<_> = reason.split_whitespace().map(hide).collect();
     Some(secrets.sanitize(&words.join(" ")))
+}
+
+/// The reason in a JSON body, or all of a body that is plain text.
+fn text(body: &[u8]) -> Option<String> {
+    if let Ok(body) = serde_json::from_slice::<Value>(body) {
+        let mut places = REASONS.iter().filter_map(|pointer| body.pointer(pointer));
+        let reason = places.find_map(Value::as_str).or(body.as_str());
+        return reason.map(str::to_owned);
+    }
+    let text = str::from_utf8(body).ok()?.trim();
+    // Markup, damaged JSON and binary data are not written for people.
+    let is_plain = !text.is_empty()
+        && !text.starts_with(['<', '{'])
+        && text.chars().all(|c| c.is_whitespace() || !c.is_control());
+    is_plain.then(|| text.to_owned())
 }
 
 /// Redactions for the secrets and their base64 forms. Each form is registered as a secret
@@ -148,6 +160,32 @@ mod tests {
                 None,
                 "{list}"
             );
+        }
+    }
+
+    #[test]
+    fn a_plain_text_body_is_shown_and_redacted_like_a_json_reason() {
+        let (key, token) = (
+            Secret::new(vec![7; 32]),
+            Secret::from("swordfish".to_owned()),
+        );
+        let encoded = encode(&key, Encoding::Base64);
+        let encoded = str::from_utf8(encoded.expose()).expect("ASCII");
+        let (service, echo) = (Service::default(), format!("bad key {encoded}"));
+        for (body, hidden, expected) in [
+            ("no such\nkey\n", Hidden::Key(&key), Some("no such key")),
+            (r#""no such key""#, Hidden::Key(&key), Some("no such key")),
+            (&*echo, Hidden::Key(&key), None),
+            (&*echo, Hidden::AnyKey(&service), Some("bad key [redacted]")),
+            ("bad token swordfish", Hidden::Key(&key), None),
+            ("bad swordfish", Hidden::Login, Some("bad [redacted]")),
+            (" \n", Hidden::Login, None),
+            ("<html>Bad Gateway</html>", Hidden::Login, None),
+            (r#"{"token":"cut"#, Hidden::Login, None),
+            ("\u{1b}[2J", Hidden::Login, None),
+        ] {
+            let shown = find(body.as_bytes(), std::slice::from_ref(&token), hidden);
+            assert_eq!(shown.as_deref(), expected, "{body}");
         }
     }
 

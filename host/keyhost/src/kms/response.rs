@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 use zeroize::Zeroizing;
 
 use super::error::{Error, Rule};
+use super::key_field;
 use super::reason::{self, Hidden, redactions};
 use crate::keys::key_provider::weakness::MINIMUM_LENGTH;
 
@@ -51,8 +52,8 @@ impl Response {
         Ok(text)
     }
 
-    /// Extracts the data key from an unwrap response.
-    pub(super) fn key(&self, service: &Service) -> Result<Secret, Error> {
+    /// Extracts the data key from the response to the unwrap request with the body `request`.
+    pub(super) fn key(&self, service: &Service, request: &str) -> Result<Secret, Error> {
         let mut body = self.success(Hidden::AnyKey(service))?;
         if let Some(name) = service.response_enclosure() {
             body = field(body, name)?;
@@ -66,10 +67,7 @@ impl Response {
                 )));
             }
         }
-        let key_field = service
-            .response_key_field
-            .as_ref()
-            .unwrap_or(&service.key_field);
+        let key_field = key_field::in_response(service);
         let encoding = &service.encoding;
         let invalid = || {
             Error::Response(format!(
@@ -78,6 +76,14 @@ impl Response {
         };
         let text: Zeroizing<String> =
             serde_json::from_slice(field(body, key_field)?).map_err(|_| invalid())?;
+        // Whoever wrote the metadata knows the request, so a repeated value is no secret.
+        let unpadded = |text: &str| Secret::from(text.trim_end_matches('=').as_bytes());
+        let encoded = unpadded(&text);
+        if !encoded.is_empty() && request.split('"').any(|sent| unpadded(sent) == encoded) {
+            return Err(Rule::KeyField.violated(format!(
+                "`{key_field}` in the unwrap response repeats a value of the request, so it is not the data key"
+            )));
+        }
         let engine = if encoding == "base64url" {
             URL_SAFE_NO_PAD
         } else {
@@ -143,120 +149,26 @@ pub fn parse_all(body: &[u8], key: &Secret, token: &Secret) -> String {
     let mut service = Service::default();
     service.key_field = "plaintext".to_owned();
     let mut visible = String::new();
-    for (status, nested) in [(200, false), (200, true), (400, false)] {
-        service.nested = nested;
+    for (status, object, name) in [
+        (200, None, None),
+        (200, Some("data"), None),
+        (200, Some("result"), Some("clear")),
+        (400, None, None),
+    ] {
+        service.response_object = object.map(str::to_owned);
+        service.response_key_field = name.map(str::to_owned);
         let response = Response::new(status, body.into(), vec![token.clone()]);
         visible += &response
             .for_component(key)
             .unwrap_or_else(|error| error.to_string());
         for key_id in [None, Some(("kid".to_owned(), "k".to_owned()))] {
             service.key_id = key_id;
-            visible.extend(response.key(&service).err().map(|error| error.to_string()));
+            let key = response.key(&service, r#"{"ciphertext":"AAAA"}"#);
+            visible.extend(key.err().map(|error| error.to_string()));
         }
     }
     visible
 }
 
 #[cfg(test)]
-mod tests {
-    use keyhost_secrets::crypto::encoding::{Encoding, encode};
-    use keyhost_secrets::crypto::random::Random;
-
-    use super::{Response, Secret, parse_all};
-
-    #[test]
-    fn an_echoed_secret_reaches_neither_the_component_nor_the_user() {
-        let mut random = Random::new(Some(1));
-        let mut secret = |length| Secret::new(random.bytes(length).expect("seeded"));
-        for length in 16..64 {
-            let (key, token) = (secret(length), encode(&secret(length - 12), Encoding::Hex));
-            let encodings = [Encoding::Hex, Encoding::Base64, Encoding::Base64Url];
-            for echo in encodings
-                .map(|encoding| encode(&key, encoding))
-                .iter()
-                .chain([&token])
-            {
-                let echo = str::from_utf8(echo.expose()).expect("ASCII");
-                let escaped: String = echo.bytes().map(|byte| format!("\\u{byte:04x}")).collect();
-                for shape in [
-                    r#"{"message":"got @"}"#,
-                    r#"{"errors":["@"]}"#,
-                    r#"{"data":"@"}"#,
-                    "\"@",
-                ] {
-                    for form in [echo, &escaped] {
-                        let visible = parse_all(shape.replace('@', form).as_bytes(), &key, &token);
-                        assert!(!visible.contains(&echo[..8]), "{shape}: {visible}");
-                    }
-                }
-            }
-        }
-    }
-
-    #[test]
-    fn a_ciphertext_that_resembles_the_token_is_not_an_echo() {
-        let header = "eyJhbGciOiJSUzI1NiIsImtpZCI6";
-        for (token, ciphertext) in [
-            ("vault".to_owned(), "vault:v1:abc".to_owned()),
-            (
-                format!("{header}.{}", "signature".repeat(5)),
-                format!("{header}.abc"),
-            ),
-        ] {
-            let body = format!(r#"{{"ciphertext":"{ciphertext}"}}"#);
-            let response = Response::new(200, body.clone().into(), vec![token.into()]);
-            assert_eq!(
-                response.for_component(&Secret::new(vec![7; 32])).ok(),
-                Some(body)
-            );
-        }
-    }
-
-    #[test]
-    fn a_response_without_a_secret_is_visible() {
-        let (key, token) = (Secret::new(vec![7; 32]), "swordfish".to_owned().into());
-        let visible = parse_all(br#"{"message":"no such key"}"#, &key, &token);
-        assert!(visible.contains("HTTP 400: no such key"), "{visible}");
-    }
-
-    #[test]
-    fn a_short_credential_counts_as_echoed_only_as_the_last_word_of_a_json_string() {
-        for (token, body, is_echo) in [
-            ("swordfish", r#"{"a":"@"}"#, true),
-            ("swordfish", r#"{"a":["@"]}"#, true),
-            ("swordfish", r#"{"a":"Bearer @"}"#, true),
-            ("swordfish", r#"{"@":"a"}"#, false),
-            ("", r#"{"a":"@"}"#, false),
-            ("fifteen-bytes-1", r#"{"a":"id=@;"}"#, false),
-            ("sixteen-bytes-12", r#"{"a":"id=@;"}"#, true),
-        ] {
-            let body = body.replace('@', token);
-            let response = Response::new(200, body.clone().into(), vec![token.to_owned().into()]);
-            let result = response.for_component(&Secret::new(vec![7; 32]));
-            assert_eq!(result.is_err(), is_echo, "{body}");
-        }
-    }
-
-    #[test]
-    fn an_unwrapped_key_has_1_to_1024_bytes() {
-        let mut service = super::Service::default();
-        service.key_field = "plaintext".to_owned();
-        for (length, is_accepted) in [(0, false), (1, true), (1024, true), (1025, false)] {
-            let key = Secret::new(vec![7; length]);
-            let encoded = encode(&key, Encoding::Base64);
-            let body = [br#"{"plaintext":""#, encoded.expose(), br#""}"#].concat();
-            let result = Response::new(200, Secret::new(body), Vec::new()).key(&service);
-            assert_eq!(result.ok(), is_accepted.then_some(key), "{length}");
-        }
-    }
-
-    #[test]
-    fn a_response_has_at_most_256_kib() {
-        for (size, is_accepted) in [(256 << 10, true), ((256 << 10) + 1, false)] {
-            let body = " ".repeat(size - 2) + "{}";
-            let response = Response::new(200, body.into(), Vec::new());
-            let result = response.for_component(&Secret::new(vec![7; 32]));
-            assert_eq!(result.is_ok(), is_accepted, "{size}");
-        }
-    }
-}
+mod tests;

@@ -2,16 +2,20 @@
 
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
+use keyhost_config::reference::Address;
 use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::Component;
+use keyhost_secrets::message::message;
 use serde_json::Value;
 
 use super::block::{self, BlockAttributes};
 use super::component::KmsComponent;
+use super::error::{Error, Rule};
 use super::grants::{self, BlockGrants};
+use super::protocol::Protocol;
 use super::provider::block_error;
-use super::summary;
+use super::{key_field, login, summary};
 
 /// The services to which a component's blocks send data keys.
 #[derive(Debug)]
@@ -25,11 +29,25 @@ pub struct Review {
 
 impl Review {
     /// Reviews every block that uses this KMS component. Reads no secret and sends no request.
+    ///
+    /// Fails if a new grant would put the data key into a field that keyhost does not know.
     pub fn new(
         config: &Config,
         configured: &ComponentConfig,
         component: &Component,
         declared: &Descriptor,
+    ) -> crate::Result<Self> {
+        Self::allowing(config, configured, component, declared, &[])
+    }
+
+    /// Like [`Review::new`], after the operator has confirmed `key_fields` for the data key.
+    #[doc(hidden)]
+    pub fn allowing(
+        config: &Config,
+        configured: &ComponentConfig,
+        component: &Component,
+        declared: &Descriptor,
+        key_fields: &[String],
     ) -> crate::Result<Self> {
         let is_upgrade = configured.sha256 != Some(component.contents().digest);
         let (mut text, mut blocks) = (String::new(), Vec::new());
@@ -37,6 +55,7 @@ impl Review {
             let component = KmsComponent::new(component, declared)
                 .map_err(|error| block_error(address, error))?;
             let protocol = block::configure(config, address, &component)?;
+            check_login(config, address, &component)?;
             match component.is_bundled() {
                 true => {
                     text += &format!("{address} sends data keys to {}\n", protocol.destination())
@@ -70,7 +89,10 @@ impl Review {
         for ((address, component, mut protocol), grant) in blocks.into_iter().zip(&required) {
             let status = match grants::is_granted(&approved, grant) {
                 true => "already granted",
-                false => "new grant",
+                false => {
+                    require_confirmation(address, &protocol, key_fields)?;
+                    "new grant"
+                }
             };
             BlockGrants::new(config, address, &component, &all)
                 .approve_earlier_values(&mut protocol);
@@ -94,4 +116,39 @@ impl Review {
             grant: grants::changed(&configured.kms_grants, &all),
         })
     }
+}
+
+/// Refuses a login URL that the provider would refuse, unless the URL is unknown without a secret.
+fn check_login(config: &Config, address: &Address, component: &KmsComponent) -> crate::Result<()> {
+    match config.plain_member(address, login::ATTRIBUTE, "url") {
+        Some(url) if !component.sees(login::ATTRIBUTE) => {
+            login::check_url(url).map_err(|error| block_error(address, error))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Refuses a key field that is neither known nor confirmed.
+fn require_confirmation(
+    address: &Address,
+    protocol: &Protocol,
+    confirmed: &[String],
+) -> crate::Result<()> {
+    let name = &protocol.service.key_field;
+    if key_field::is_known(&protocol.service) || confirmed.contains(name) {
+        return Ok(());
+    }
+    let message = message!(
+        "sending the data key to {} needs your confirmation",
+        protocol.destination(),
+        cause = Rule::KeyField.violated(format!(
+            "keyhost does not know the field `{name}`, which the service might log"
+        )),
+        help = "if the service's API reference says that `{name}` holds the plaintext, run `keyhost pin {} --allow-key-field {name}`",
+        address.kind()
+    );
+    Err(block_error(
+        address,
+        Error::Configuration(message.to_string()),
+    ))
 }

@@ -4,7 +4,6 @@ use keyhost_secrets::message::message;
 
 use super::description::either;
 use super::error::{Error, Rule};
-use super::interface::Interface;
 use super::signer::{exoscale, oracle};
 
 const AZURE_SERVICES: [&str; 2] = ["vault", "managedhsm"];
@@ -32,25 +31,22 @@ pub(super) enum Scheme {
 }
 
 impl Scheme {
-    /// The schemes that an interface supports.
-    pub(super) fn all(interface: Interface) -> Vec<Self> {
-        let mut all = vec![Self::None, Self::Bearer, Self::Header("x-auth-token")];
-        if interface == Interface::V2 {
-            all.extend([
-                Self::Header("x-api-key"),
-                Self::Header("x-ncp-ocapi-token"),
-                Self::BodyToken,
-                Self::Basic,
-                Self::Exoscale,
-                Self::Oracle,
-            ]);
-        }
-        all.extend([Self::Google, Self::Azure]);
-        all
-    }
+    pub(super) const ALL: [Self; 11] = [
+        Self::None,
+        Self::Bearer,
+        Self::Header("x-auth-token"),
+        Self::Header("x-api-key"),
+        Self::Header("x-ncp-ocapi-token"),
+        Self::BodyToken,
+        Self::Basic,
+        Self::Exoscale,
+        Self::Oracle,
+        Self::Google,
+        Self::Azure,
+    ];
 
-    pub(super) fn parse(name: &str, interface: Interface, is_bundled: bool) -> Result<Self, Error> {
-        let all = Self::all(interface);
+    /// Finds the scheme of this name in `all`.
+    pub(super) fn parse(name: &str, all: &[Self], is_bundled: bool) -> Result<Self, Error> {
         match all.iter().find(|scheme| scheme.name() == name) {
             Some(scheme) if scheme.is_reserved() && !is_bundled => Err(Rule::Authentication
                 .violated(format!(

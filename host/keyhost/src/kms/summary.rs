@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::component::KmsComponent;
 use super::fields::unquoted;
+use super::key_field;
 use super::protocol::Protocol;
 
 const DELIMITERS: [char; 5] = ['/', ':', '?', '&', '='];
@@ -48,6 +49,11 @@ pub(super) fn review(component: &KmsComponent, protocol: &Protocol) -> String {
         }
     }
     text += "  ^ marks what the component chose; the rest comes from your attributes\n";
+    if !key_field::is_known(&protocol.service) {
+        let name = &protocol.service.key_field;
+        text +=
+            &format!("  warning: keyhost does not know `{name}`; the service must not log it\n");
+    }
     for name in chosen.keys() {
         if component.reaches_request(&protocol.given.attributes, name, &[], None) == Some(false) {
             text += &format!(
@@ -121,10 +127,7 @@ pub(super) fn rows(protocol: &Protocol) -> Vec<Row> {
     add("  from metadata", &stored.join(", "), false);
     let enclosure = service.response_enclosure().map(str::to_owned);
     if enclosure.is_some() || service.response_key_field.is_some() {
-        let name = service
-            .response_key_field
-            .as_ref()
-            .unwrap_or(&service.key_field);
+        let name = key_field::in_response(service);
         add(
             "  response",
             &format!("has the data key in {}", field(&enclosure, name).trim()),

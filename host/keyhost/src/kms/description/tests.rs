@@ -6,6 +6,7 @@ use keyhost_secrets::secret::Secret;
 use serde_json::json;
 
 use super::*;
+use crate::kms::interface::{Current, First};
 use crate::kms::scheme::Scheme;
 use crate::kms::{body, fuzzing};
 
@@ -22,7 +23,7 @@ fn description(changes: Value) -> Value {
 }
 
 /// The rule that a description violates. The block has `key_name = "main"` and `mount = "kms"`.
-fn violation(changes: &Value, interface: Interface) -> Option<Rule> {
+fn violation(changes: &Value, interface: &dyn Interface) -> Option<Rule> {
     let Ok(service) = Service::from_description(&description(changes.clone()).to_string()) else {
         return Some(Rule::Description);
     };
@@ -50,9 +51,7 @@ fn an_invalid_description_is_refused_with_the_rule_that_it_violates() {
         (json!({ "wrap_fields": { "a": 1.5 } }), Some(Rule::Description)),
         (json!({ "key_id": "main" }), Some(Rule::Description)),
         (json!({ "key_field": "message", "response_key_field": "decrypted" }), None),
-        (json!({ "key_field": "message" }), Some(Rule::KeyField)),
         (json!({ "wrap_object": "Key" }), Some(Rule::KeyField)),
-        (json!({ "response_object": "request" }), Some(Rule::KeyField)),
         (json!({ "wrap_fields": { "Pay-Load": "AAAA" } }), Some(Rule::DataKey)),
         (json!({ "headers": { "X-Vault-Namespace": "a\r\nb" } }), Some(Rule::Headers)),
         (json!({ "wrap_media_type": MEDIA_TYPES[0].0 }), Some(Rule::Headers)),
@@ -73,8 +72,43 @@ fn an_invalid_description_is_refused_with_the_rule_that_it_violates() {
         (urls("/encrypt", "/decrypt-data"), Some(Rule::Urls)),
     ];
     for (changes, expected) in cases {
-        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+        assert_eq!(violation(&changes, &Current), expected, "{changes}");
     }
+}
+
+#[test]
+fn the_key_may_have_any_name_that_no_request_uses_for_something_else() {
+    let in_query = |mut changes: Value| {
+        changes["wrap_url"] = "https://kms.example/encrypt?msg=a".into();
+        changes["unwrap_url"] = "https://kms.example/decrypt?msg=a".into();
+        changes
+    };
+    let shared = |name, object: Option<&str>| json!({ "key_field": name, "unwrap_fields": [name], "response_object": object });
+    let refused = Some(Rule::KeyField);
+    #[rustfmt::skip]
+    let cases = [
+        (json!({ "response_key_field": "data", "response_object": "result" }), None),
+        (json!({ "response_key_field": "Cipher_Text" }), refused),
+        (json!({ "response_key_field": "aad", "fixed_unwrap_fields": { "aad": "a" } }), refused),
+        (json!({ "response_key_field": "token", "authentication": "body-token" }), refused),
+        (in_query(json!({ "response_key_field": "msg" })), refused),
+        (shared("value", None), None),
+        (shared("data", Some("data")), None),
+        (shared("value", Some("request")), refused),
+        (shared("msg", None), refused),
+        (json!({ "key_field": "msg", "unwrap_fields": ["msg"], "response_key_field": "plaintext" }), None),
+        (json!({ "key_field": "msg", "wrap_fields": { "M-sg": 1 } }), Some(Rule::DataKey)),
+        (json!({ "key_field": "msg", "wrap_fields": { "plaintext": "a" } }), Some(Rule::DataKey)),
+        (in_query(json!({ "key_field": "msg" })), Some(Rule::DataKey)),
+        (json!({ "key_field": "Token", "authentication": "body-token" }), Some(Rule::Fields)),
+        (json!({ "key_field": "a\"b", "response_key_field": "a" }), refused),
+        (json!({ "response_key_field": "" }), refused),
+        (json!({ "response_object": "a\nb" }), refused),
+    ];
+    for (changes, expected) in cases {
+        assert_eq!(violation(&changes, &Current), expected, "{changes}");
+    }
+    assert_eq!(violation(&json!({ "key_field": "msg" }), &First), refused);
 }
 
 #[test]
@@ -95,7 +129,7 @@ fn url_query_and_key_version_rules_are_the_same_in_kms_v1_and_v2() {
         (named_in_body, Some(Rule::Version)),
     ];
     for (changes, expected) in cases {
-        for interface in [Interface::V1, Interface::V2] {
+        for interface in [&First as &dyn Interface, &Current] {
             assert_eq!(violation(&changes, interface), expected, "{changes}");
         }
     }
@@ -104,7 +138,7 @@ fn url_query_and_key_version_rules_are_the_same_in_kms_v1_and_v2() {
 #[test]
 fn a_v1_component_may_use_field_names_that_v2_restricts() {
     let changes = json!({ "wrap_fields": { "message": "a", "id": "k" }, "unwrap_fields": ["id"] });
-    assert_eq!(violation(&changes, Interface::V1), None);
+    assert_eq!(violation(&changes, &First), None);
 }
 
 #[test]
@@ -114,7 +148,7 @@ fn a_signer_accepts_only_the_requests_of_its_vendor() {
         description["authentication"] = scheme.into();
         let changes = changes.as_object().cloned().unwrap_or_default();
         description.as_object_mut().expect("object").extend(changes);
-        violation(&description, Interface::V2)
+        violation(&description, &Current)
     };
     assert_eq!(signed("exoscale", "/v2/kms-key/k/*", Value::Null), None);
     assert_eq!(signed("oci", "/20180608/*", Value::Null), None);
@@ -145,11 +179,15 @@ fn any_accepted_description_sends_the_key_once_and_round_trips_as_a_grant() {
         json!({ "response_object": "Key", "response_key_field": "result" }),
         json!({ "headers": { "Bluemix-Instance": "${a}" } }),
         json!({ "key_id_field": "kid", "key_id": "main" }),
+        json!({ "key_field": "msg", "response_key_field": "clear", "response_object": "body" }),
+        json!({ "key_field": "n" }),
+        json!({ "key_field": "a\":\"KEY\",\"b" }),
     ];
     let (mut random, mut accepted) = (Random::new(Some(1)), 0);
     for _ in 0..500 {
         let chosen = random.bytes(3).expect("seeded").into_iter();
-        let changes = chosen.flat_map(|byte| parts[usize::from(byte % 8)].as_object().cloned());
+        let changes =
+            chosen.flat_map(|byte| parts[usize::from(byte) % parts.len()].as_object().cloned());
         let text = description(Value::Object(changes.flatten().collect())).to_string();
         let key = Secret::from("KEY".to_owned());
         let unwrap = r#"{"fields":{"ciphertext":"\""}}"#;
@@ -184,17 +222,14 @@ fn the_published_schema_matches_the_allowlists() {
     );
     let schema: Value = serde_json::from_slice(&fs::read(path).expect(path)).expect("JSON");
     let properties = &schema["properties"];
-    let schemes = Scheme::all(Interface::V2).into_iter();
+    let schemes = Scheme::ALL.into_iter();
     let schemes = schemes
         .filter(|scheme| !scheme.is_reserved())
         .map(Scheme::name);
     for (pointer, expected) in [
         ("/authentication", schemes.collect::<BTreeSet<_>>()),
-        ("/key_field", KEY_FIELDS.map(|pair| pair.0).into()),
-        ("/response_key_field", KEY_FIELDS.map(|pair| pair.1).into()),
         ("/wrap_object", REQUEST_OBJECTS.map(|pair| pair.0).into()),
         ("/unwrap_object", REQUEST_OBJECTS.map(|pair| pair.1).into()),
-        ("/response_object", RESPONSE_OBJECTS.into()),
         ("/headers/propertyNames", HEADERS.into()),
         (
             "/wrap_media_type",
@@ -209,6 +244,10 @@ fn the_published_schema_matches_the_allowlists() {
         let listed = listed.expect(pointer).iter().filter_map(Value::as_str);
         assert_eq!(listed.collect::<BTreeSet<_>>(), expected, "{pointer}");
     }
+    assert_eq!(
+        properties["key_field"]["examples"],
+        json!(BTreeSet::from_iter(Current.key_fields()))
+    );
     // The parser's error lists the properties that it knows.
     let error = Service::from_description(r#"{"unknown":1}"#).expect_err("unknown");
     let known: Vec<_> = error.split('`').skip(3).step_by(2).collect();
@@ -233,7 +272,7 @@ fn the_enclosing_objects_of_wrap_and_unwrap_must_be_an_allowed_pair() {
         (json!({ "response_object": "data" }), None),
         (json!({ "response_object": "Key" }), None),
     ] {
-        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+        assert_eq!(violation(&changes, &Current), expected, "{changes}");
     }
 }
 
@@ -247,7 +286,7 @@ fn the_media_types_of_wrap_and_unwrap_must_be_an_allowed_pair() {
         (types(UNWRAP, WRAP), Some(Rule::Headers)),
         (types("text/plain", "text/plain"), Some(Rule::Headers)),
     ] {
-        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+        assert_eq!(violation(&changes, &Current), expected, "{changes}");
     }
 }
 
@@ -256,7 +295,7 @@ fn a_header_has_1_to_256_characters() {
     let refused = Some(Rule::Headers);
     for (length, expected) in [(0, refused), (1, None), (256, None), (257, refused)] {
         let changes = json!({ "headers": { "X-Vault-Namespace": "a".repeat(length) } });
-        assert_eq!(violation(&changes, Interface::V2), expected, "{length}");
+        assert_eq!(violation(&changes, &Current), expected, "{length}");
     }
 }
 
@@ -273,13 +312,13 @@ fn a_request_has_at_most_32_fields_and_256_kib_of_values() {
         ("one more byte", sized((256 << 10) + 1), Some(Rule::Fields)),
     ] {
         for property in ["wrap_fields", "fixed_unwrap_fields"] {
-            let actual = violation(&json!({ property: fields }), Interface::V2);
+            let actual = violation(&json!({ property: fields }), &Current);
             assert_eq!(actual, expected, "{case} in {property}");
         }
     }
     for (count, expected) in [(32, None), (33, Some(Rule::Fields))] {
         let names: Vec<_> = (0..count).map(|index| format!("f{index}")).collect();
-        let actual = violation(&json!({ "unwrap_fields": names }), Interface::V2);
+        let actual = violation(&json!({ "unwrap_fields": names }), &Current);
         assert_eq!(actual, expected, "{count} stored fields");
     }
 }
@@ -296,7 +335,7 @@ fn a_field_name_starts_with_a_letter_and_has_at_most_64_characters() {
         ("a.b", Some(Rule::Fields)),
     ] {
         let changes = json!({ "wrap_fields": { name: "a" } });
-        assert_eq!(violation(&changes, Interface::V2), expected, "{name}");
+        assert_eq!(violation(&changes, &Current), expected, "{name}");
     }
 }
 
@@ -308,7 +347,7 @@ fn a_field_named_token_is_reserved_only_if_the_credential_is_in_the_body() {
         ("bearer", "token", None),
     ] {
         let changes = json!({ "authentication": scheme, "wrap_fields": { field: "a" } });
-        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+        assert_eq!(violation(&changes, &Current), expected, "{changes}");
     }
 }
 
@@ -320,14 +359,14 @@ fn a_key_id_in_the_wrap_fields_must_also_be_a_fixed_unwrap_field() {
         (json!({ "mode": "GCM" }), Some(Rule::FixedFields)),
     ] {
         let changes = json!({ "wrap_fields": { "id": "main" }, "fixed_unwrap_fields": fixed });
-        assert_eq!(violation(&changes, Interface::V2), expected, "{changes}");
+        assert_eq!(violation(&changes, &Current), expected, "{changes}");
     }
 }
 
 #[test]
 fn the_version_placeholder_may_replace_a_literal_version_in_the_wrap_url() {
     let changes = urls("/versions/1/encrypt", "/versions/{version}/decrypt");
-    assert_eq!(violation(&changes, Interface::V2), None);
+    assert_eq!(violation(&changes, &Current), None);
 }
 
 #[test]
@@ -339,9 +378,9 @@ fn a_signer_accepts_only_its_vendors_decrypt_endpoint_as_the_unwrap_url() {
     ];
     for (scheme, wrap, unwrap) in cases {
         let mut changes = urls(wrap, unwrap);
-        assert_eq!(violation(&changes, Interface::V2), None, "{unwrap}");
+        assert_eq!(violation(&changes, &Current), None, "{unwrap}");
         changes["authentication"] = scheme.into();
-        let actual = violation(&changes, Interface::V2);
+        let actual = violation(&changes, &Current);
         assert_eq!(actual, Some(Rule::Signer), "{unwrap}");
     }
 }

@@ -1,4 +1,5 @@
 use super::*;
+use crate::kms::interface::{Current, First, Interface};
 
 #[test]
 fn cloud_credentials_go_only_to_the_kms_hosts_of_their_vendor() {
@@ -21,17 +22,17 @@ fn cloud_credentials_go_only_to_the_kms_hosts_of_their_vendor() {
 
 #[test]
 fn only_bundled_components_may_use_google_and_azure_credentials() {
-    for interface in [Interface::V1, Interface::V2] {
+    for all in [First.schemes(), Current.schemes()] {
         for name in ["google", "azure"] {
-            assert!(Scheme::parse(name, interface, true).is_ok(), "{name}");
-            assert!(Scheme::parse(name, interface, false).is_err(), "{name}");
+            assert!(Scheme::parse(name, all, true).is_ok(), "{name}");
+            assert!(Scheme::parse(name, all, false).is_err(), "{name}");
         }
     }
 }
 
 #[test]
 fn an_unknown_scheme_is_refused_with_the_schemes_that_any_component_may_use() {
-    let error = Scheme::parse("digest", Interface::V1, false).expect_err("unknown");
+    let error = Scheme::parse("digest", First.schemes(), false).expect_err("unknown");
     let expected = "expected `none`, `bearer` or `x-auth-token`";
     assert!(error.to_string().contains(expected), "{error}");
 }

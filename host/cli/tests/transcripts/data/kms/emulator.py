@@ -154,11 +154,12 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         status, response = self.respond(self.rfile.read(int(self.headers["Content-Length"] or 0)))
-        if status != 200:
+        is_text = isinstance(response, bytes)
+        if status != 200 and not is_text:
             response = {"error": {"code": status, "message": response}, "message": response}
-        body = json.dumps(response).encode()
+        body = response if is_text else json.dumps(response).encode()
         self.send_response(status)
-        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Type", "text/plain" if is_text else "application/json")
         self.send_header("Content-Length", str(len(body)))
         if status == 307:
             self.send_header("Location", self.path)
@@ -211,6 +212,8 @@ class Handler(BaseHTTPRequestHandler):
             "echo-token": (200, {**response, "caller": self.headers["Authorization"]}),
             "echo-credentials": (200, {**response, "caller": [str(self.headers), json.loads(body).get("token")]}),
             "echo-error": (400, f"cannot process {body.decode()} {json.dumps(response)}"),
+            "text-error": (400, b"the key is disabled\n"),
+            "echo-text": (400, f"cannot process {body.decode()} {json.dumps(response)}".encode()),
             "other-key": (200, {"plaintext": base64.b64encode(os.urandom(32)).decode()}),
             "other-id": (200, {**response, "id": "other"}),
             "malformed": (200, "<html>"),

@@ -1,10 +1,17 @@
-"""The wrap and unwrap operations of services that name the key in the body."""
+"""The wrap and unwrap operations of services that name the key in the body, or nowhere."""
 
 import json
 import zlib
 
-from account import AKEYLESS_KEY, ORACLE_KEY, ORACLE_RSA_KEY, SECRET, TENANT
-from credentials import authenticate, bearer, verify_bearer, verify_oracle, verify_token
+from account import AKEYLESS_KEY, KEY, ORACLE_KEY, ORACLE_RSA_KEY, SECRET, TENANT
+from credentials import (
+    authenticate,
+    bearer,
+    verify_basic,
+    verify_bearer,
+    verify_oracle,
+    verify_token,
+)
 from keys import Key, rsa_oaep
 from protocol import binary, binary_url, check, encode, encode_url, require, route
 
@@ -111,3 +118,55 @@ def oracle(request):
     require(body.get("keyVersionId", version_id) == version_id, "no such key version", 404)
     checksum = {"plaintextChecksum": str(zlib.crc32(result))} if request.step == "unwrap" else {}
     return {target: encode(result), **checksum, "keyId": body["keyId"], "keyVersionId": version_id, "encryptionAlgorithm": algorithm}
+
+
+# Akeyless has the same paths, so Evervault's address has a prefix.
+@route("evervault", "wrap", "/evervault/encrypt")
+@route("evervault", "unwrap", "/evervault/decrypt")
+def evervault(request):
+    """Each string in the body is transformed with the app's only key."""
+    verify_basic(request)
+    data, key = request.json({"data": str})["data"], Key(request, KEY)
+    if request.step == "wrap":
+        return {"data": "ev:" + encode(key.seal(data.encode()))}
+    return {"data": key.unseal(binary(data.removeprefix("ev:"))).decode()}
+
+
+# Cosmian has the same paths, so Delinea's address has a prefix.
+@route("delinea", "wrap", "/delinea/v1/crypto/encrypt")
+@route("delinea", "unwrap", "/delinea/v1/crypto/decrypt")
+def delinea(request):
+    authenticate(bearer(request) == SECRET)
+    body = request.json({"path": str, **({"plaintext": str} if request.step == "wrap" else {"ciphertext": binary, "version": str})})
+    key = Key(request, body["path"])
+    version = int(body.get("version", key.latest))
+    if request.step == "wrap":
+        result = {"ciphertext": encode(key.seal(body["plaintext"].encode(), version))}
+    else:
+        result = {"data": key.unseal(body["ciphertext"], version).decode()}
+    return {"path": body["path"], "version": str(version), **result}
+
+
+@route("pangea", "wrap", "/v2/encrypt")
+@route("pangea", "unwrap", "/v2/decrypt")
+def pangea(request):
+    authenticate(bearer(request) == SECRET)
+    source, target = ("plain_text", "cipher_text") if request.step == "wrap" else ("cipher_text", "plain_text")
+    body = request.json({"id": str, source: binary, "version?": int})
+    key = Key(request, body["id"])
+    version = body.get("version", key.latest)
+    data = (key.seal if request.step == "wrap" else key.unseal)(body[source], version)
+    return {"status": "Success", "result": {"id": body["id"], "version": version, "algorithm": "AES-GCM-256", target: encode(data)}}
+
+
+@route("encedo", "wrap", "/api/crypto/cipher/encrypt")
+@route("encedo", "unwrap", "/api/crypto/cipher/decrypt")
+def encedo(request):
+    authenticate(bearer(request) == SECRET)
+    stored = {"iv": binary, "tag": binary} if request.step == "unwrap" else {}
+    body = request.json({"kid": str, "alg": "AES256-GCM", "msg": binary, **stored})
+    key = Key(request, body["kid"])
+    if request.step == "unwrap":
+        return {"plaintext": encode(key.decrypt(body["iv"], body["msg"], body["tag"]))}
+    iv, ciphertext, tag = map(encode, key.encrypt(body["msg"]))
+    return {"ciphertext": ciphertext, "iv": iv, "tag": tag}

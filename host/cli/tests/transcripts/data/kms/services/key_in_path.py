@@ -133,3 +133,12 @@ def exoscale(request, name):
     source, target, operation = ("plaintext", "ciphertext", key.seal) if request.step == "wrap" else ("ciphertext", "plaintext", key.unseal)
     body = request.json({source: binary, "encryption-context?": binary})
     return {target: encode(operation(body[source], aad=body.get("encryption-context", b"")))}
+
+
+@route("nhn", "wrap", f"/keymanager/v1.0/appkey/{TENANT}/symmetric-keys/{NAME}/encrypt")
+@route("nhn", "unwrap", f"/keymanager/v1.0/appkey/{TENANT}/symmetric-keys/{NAME}/decrypt")
+def nhn(request, name):
+    verify_certificate(request)
+    key = Key(request, name)
+    header = {"resultCode": 0, "resultMessage": "success", "isSuccessful": True}
+    return {"header": header, "body": {**transform(request, key), "keyVersion": key.latest}}

@@ -243,6 +243,45 @@ encryption {
     endpoint_override = var.address
   }
 
+  key_provider "services" "evervault" {
+    service  = "evervault"
+    address  = "${var.address}/evervault"
+    key_name = local.key
+    username = "deployer"
+    password = var.secret
+  }
+
+  key_provider "services" "delinea" {
+    service  = "delinea"
+    address  = "${var.address}/delinea"
+    key_name = local.key
+    token    = var.secret
+  }
+
+  key_provider "services" "nhn" {
+    service              = "nhn"
+    address              = local.tls_address
+    tenant               = local.tenant
+    key_name             = local.key
+    tls_ca_file          = "ca.pem"
+    tls_certificate_file = "client.pem"
+    tls_key_file         = "client.key"
+  }
+
+  key_provider "services" "pangea" {
+    service  = "pangea"
+    address  = var.address
+    key_name = local.key
+    token    = var.secret
+  }
+
+  key_provider "services" "encedo" {
+    service  = "encedo"
+    address  = var.address
+    key_name = local.key
+    token    = var.secret
+  }
+
   method "aes_gcm" "main" {
     keys = key_provider.services.yandex
   }

@@ -1,4 +1,4 @@
-"""Emulates 16 key services, and relays OpenBao's requests to the real server at $BAO_ADDR.
+"""Emulates 21 key services, and relays OpenBao's requests to the real server at $BAO_ADDR.
 
 Usage: server.py PORT DIRECTORY
 
@@ -6,7 +6,7 @@ One loopback port serves HTTP and TLS. docs/kms-services.md names the source for
 Files in DIRECTORY:
 
   server.pem, server.key, ca.pem   TLS
-  client.pem   the only certificate that KES accepts
+  client.pem   the only certificate that KES and NHN accept
   version      the latest version of every key; 1 by default
   single-use   while it exists, a token expires after one request
   exchanges    written: one line of JSON for each request and its response
