@@ -1,6 +1,9 @@
 //! A key provider for Azure Key Vault and Managed HSM, with the attributes and metadata of
 //! OpenTofu's `azure_vault`.
 
+// Cloud credentials depend on this component's digest, so it is not ported to `kms::v2`.
+#![allow(deprecated)]
+
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
 use keyhost_guest::kms::{KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, AttributeType, Descriptor, Plugin};

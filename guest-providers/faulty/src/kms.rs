@@ -1,5 +1,7 @@
 //! A correct KMS provider with hooks that introduce one fault.
 
+#![allow(deprecated)]
+
 use core::marker::PhantomData;
 
 use keyhost_guest::kms::{KmsProvider, segment};
@@ -93,10 +95,14 @@ macro_rules! kms_fault {
 
         struct This;
 
+        #[allow(deprecated)]
         impl KmsFault for This {
             $($item)*
         }
 
-        keyhost_guest::export_kms_provider!(Sample<This>);
+        #[allow(deprecated)]
+        const _: () = {
+            keyhost_guest::export_kms_provider!(Sample<This>);
+        };
     };
 }

@@ -1,6 +1,9 @@
 //! Google Cloud KMS, with the attributes and metadata of OpenTofu's `gcp_kms`. The metadata
 //! also records the key version, which OpenTofu ignores.
 
+// Cloud credentials depend on this component's digest, so it is not ported to `kms::v2`.
+#![allow(deprecated)]
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use keyhost_guest::kms::{KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, Descriptor, Plugin};

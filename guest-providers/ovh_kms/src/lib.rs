@@ -1,5 +1,8 @@
 //! A key provider that wraps data keys with a service key in OVHcloud KMS.
 
+// A port to `kms::v2` would change the digest that users have pinned.
+#![allow(deprecated)]
+
 use keyhost_guest::kms::{Ciphertext, KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, Descriptor, Plugin};
 

@@ -1,5 +1,8 @@
 //! A key provider that wraps data keys with Scaleway Key Manager.
 
+// A port to `kms::v2` would change the digest that users have pinned.
+#![allow(deprecated)]
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use keyhost_guest::kms::{Ciphertext, KmsProvider, Service, UnwrapRequest, segment};
 use keyhost_guest::{Attribute, Descriptor, Plugin};

@@ -1,7 +1,8 @@
-//! Key providers for a key management service (KMS), through version 1 of the KMS interface.
+//! Key providers for a key management service (KMS). Start with [`v2`].
 //!
 //! The provider describes the wrap and unwrap requests. The host generates the data key,
-//! authenticates and sends the requests. New providers should use [`v2`].
+//! authenticates and sends the requests. The trait and the request types of this module belong to
+//! the deprecated interface `kms-provider`.
 
 pub mod v2;
 
@@ -15,6 +16,7 @@ pub use crate::bindings::kms_provider::exports::keyhost::plugin::kms_provider as
 pub use exported::{Service, UnwrapRequest};
 
 /// A key provider that wraps data keys with a KMS.
+#[deprecated(note = "implement `kms::v2::KmsProvider`")]
 pub trait KmsProvider: Plugin {
     /// How the host authenticates: `none`, `bearer` or `x-auth-token`.
     const AUTHENTICATION: &str;
@@ -52,6 +54,7 @@ pub struct Ciphertext {
 impl Service {
     /// Describes the most common KMS API: the wrap request has the data key as base64 in the field
     /// `plaintext`, and the unwrap request has the wrapped key in the field `ciphertext`.
+    #[deprecated(note = "use `kms::v2::Service`")]
     pub fn new(wrap_url: String, unwrap_url: String) -> Self {
         Self {
             wrap_url,
@@ -78,6 +81,7 @@ impl Service {
 
 impl UnwrapRequest {
     /// A request with the field that holds the wrapped key. Fails if `value` is empty.
+    #[deprecated(note = "use `kms::v2::UnwrapRequest`")]
     pub fn new(name: &str, value: String) -> Result<Self, String> {
         if value.is_empty() {
             return Err("the ciphertext is empty".to_owned());
@@ -117,6 +121,7 @@ pub fn path<'a>(attribute: &str, value: &'a str) -> Result<&'a str, String> {
     Ok(path)
 }
 
+#[allow(deprecated)]
 impl<P: KmsProvider> exported::Guest for Adapter<P> {
     fn authentication_scheme() -> String {
         P::AUTHENTICATION.to_owned()
@@ -140,6 +145,7 @@ impl<P: KmsProvider> exported::Guest for Adapter<P> {
 }
 
 /// Exports a type that implements [`KmsProvider`] as this component's key provider.
+#[deprecated(note = "use `export_kms_provider_v2!`")]
 #[macro_export]
 macro_rules! export_kms_provider {
     ($provider:ty) => {

@@ -7,7 +7,7 @@
 pub mod exports {
     pub mod keyhost {
         pub mod plugin {
-            /// A key provider for a key management service (KMS).
+            /// Deprecated: use `kms-provider-v2`. keyhost still runs components of this interface.
             ///
             /// The component describes two JSON POST requests, wrap and unwrap. The host generates
             /// the data key, authenticates, sends the requests and extracts the key. The component

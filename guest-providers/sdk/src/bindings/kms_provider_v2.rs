@@ -359,8 +359,8 @@ pub mod exports {
                     /// | `wrap_fields` | `{}` | Strings and integers that are sent with the data key |
                     /// | `fixed_unwrap_fields` | `{}` | Strings and integers of every unwrap request |
                     /// | `unwrap_fields` | `["ciphertext"]` | The fields that `unwrap` may add |
-                    /// | `key_field` | `"plaintext"` | Holds the data key in the wrap request |
-                    /// | `response_key_field` | `key_field` | Holds it in the unwrap response |
+                    /// | `key_field` | `"plaintext"` | Holds the data key in the wrap request. The operator must confirm an unknown name |
+                    /// | `response_key_field` | `key_field` | Holds it in the unwrap response. Not a field of the unwrap request |
                     /// | `encoding` | `"base64"` | Or `"base64url"`, without padding |
                     /// | `wrap_object`, `unwrap_object` | none | Encloses the fields of the request |
                     /// | `response_object` | none | Encloses the fields of the unwrap response |
@@ -384,7 +384,7 @@ pub mod exports {
                     ///
                     /// | Property | Meaning |
                     /// |---|---|
-                    /// | `fields` | An object of strings, with names from `unwrap_fields` |
+                    /// | `fields` | An object of strings and integers, with names from `unwrap_fields` |
                     /// | `version` | Optional. Replaces `{version}`, and matches `[A-Za-z0-9]{1,64}` |
                     #[allow(async_fn_in_trait)]
                     fn unwrap(

@@ -1,8 +1,7 @@
-//! Version 2 of the interface for KMS providers, `kms-provider-v2`.
+//! The interface for KMS providers, `kms-provider-v2`.
 //!
-//! Compared with version 1, it adds fields that are fixed for both requests, nested bodies,
-//! numbers, headers and more authentication schemes. keyhost's `docs/kms-components.md` lists the
-//! verbs, key fields and headers that the host accepts.
+//! keyhost's `docs/kms-components.md` lists the verbs, key fields and headers that the host
+//! accepts.
 //!
 //! ```
 //! use keyhost_guest::kms::v2::{Authentication, Ciphertext, KmsProvider, Service, UnwrapRequest};
@@ -70,6 +69,10 @@ pub trait KmsProvider: Plugin {
     /// uses the first unless [`Service::with_authentication`] selects another.
     const AUTHENTICATION: &[Authentication];
 
+    /// The fields of an [`UnwrapRequest`] that the service takes as JSON integers, such as a key
+    /// version. Add them in decimal. Any value but 0 to 4294967295 makes the metadata invalid.
+    const INTEGER_FIELDS: &[&str] = &[];
+
     /// The whole body of a successful wrap response.
     type Response: DeserializeOwned;
 
@@ -112,6 +115,10 @@ impl<P: KmsProvider> exported::Guest for Adapter<P> {
 
     fn unwrap(attributes: String, metadata: String) -> Result<String, String> {
         crate::log_panics();
+        if const { !P::INTEGER_FIELDS.is_empty() } {
+            let request = P::unwrap(read(&attributes)?, read(&metadata)?)?;
+            return write(&request.with_integers(P::INTEGER_FIELDS)?);
+        }
         write(&P::unwrap(read(&attributes)?, read(&metadata)?)?)
     }
 }
@@ -132,3 +139,6 @@ macro_rules! export_kms_provider_v2 {
         );
     };
 }
+
+#[cfg(test)]
+mod tests;

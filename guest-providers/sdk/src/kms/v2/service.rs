@@ -92,13 +92,14 @@ impl Service {
         self.with("key_id_field", field).with("key_id", key_id)
     }
 
-    /// Names the field that holds the data key, instead of `plaintext`.
+    /// Names the field that holds the data key, instead of `plaintext`. The operator must confirm
+    /// a name that keyhost does not know.
     pub fn with_key_field(self, name: &str) -> Self {
         self.with("key_field", name)
     }
 
     /// Names the field that holds the data key in the unwrap response, if it differs from that of
-    /// the wrap request.
+    /// the wrap request. It must not be a field of the unwrap request.
     pub fn with_response_key_field(self, name: &str) -> Self {
         self.with("response_key_field", name)
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use serde_json::Value;
 
 /// The variable parts of an unwrap request. The host adds the fixed fields, and refuses a name
 /// that is not in [`Service::with_unwrap_fields`](super::Service::with_unwrap_fields).
@@ -45,6 +46,21 @@ impl UnwrapRequest {
     pub fn with_version(mut self, version: impl Into<String>) -> Self {
         self.version = Some(version.into());
         self
+    }
+
+    /// The request as JSON, with the fields of these names as integers.
+    // Inlined so that only providers with such fields compile it. The digests of the bundled
+    // components must not change.
+    #[inline]
+    pub(super) fn with_integers(&self, names: &[&str]) -> Result<Value, String> {
+        let mut request = serde_json::to_value(self).map_err(|error| error.to_string())?;
+        for name in names {
+            if let Some(text) = self.fields.get(*name) {
+                let invalid = |_| format!("{name} must be an integer from 0 to {}", u32::MAX);
+                request["fields"][name] = text.parse::<u32>().map_err(invalid)?.into();
+            }
+        }
+        Ok(request)
     }
 }
 

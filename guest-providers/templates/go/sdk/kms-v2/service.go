@@ -101,14 +101,15 @@ func (s *Service) WithKeyIDCheck(field, keyID string) *Service {
 	return s
 }
 
-// WithKeyField names the field that holds the data key, instead of "plaintext".
+// WithKeyField names the field that holds the data key, instead of "plaintext". The operator must
+// confirm a name that keyhost does not know.
 func (s *Service) WithKeyField(name string) *Service {
 	s.description.KeyField = name
 	return s
 }
 
 // WithResponseKeyField names the field that holds the data key in the unwrap response, if it
-// differs from that of the wrap request.
+// differs from that of the wrap request. It must not be a field of the unwrap request.
 func (s *Service) WithResponseKeyField(name string) *Service {
 	s.description.ResponseKeyField = name
 	return s

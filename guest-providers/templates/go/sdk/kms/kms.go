@@ -15,6 +15,8 @@ import (
 // response, and M is the JSON object that is stored with the encrypted data.
 //
 // A KMS provider has no source of randomness, and crypto/rand traps.
+//
+// Deprecated: Generate the bindings with --kind kms-v2, and use their KMSProvider.
 type KMSProvider[R, M any] interface {
 	Config
 	// Service describes the endpoints.
@@ -61,6 +63,8 @@ type UnwrapRequest struct {
 }
 
 // RegisterKMSProvider exports P as the component's key provider. Call it from init.
+//
+// Deprecated: Generate the bindings with --kind kms-v2, and use their RegisterKMSProvider.
 func RegisterKMSProvider[P KMSProvider[R, M], R, M any](authentication Authentication, descriptor Descriptor) {
 	register[P](descriptor)
 	exports.AuthenticationScheme = func() string { return string(authentication) }

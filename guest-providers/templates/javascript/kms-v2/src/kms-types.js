@@ -34,7 +34,7 @@
  * The result of `unwrap`.
  *
  * @typedef {object} UnwrapRequest
- * @property {Record<string, string>} fields
+ * @property {Record<string, string | number>} fields
  * @property {string} [version]
  */
 

@@ -45,5 +45,5 @@ class Service(TypedDict, total=False):
 class UnwrapRequest(TypedDict, total=False):
     """The result of `unwrap`."""
 
-    fields: Required[dict[str, str]]
+    fields: Required[dict[str, str | int]]
     version: str
