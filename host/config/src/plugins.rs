@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hcl_edit::expr::Expression;
+use hcl_edit::expr::{Expression, ObjectKey};
 use keyhost_policy::descriptor::{AttributeType, Descriptor};
 use keyhost_policy::host_name::{HostName, InvalidHost};
 use keyhost_policy::kind::PluginKind;
@@ -183,11 +183,52 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if `tokens` is not a map from hosts to strings.
     pub fn tokens(&self, address: &Address) -> Result<BTreeMap<HostName, Secret>, ConfigError> {
+        match &self.block(address)?.tokens {
+            Some(written) => self.evaluate_tokens(&written.value),
+            None => Ok(BTreeMap::new()),
+        }
+    }
+
+    /// One host's entry of [`Config::tokens`]. If `tokens` is written as an object, the other hosts'
+    /// tokens are not evaluated, so their variables' commands do not run.
+    ///
+    /// # Errors
+    /// As for [`Config::tokens`].
+    #[doc(hidden)]
+    pub fn token(&self, address: &Address, host: &HostName) -> Result<Option<Secret>, ConfigError> {
         let Some(written) = &self.block(address)?.tokens else {
-            return Ok(BTreeMap::new());
+            return Ok(None);
         };
-        let error_at_tokens = |message: Message| self.sources.error(&written.value.span, message);
-        let value = self.evaluator().evaluate(&written.value)?;
+        let mut tokens = written.value.clone();
+        if let Expression::Object(object) = &mut tokens.expression {
+            for (key, value) in object.iter_mut() {
+                let name = match key.get() {
+                    ObjectKey::Ident(name) => Ok(name.as_str().into()),
+                    ObjectKey::Expression(expression) => {
+                        self.evaluator().evaluate(&document::Expression {
+                            expression: expression.clone(),
+                            ..written.value.clone()
+                        })
+                    }
+                };
+                if name?
+                    .as_str()
+                    .and_then(|it| it.parse().ok())
+                    .is_some_and(|it: HostName| it != *host)
+                {
+                    *value.expr_mut() = "".into();
+                }
+            }
+        }
+        Ok(self.evaluate_tokens(&tokens)?.remove(host))
+    }
+
+    fn evaluate_tokens(
+        &self,
+        written: &document::Expression,
+    ) -> Result<BTreeMap<HostName, Secret>, ConfigError> {
+        let error_at_tokens = |message: Message| self.sources.error(&written.span, message);
+        let value = self.evaluator().evaluate(written)?;
         let Ok(Value::Object(fields)) = convert(&value, AttributeType::MapOfString) else {
             let message = "tokens must map hosts to tokens, as in { \"example.com\" = var.token }";
             return Err(error_at_tokens(Message::new(message)));
@@ -199,7 +240,7 @@ impl Config {
             if let Value::String(token) = token
                 && !token.is_empty()
             {
-                let token = self.evaluator().to_secret(&written.value, token)?;
+                let token = self.evaluator().to_secret(written, token)?;
                 tokens.insert(host, token);
             }
         }

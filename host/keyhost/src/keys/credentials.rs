@@ -132,8 +132,8 @@ impl<'a> Credentials<'a> {
                 stored.map(|object| CredentialsObject::parse(object.expose()))
             }
             Answer::Configured => {
-                let tokens = self.services.config().tokens(self.address)?;
-                tokens.get(host).map(CredentialsObject::from_token)
+                let token = self.services.config().token(self.address, host)?;
+                token.as_ref().map(CredentialsObject::from_token)
             }
             Answer::Fetched(text) => {
                 let token = helper.secret_strings(response.made).compute(text);

@@ -76,3 +76,19 @@ fn a_token_with_control_characters_is_refused_without_leaking() {
         assert_success(&other, "{}\n");
     }
 }
+
+#[test]
+fn only_the_command_for_the_requested_host_runs() {
+    let variable = |name: &str| {
+        let script = format!("echo {name} >> asked; echo {TOKEN}");
+        format!("variable \"{name}\" {{ command = [\"sh\", \"-c\", \"{script}\"] }}\n")
+    };
+    let helper = &VARIABLES[VARIABLES.find("credentials_helper").expect("block")..];
+    let config = base_config() + &variable("token") + &variable("other") + helper;
+    let fixture = Fixture::new(&config);
+    let get = |host| run(&mut fixture.command(&["get", host]), b"");
+    assert_success(&get("example.org"), "{}\n");
+    assert_success(&get("EXAMPLE.com:8443"), &token_output());
+    let asked = std::fs::read_to_string(fixture.path("asked")).expect("asked");
+    assert_eq!(asked, "other\n");
+}
