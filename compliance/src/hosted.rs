@@ -246,8 +246,8 @@ impl Subject for HostedComponent {
             true => &self.seeded,
             false => &self.component,
         };
-        let resource =
-            HostedEphemeral::new(component, self.descriptor()?, host_settings(settings))?;
+        let (settings, recorder) = (host_settings(settings), Arc::clone(&self.recorder));
+        let resource = HostedEphemeral::new(component, self.descriptor()?, settings, recorder)?;
         Ok(Box::new(resource))
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use keyhost_sandbox::observer::Outage;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value};
@@ -188,6 +189,22 @@ pub trait Ephemeral {
 
     /// Sets the time that the resource sees.
     fn set_now(&self, seconds: u64);
+
+    /// When the lease that the last successful call returned expires, if that is known.
+    #[doc(hidden)]
+    fn ends_at(&self) -> Option<u64> {
+        None
+    }
+
+    /// How many HTTP requests the resource has started.
+    #[doc(hidden)]
+    fn requests(&self) -> u64 {
+        0
+    }
+
+    /// Starts or ends a simulated failure of the resource's service.
+    #[doc(hidden)]
+    fn set_outage(&self, _outage: Option<Outage>) {}
 }
 
 /// The lease of an open resource.

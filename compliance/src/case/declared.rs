@@ -20,6 +20,8 @@ pub(crate) struct Declared {
     no_effect: BTreeSet<String>,
     /// Fields of a KMS's wrap response that must keep the length and prefix of the example.
     fixed_format: BTreeSet<String>,
+    /// The service cannot revoke a lease, so `close` sends it no request.
+    pub(crate) no_revocation: bool,
 }
 
 /// One of the lists in [`Declared`].

@@ -1,9 +1,15 @@
 //! Checks opening, renewing and closing an ephemeral resource.
 
+mod renewal;
+mod service;
+
+use keyhost_sandbox::plugins::ephemeral_resource::own_state;
+
 use crate::case::EphemeralCase;
 use crate::check::{Check, CheckResult, Finding, completed, is_refusal, not_applicable};
 use crate::context::{Context, describe_result};
 use crate::subject::{Ephemeral, Failure, FailureKind, Opened};
+use renewal::{maximum_lifetime, renew_at, renews};
 
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
@@ -18,7 +24,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "ephemeral/renew-at",
-        "The renewal time is in the future, so that clients do not renew in a loop.",
+        "The renewal time is in the future, and not after the lease has ended.",
         |context| with_resource(context, |_, ephemeral| renew_at(ephemeral)),
     ),
     Check::new(
@@ -44,7 +50,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "ephemeral/closed-is-closed",
         "A closed lease cannot be renewed, and leaves nothing in the store.",
-        |context| with_resource(context, |_, ephemeral| closed_is_closed(ephemeral)),
+        |context| with_resource(context, |_, ephemeral| closed_is_closed(context, ephemeral)),
     ),
     Check::new(
         "ephemeral/foreign-private",
@@ -55,6 +61,16 @@ pub(super) const CHECKS: &[Check] = &[
         "ephemeral/fresh",
         "Revocable leases have distinct secrets, so that each can be revoked separately.",
         |context| with_resource(context, |_, ephemeral| fresh(ephemeral)),
+    ),
+    Check::new(
+        "ephemeral/revokes",
+        "If opening sends a request to a service, closing does too.",
+        |context| with_resource(context, |_, ephemeral| service::revokes(context, ephemeral)),
+    ),
+    Check::new(
+        "ephemeral/service-failure",
+        "Opening, renewing and closing report a failure of the service.",
+        |context| with_resource(context, |_, ephemeral| service::reports_failures(ephemeral)),
     ),
 ];
 
@@ -71,6 +87,11 @@ fn with_resource(
 /// Opens the resource. A failure skips the check, because `ephemeral/opens` reports it.
 fn opened(ephemeral: &dyn Ephemeral) -> Result<Opened, String> {
     ephemeral.open().map_err(|_| "open failed".to_owned())
+}
+
+/// Whether an opened resource got its lease from a service.
+fn is_remote(ephemeral: &dyn Ephemeral) -> bool {
+    ephemeral.requests() > 0
 }
 
 /// Opens and closes the resource, and returns the result of opening it.
@@ -112,79 +133,6 @@ fn expected_values(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResu
     completed(wrong, format!("{} values", case.values.len()))
 }
 
-fn renew_at(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let mut lease = opened(ephemeral)?.lease;
-    if lease.renew_at.is_none() {
-        return not_applicable("the lease is never renewed");
-    }
-    for call in ["open", "renew", "the second renewal"] {
-        let Some(at) = lease.renew_at else { break };
-        let now = ephemeral.now();
-        if at <= now {
-            let actual = format!("{} seconds ago", now - at);
-            return completed([Finding::new(call, "a time in the future", actual)], "");
-        }
-        ephemeral.set_now(at.saturating_sub(1).max(now));
-        match ephemeral.renew(&lease.private) {
-            Ok(renewed) => lease = renewed,
-            // `ephemeral/renews` reports failed renewals.
-            Err(_) => break,
-        }
-    }
-    completed([], "3 leases")
-}
-
-fn renews(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let lease = opened(ephemeral)?.lease;
-    if lease.renew_at.is_none() {
-        return not_applicable("the lease is never renewed");
-    }
-    let first = ephemeral.renew(&lease.private);
-    let finding = match &first {
-        Ok(lease) => failed("a second renewal", &ephemeral.renew(&lease.private)),
-        Err(_) => failed("a renewal", &first),
-    };
-    completed(finding, "2 renewals")
-}
-
-/// The maximum number of renewals that the lifetime check performs. A lease that never expires is
-/// still caught, because the check ends by renewing after the maximum lifetime.
-const MAXIMUM_RENEWALS: u32 = 1_000;
-
-fn maximum_lifetime(case: &EphemeralCase, ephemeral: &dyn Ephemeral) -> CheckResult {
-    let Some(maximum) = case.maximum_lifetime else {
-        return not_applicable("the case has no maximum lifetime");
-    };
-    let mut lease = opened(ephemeral)?.lease;
-    let end = ephemeral.now().saturating_add(maximum);
-    let mut renewals = 0;
-    let mut findings = Vec::new();
-    while let Some(at) = lease.renew_at {
-        renewals += 1;
-        if renewals > MAXIMUM_RENEWALS {
-            break;
-        }
-        if at > end {
-            let actual = format!("a renewal {} seconds later", at - end);
-            findings.push(Finding::new(
-                "the maximum lifetime",
-                "no later renewal",
-                actual,
-            ));
-            break;
-        }
-        ephemeral.set_now(at);
-        match ephemeral.renew(&lease.private) {
-            Ok(renewed) => lease = renewed,
-            Err(_) => break,
-        }
-    }
-    ephemeral.set_now(end.saturating_add(1));
-    let renewed = ephemeral.renew(&lease.private);
-    findings.extend(not_refused("renewing an expired lease", &renewed));
-    completed(findings, format!("{renewals} renewals"))
-}
-
 fn closes(ephemeral: &dyn Ephemeral) -> CheckResult {
     let lease = opened(ephemeral)?.lease;
     if lease.renew_at.is_some() {
@@ -201,7 +149,7 @@ fn closes_again(ephemeral: &dyn Ephemeral) -> CheckResult {
     completed(failed("closing again", &again), "2 closings")
 }
 
-fn closed_is_closed(ephemeral: &dyn Ephemeral) -> CheckResult {
+fn closed_is_closed(context: &Context<'_>, ephemeral: &dyn Ephemeral) -> CheckResult {
     let before = ephemeral.records().len();
     let lease = closed(ephemeral)?.lease;
     let mut findings = Vec::new();
@@ -210,7 +158,8 @@ fn closed_is_closed(ephemeral: &dyn Ephemeral) -> CheckResult {
         let actual = format!("{left} records");
         findings.push(Finding::new("the store", "no records of the lease", actual));
     }
-    if lease.renew_at.is_some() {
+    let is_revoked = !context.declared().is_some_and(|it| it.no_revocation);
+    if lease.renew_at.is_some() && is_revoked {
         let renewed = ephemeral.renew(&lease.private);
         findings.extend(not_refused("renewing a closed lease", &renewed));
     }
@@ -218,7 +167,7 @@ fn closed_is_closed(ephemeral: &dyn Ephemeral) -> CheckResult {
 }
 
 fn foreign_private(ephemeral: &dyn Ephemeral) -> CheckResult {
-    let own = opened(ephemeral)?.lease.private;
+    let own = own_state(&opened(ephemeral)?.lease.private).to_owned();
     let mut inputs = vec![
         String::new(),
         "{}".to_owned(),
@@ -247,8 +196,13 @@ fn fresh(ephemeral: &dyn Ephemeral) -> CheckResult {
     if first.lease.renew_at.is_none() {
         return not_applicable("the lease is never renewed");
     }
-    let secrets = first.secrets.iter();
-    let same = secrets.filter(|secret| second.secrets.contains(secret));
+    // A service may issue a new password for the same user, and leave some outputs empty.
+    let is_same = |secret: &&(String, Vec<u8>)| second.secrets.contains(secret);
+    let is_distinct = is_remote(ephemeral) && !first.secrets.iter().all(|it| is_same(&it));
+    let same = first
+        .secrets
+        .iter()
+        .filter(|it| is_same(it) && !is_distinct);
     let findings = same.map(|(name, _)| {
         Finding::new(name, "a different secret", "the same secret in both leases")
     });

@@ -81,7 +81,10 @@ fn find_leak(
 
     if context.uses_network() {
         let public = Value::Object(settings.attributes.clone()).to_string();
-        let is_leaked = all().any(|run| {
+        // Errors are where a lease's credentials usually leak.
+        let failing = matches!(call, Call::Lease)
+            .then(|| Call::FailingLease.observe(context.subject, settings, channel));
+        let is_leaked = all().chain(&failing).any(|run| {
             let text = run.output.concat();
             let mut secrets = context.until_timeout(&run.secrets);
             secrets.any(|secret| search::contains(&text, secret, &public))

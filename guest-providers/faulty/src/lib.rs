@@ -6,6 +6,7 @@ pub mod helper;
 pub mod kms;
 pub mod kms_v2;
 pub mod network;
+pub mod remote_lease;
 pub mod tuned;
 
 use keyhost_guest::derivation::{pbkdf2, xor};

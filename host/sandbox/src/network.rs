@@ -15,7 +15,7 @@ use wasmtime_wasi_http::{
     Error, RequestOptions, WasiBody, WasiHttpCtx, WasiHttpCtxView, WasiHttpHooks,
 };
 
-use crate::observer::Observer;
+use crate::observer::{Observer, Outage};
 use crate::sandbox::Sandbox;
 use client::{MAXIMUM_REQUESTS, RequestError, authorize, collect, send};
 
@@ -97,6 +97,9 @@ impl WasiHttpHooks for Hooks {
                 .filter(|_| self.sent <= MAXIMUM_REQUESTS);
             return Box::new(withhold(request, observer, deadline));
         }
+        if let Some(outage) = self.observer.as_ref().and_then(|it| it.outage()) {
+            return Box::new(std::future::ready(simulate(outage)));
+        }
         let host = match self.sent {
             ..=MAXIMUM_REQUESTS => authorize(&self.hosts, request.uri()),
             _ => Err(RequestError::TooMany),
@@ -117,13 +120,25 @@ impl WasiHttpHooks for Hooks {
             if let Some(observer) = observer {
                 observer.response(response.status().as_u16());
             }
-            let response = response.map(|body| {
-                let body = Full::new(Bytes::from(body));
-                body.map_err(Error::from).boxed_unsync()
-            });
-            Ok((response, Box::new(std::future::ready(Ok(()))) as Box<_>))
+            deliver(response)
         })
     }
+}
+
+fn deliver(response: Response<Vec<u8>>) -> SendResult {
+    let response = response.map(|body| {
+        let body = Full::new(Bytes::from(body));
+        body.map_err(Error::from).boxed_unsync()
+    });
+    Ok((response, Box::new(std::future::ready(Ok(())))))
+}
+
+fn simulate(outage: Outage) -> SendResult {
+    let response = match outage {
+        Outage::Unreachable => None,
+        Outage::Status(status) => Response::builder().status(status).body(b"{}".into()).ok(),
+    };
+    deliver(response.ok_or(Error::DestinationUnavailable)?)
 }
 
 /// Shows a request to the observer, and fails it as if the server were unreachable.

@@ -17,6 +17,12 @@ pub trait Observer: Send + Sync {
     #[doc(hidden)]
     fn invalid_argument(&self) {}
 
+    /// Called before each HTTP request of an online component, which an outage replaces.
+    #[doc(hidden)]
+    fn outage(&self) -> Option<Outage> {
+        None
+    }
+
     /// An offline component tried to send this request. May run on any thread.
     #[doc(hidden)]
     fn unsent_request(
@@ -27,4 +33,15 @@ pub trait Observer: Send + Sync {
         _body: &[u8],
     ) {
     }
+}
+
+/// A simulated failure of a component's service.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outage {
+    /// No connection can be made.
+    Unreachable,
+    /// The response has this status, and an empty JSON object.
+    Status(u16),
 }

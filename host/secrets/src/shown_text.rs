@@ -78,6 +78,13 @@ impl Redactions {
         }
     }
 
+    /// As much of each secret as [`Self::sanitize`] needs in order to mask it.
+    #[doc(hidden)]
+    pub fn masked(&self) -> impl Iterator<Item = &[u8]> {
+        let secrets = self.secrets.iter();
+        secrets.map(|it| &it.expose()[..it.len().min(MAXIMUM_PATTERN_LENGTH)])
+    }
+
     /// Whether `body` contains one of the secrets, or 16 consecutive letters and digits of one:
     /// raw, in hexadecimal, decimal or base64, or with JSON, URL or numeric HTML escapes.
     ///

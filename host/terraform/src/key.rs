@@ -1,5 +1,5 @@
 //! The `keyhost_key` resource, which returns a key provider's key. The key is the same in every
-//! run.
+//! run that uses the same store.
 
 use keyhost::ephemeral::EphemeralResources;
 use keyhost_config::reference::Address;
@@ -26,7 +26,7 @@ pub(crate) fn resource_type() -> ResourceType {
     };
     ResourceType {
         name: TYPE.to_owned(),
-        description: "The key of a key provider in keyhost's configuration. It is the same in every run, and has no lease.".to_owned(),
+        description: "The key of a key provider in keyhost's configuration. It is the same in every run that uses the same store, and has no lease.".to_owned(),
         attributes: vec![
             Attribute {
                 role: Role::Required,

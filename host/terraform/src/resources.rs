@@ -34,28 +34,35 @@ pub(crate) struct Provider {
     log: Arc<PluginLog>,
 }
 
-/// Buffers warnings to attach to the next error, because Terraform only logs a plugin's messages
+/// Buffers warnings to attach to the next response, because Terraform only logs a plugin's messages
 /// and never shows them.
 #[derive(Default)]
 struct PluginLog(Mutex<Vec<String>>);
 
-/// The maximum number of messages attached to an error.
+/// The maximum number of messages attached to a response.
 const MAXIMUM_MESSAGES: usize = 10;
 
 impl LogSink for PluginLog {
     fn record(&self, component: &str, level: Level, message: &str) {
         if level >= Level::Warn {
-            let text = format!("{level}: component \"{component}\": {message}");
-            log_line(&text);
-            let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            if messages.len() < MAXIMUM_MESSAGES {
-                messages.push(text);
-            }
+            self.push(format!("{level}: component \"{component}\": {message}"));
         }
+    }
+
+    fn warn(&self, subject: &str, message: &str) {
+        self.push(format!("{subject}: {message}"));
     }
 }
 
 impl PluginLog {
+    fn push(&self, text: String) {
+        log_line(&text);
+        let mut messages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if messages.len() < MAXIMUM_MESSAGES {
+            messages.push(text);
+        }
+    }
+
     fn take(&self) -> Vec<String> {
         std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -227,6 +234,11 @@ impl EphemeralResources for Provider {
             let open = components.resume(&address, host_lease(private));
             open.and_then(|open| open.close()).map_err(to_diagnostic)
         })
+    }
+
+    fn take_warnings(&self) -> Vec<Diagnostic> {
+        let warning = |text| Diagnostic::warning("Message from keyhost", text);
+        self.log.take().into_iter().map(warning).collect()
     }
 }
 

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use keyhost_sandbox::observer::Outage;
+
 use crate::context::{Context, with_decryption};
-use crate::subject::{Failure, Kind, Settings, Subject};
+use crate::subject::{Failure, Kind, Lease, Settings, Subject};
 
 /// Invalid metadata, so that error messages are also checked for leaks.
 const BROKEN: [&str; 4] = [
@@ -29,6 +31,8 @@ pub(super) enum Call {
     },
     /// Opens, renews and closes a lease.
     Lease,
+    /// Like `Lease`, but the service fails after the lease has been opened.
+    FailingLease,
 }
 
 /// The calls for the component's kind, with their names for reports.
@@ -101,18 +105,31 @@ impl Call {
                 record(decision.map(|key| format!("{:?} {}", key.metadata, key.made)))
             }
             Self::Token { host } => record(subject.answer(settings, host)),
-            Self::Lease => subject.ephemeral(settings, true).is_ok_and(|resource| {
-                let opened = resource.open();
-                let private = opened.as_ref().map(|opened| opened.lease.private.clone());
-                let private = private.unwrap_or_default();
-                let is_open = record(opened.map(|new| format!("{:?} {:?}", new.values, new.lease)));
-                record(resource.renew(&private).map(|lease| format!("{lease:?}")));
-                if channel == Channel::Results {
-                    seen.records = resource.records();
-                }
-                record(resource.close(&private).map(|()| String::new()));
-                is_open
-            }),
+            Self::Lease | Self::FailingLease => {
+                subject.ephemeral(settings, true).is_ok_and(|resource| {
+                    // A service needs its credentials again, and the host never shows `private`.
+                    let mut imports = subject.imports().iter();
+                    let may_hold_secrets =
+                        imports.any(|it| it.starts_with("keyhost:plugin/secrets"));
+                    let describe = |lease: Lease| {
+                        let private = (!may_hold_secrets).then_some(lease.private);
+                        format!("{private:?} {:?}", lease.renew_at)
+                    };
+                    let opened = resource.open();
+                    let private = opened.as_ref().map(|opened| opened.lease.private.clone());
+                    let private = private.unwrap_or_default();
+                    let is_open =
+                        record(opened.map(|it| format!("{:?} {}", it.values, describe(it.lease))));
+                    let is_failing = matches!(self, Self::FailingLease);
+                    resource.set_outage(is_failing.then_some(Outage::Status(503)));
+                    record(resource.renew(&private).map(describe));
+                    if channel == Channel::Results {
+                        seen.records = resource.records();
+                    }
+                    record(resource.close(&private).map(|()| String::new()));
+                    is_open
+                })
+            }
         };
         seen
     }

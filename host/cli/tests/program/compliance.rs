@@ -195,7 +195,7 @@ const HELPER_ROWS: [Row; 4] = [
     ("helper_no_fault", Some((HELPER, "")), "completeness/helper"),
 ];
 
-const EPHEMERAL_ROWS: [Row; 12] = [
+const EPHEMERAL_ROWS: [Row; 13] = [
     ("ephemeral_no_fault", None, ""),
     (
         "missing_output",
@@ -208,6 +208,7 @@ const EPHEMERAL_ROWS: [Row; 12] = [
         "ephemeral/expected-values",
     ),
     ("renews_in_the_past", None, "ephemeral/renew-at"),
+    ("renews_after_the_end", None, "ephemeral/renew-at"),
     ("forgets_to_renew", None, "ephemeral/renews"),
     ("renews_for_ever", None, "ephemeral/maximum-lifetime"),
     ("fails_to_close", None, "ephemeral/closes"),
@@ -239,6 +240,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
         include_str!("../transcripts/kms-compliance.md"),
         include_str!("../transcripts/compliance-generated.md"),
         include_str!("../transcripts/compliance-against.md"),
+        include_str!("../transcripts/compliance-leases.md"),
     ]
     .concat();
     // No guest can fail this check, because the host never passes a failing response to a guest.

@@ -391,6 +391,12 @@ fn killing_exec_never_leaves_a_lease_open() {
 
 /// Opens the fixture's session lease with `clock`, which advances only when it is set.
 fn open_leases(fixture: &Fixture, clock: &WallClock) -> Leases {
+    let mut leases = Leases::new(clock.clone(), Box::new(|_| {}));
+    open(fixture, SESSION, &mut leases);
+    leases
+}
+
+fn open(fixture: &Fixture, address: &str, leases: &mut Leases) {
     let path = fixture.0.path().join("keyhost.hcl");
     let inputs = Inputs {
         values: vec![("key".to_owned(), KEY.to_owned())],
@@ -400,11 +406,9 @@ fn open_leases(fixture: &Fixture, clock: &WallClock) -> Leases {
     let providers = KeyProviders::new(&config, cache(), Arc::new(Recorded::default()));
     let resources = EphemeralResources::new(providers, Arc::new(fixture.storage()));
     let resource = resources
-        .load(&SESSION.parse().expect("address"))
+        .load(&address.parse().expect("address"))
         .expect("loads");
-    let mut leases = Leases::new(clock.clone(), Box::new(|_| {}));
     leases.open(resource).expect("opens");
-    leases
 }
 
 const NOW: u64 = 1_800_000_000;
@@ -445,6 +449,28 @@ fn a_clock_jump_renews_a_due_lease_but_not_an_expired_one() {
         "an expired lease still closes"
     );
     assert_eq!(fixture.leases(), [""; 0]);
+}
+
+#[test]
+fn a_lease_that_expires_again_after_a_late_renewal_is_reported_again() {
+    let fixture = Fixture::new();
+    let path = fixture.0.path().join("keyhost.hcl");
+    let config = fs::read_to_string(&path).expect("configuration");
+    let guest = guest("faulty/renews_after_the_end");
+    let late = component("late", &guest, "grants {\n storage = true\n}");
+    let block = "ephemeral_resource \"late\" \"it\" { key = key_provider.static.main }\n";
+    fs::write(&path, format!("{config}{late}{block}")).expect("configuration");
+    let (clock, (sender, reports)) = (WallClock::standing(NOW), std::sync::mpsc::channel());
+    let report = move |error: &keyhost::Error| sender.send(error.to_string()).expect("sent");
+    let mut leases = Leases::new(clock.clone(), Box::new(report));
+    open(&fixture, "ephemeral_resource.late.it", &mut leases);
+    // The lease lasts 4 s at first, and 60 s after a renewal.
+    for (seconds, expiries) in [(10, 1), (11, 0), (100, 1)] {
+        clock.set(NOW + seconds);
+        leases.renew_due();
+        let expired = reports.try_iter().filter(|it| it.contains("expired"));
+        assert_eq!(expired.count(), expiries, "after {seconds} s");
+    }
 }
 
 #[test]

@@ -78,7 +78,9 @@ impl<'a> EphemeralResources<'a> {
         components
             .map(|configured| {
                 self.services.config().require_pin(configured)?;
-                Ok((configured, self.component(configured)?.descriptor.clone()))
+                let components = &self.services.providers.blocks.components;
+                let descriptor = components.describe(configured, PluginKind::EphemeralResource)?;
+                Ok((configured, descriptor))
             })
             .collect()
     }
@@ -100,7 +102,7 @@ impl<'a> EphemeralResources<'a> {
         Ok(components)
     }
 
-    /// Returns a key provider's stable key, which is the same on every call.
+    /// Returns a key provider's stable key, which is the same on every call with this store.
     pub fn key(&self, of: &Address) -> Result<Secret> {
         self.services.key(of)
     }

@@ -6,10 +6,12 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use keyhost_config::Config;
 use keyhost_config::components::ComponentConfig;
 use keyhost_policy::descriptor::Descriptor;
+use keyhost_policy::grants::Grants;
 use keyhost_policy::kind::PluginKind;
 use keyhost_policy::log::LogSink;
-use keyhost_sandbox::component::Request;
 use keyhost_sandbox::component::cache::Cache;
+use keyhost_sandbox::component::imports::InterfaceError;
+use keyhost_sandbox::component::{Refused, Request};
 use keyhost_sandbox::engine::Engine;
 use keyhost_sandbox::plugins::component::Component;
 
@@ -62,8 +64,38 @@ impl<'a> Components<'a> {
         if let Some(loaded) = loaded.filter(|loaded| loaded.component.kind() == kind) {
             return Ok(Arc::clone(loaded));
         }
+        let loaded = Arc::new(self.load_with(configured, kind, configured.grants.clone())?);
+        all.insert(configured.name.clone(), Arc::clone(&loaded));
+        Ok(loaded)
+    }
+
+    /// A component's descriptor. A bundled component is part of every configuration, so it has one
+    /// even without the grants that it needs.
+    pub(crate) fn describe(
+        &self,
+        configured: &ComponentConfig,
+        kind: PluginKind,
+    ) -> Result<Descriptor> {
+        match self.load(configured, kind) {
+            Err(Error::Refused {
+                cause: Refused::Interface(_, InterfaceError::NotGranted { .. }),
+                ..
+            }) if configured.official.is_some() => Ok(self
+                .load_with(configured, kind, Grants::to_look_at())?
+                .descriptor),
+            loaded => Ok(loaded?.descriptor.clone()),
+        }
+    }
+
+    fn load_with(
+        &self,
+        configured: &ComponentConfig,
+        kind: PluginKind,
+        grants: Grants,
+    ) -> Result<Loaded> {
         let request = Request {
             kind: Some(kind),
+            grants,
             ..request(configured)
         };
         let (name, log) = (&configured.name, Arc::clone(&self.log));
@@ -76,12 +108,10 @@ impl<'a> Components<'a> {
             user: format!("the component \"{name}\""),
             cause,
         })?;
-        let loaded = Arc::new(Loaded {
+        Ok(Loaded {
             component,
             descriptor,
-        });
-        all.insert(name.clone(), Arc::clone(&loaded));
-        Ok(loaded)
+        })
     }
 
     fn engine(&self) -> Result<&Engine> {

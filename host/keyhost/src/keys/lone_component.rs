@@ -5,7 +5,7 @@ use keyhost_policy::descriptor::Descriptor;
 use keyhost_policy::host_name::HostName;
 use keyhost_sandbox::plugins::component::{Component, Usage};
 use keyhost_sandbox::plugins::credentials_helper::{Answer, Change};
-use keyhost_sandbox::plugins::ephemeral_resource::Lease;
+use keyhost_sandbox::plugins::ephemeral_resource::{Lease, own_state};
 use keyhost_sandbox::plugins::error::{CallError, ErrorKind};
 use keyhost_secrets::secret::{KeyPair, Secret};
 use keyhost_secrets::sha256::Digest;
@@ -117,6 +117,10 @@ impl<'a> LoneComponent<'a> {
     /// [`CallError`] if the call fails or the outputs do not match the descriptor.
     pub fn open(&self, settings: &Settings, now: u64) -> Result<(Outputs, Lease), CallError> {
         let (outputs, lease) = self.configured(settings)?.open(now)?;
+        if outputs.is_err() {
+            // The contract violation takes precedence over a failure to close.
+            let _ = self.component.close(&lease.private);
+        }
         Ok((outputs?, lease))
     }
 
@@ -130,7 +134,9 @@ impl<'a> LoneComponent<'a> {
     ) -> Result<(String, Lease), CallError> {
         let configured = self.configured(settings)?;
         let response = self.component.open(&configured.given(), now)?;
-        let (opened, made) = (response.answer, response.made);
+        let (mut opened, made) = (response.answer, response.made);
+        let lease = opened.lease.clone();
+        opened.lease.private = own_state(&lease.private).to_owned();
         let concealed = made
             .concealed
             .iter()
@@ -139,7 +145,6 @@ impl<'a> LoneComponent<'a> {
             "{:?}",
             (&opened, &made.steps, &made.texts, Vec::from_iter(concealed))
         );
-        let lease = opened.lease.clone();
         Outputs::of(self.descriptor, opened, &configured.secret_strings(made))
             .map_err(CallError::contract)?;
         Ok((text, lease))

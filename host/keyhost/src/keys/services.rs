@@ -9,6 +9,7 @@ use std::sync::Arc;
 use keyhost_config::Config;
 use keyhost_config::decode::Decoded;
 use keyhost_config::reference::Address;
+use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::{SealedStorage, Storage};
 
@@ -42,8 +43,28 @@ impl<'a> Services<'a> {
         self.sealed()
     }
 
-    /// Returns a key provider's stable key, which is the same on every call.
+    /// Returns a key provider's stable key, which is the same on every call with this store. Says so
+    /// when it creates one, because users expect the same values on every machine.
     pub(crate) fn key(&self, address: &Address) -> Result<Secret> {
+        let (key, is_new) = self.stable_key(address)?;
+        // A provider such as `static` would give any other store the same key.
+        let is_constant = || {
+            let another = self.providers.new_key(address);
+            another.is_ok_and(|it| it.keys.encryption_key == key)
+        };
+        if is_new && !is_constant() {
+            let message = message!(
+                "the store had no key from this provider, so keyhost created a new one",
+                cause = "values that are derived from it differ from those of any other store, such as a fresh runner's",
+                help = "if they must be the same everywhere, share one store, as with `storage \"redis\"`"
+            );
+            let log = &self.providers.blocks.components.log;
+            log.warn(&address.to_string(), &message.to_string());
+        }
+        Ok(key)
+    }
+
+    fn stable_key(&self, address: &Address) -> Result<(Secret, bool)> {
         self.providers.blocks.refuse_team(address)?;
         if self.providers.blocks.registered(address).is_none() {
             self.config().component(address)?;
@@ -79,7 +100,12 @@ impl<'a> Services<'a> {
         };
         let mut graph = DerivationGraph::default();
         let keys = reader.read(&decoded, &mut graph, |provider, graph| {
-            Ok(graph.add_key(self.key(provider)?, provider.to_string()))
+            // The values of a component with storage belong to this store anyway.
+            let key = match component.grants().storage {
+                true => self.stable_key(provider)?.0,
+                false => self.key(provider)?,
+            };
+            Ok(graph.add_key(key, provider.to_string()))
         })?;
         let attributes = decoded.attributes;
         let configured = Configured {

@@ -41,7 +41,7 @@ impl Host for State {
 impl State {
     /// Records that the component knows a secret, so that the secret is redacted from its messages
     /// and reported to the observer.
-    fn note_visible(&mut self, secret: &Secret) {
+    pub(crate) fn note_visible(&mut self, secret: &Secret) {
         self.redactions.remember(secret);
         if let Some(observer) = &self.sandbox.observer {
             observer.secret(secret.expose());

@@ -1,5 +1,7 @@
 //! Calls to ephemeral resources.
 
+mod private;
+
 use keyhost_policy::descriptor::{AttributeType, Output};
 use keyhost_policy::limits::Limit;
 use keyhost_secrets::shown_text::sanitize;
@@ -90,7 +92,7 @@ impl Component {
             Ok(Opened {
                 values,
                 secrets,
-                lease: check_lease(opened.lease, store)?,
+                lease: finish_lease(opened.lease, store)?,
             })
         })
     }
@@ -100,8 +102,9 @@ impl Component {
         let renewed = self.call(&self.sandbox, |instance, store| {
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
+            let private = resume(private, store);
             let renewed = resource.call_renew(&mut *store, private, now)?;
-            check_lease(renewed.map_err(CallError::failure)?, store)
+            finish_lease(renewed.map_err(CallError::failure)?, store)
         })?;
         Ok(renewed.answer)
     }
@@ -111,6 +114,7 @@ impl Component {
         self.call(&self.sandbox, |instance, store| {
             let plugin = EphemeralResource::new(&mut *store, instance)?;
             let resource = plugin.keyhost_plugin_ephemeral_resource();
+            let private = resume(private, store);
             let closed = resource.call_close(store, private)?;
             Ok(closed.map_err(CallError::failure)?)
         })
@@ -118,9 +122,27 @@ impl Component {
     }
 }
 
-/// Refuses a lease whose private state exceeds the `metadata` limit.
-fn check_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Lease> {
-    let meter = &mut store.data_mut().meter;
-    meter.check(Limit::Metadata, lease.private.len() as u64)?;
-    Ok(lease)
+/// The part of a lease's private state that the component returned.
+#[doc(hidden)]
+pub fn own_state(private: &str) -> &str {
+    private::split(private).1
+}
+
+/// Recalls the secrets that the component saw in earlier calls, and returns its own state.
+fn resume<'a>(private: &'a str, store: &mut Store<State>) -> &'a str {
+    let (secrets, own) = private::split(private);
+    for secret in &secrets {
+        store.data_mut().note_visible(secret);
+    }
+    own
+}
+
+/// Applies the `metadata` limit to a lease's private state, and adds the secrets to it.
+fn finish_lease(lease: Lease, store: &mut Store<State>) -> wasmtime::Result<Lease> {
+    let state = store.data_mut();
+    (state.meter).check(Limit::Metadata, lease.private.len() as u64)?;
+    Ok(Lease {
+        private: private::join(state.redactions.masked(), lease.private),
+        ..lease
+    })
 }

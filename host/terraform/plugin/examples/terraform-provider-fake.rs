@@ -142,6 +142,7 @@ fn attributes() -> Vec<Attribute> {
         },
         optional("fail", String),
         optional("renew_after", Number),
+        optional("ends_after", Number),
         optional("open_takes", Number),
         optional("close_takes", Number),
         optional("ratio", Number),
@@ -166,7 +167,8 @@ fn lease_of(private: &Value) -> Lease {
     Lease {
         private: private.to_string().into_bytes(),
         renew_at: after.map(|after| SystemTime::now() + after),
-        ends_at: None,
+        ends_at: (config(private).contains_key("ends_after"))
+            .then(|| SystemTime::now() + milliseconds(config(private), "ends_after")),
     }
 }
 

@@ -25,6 +25,8 @@ use lease::{Lease, LeaseId, LeaseState};
 /// past would make it renew thousands of times a second.
 const MINIMUM_RENEWAL_DELAY: Duration = Duration::from_secs(1);
 
+const MAXIMUM_RETRY_DELAY: Duration = Duration::from_secs(5);
+
 /// The end of the year 9999, in seconds since 1970, which is the protocol's latest timestamp. A
 /// later one overflows in the client, and becomes a time in the past.
 const MAXIMUM_TIMESTAMP: Duration = Duration::from_secs(253_402_300_799);
@@ -34,6 +36,7 @@ pub(crate) struct Opened {
     pub(crate) values: Map<String, Value>,
     pub(crate) token: Vec<u8>,
     pub(crate) renew_at: Option<SystemTime>,
+    pub(crate) warnings: Vec<Diagnostic>,
 }
 
 /// The response to a renewal, whether or not it succeeded.
@@ -112,11 +115,11 @@ impl Leases {
             values: opened.values,
             token,
             renew_at: next_renewal(issued.renew_at),
+            warnings: self.resources.take_warnings(),
         })
     }
 
-    /// Renews the token's lease. No further renewal is scheduled after a failure, or if the lease
-    /// is closed.
+    /// Renews the token's lease. A failure is retried for as long as the lease is known to last.
     pub(crate) async fn renew(&self, type_name: &str, old_token: &[u8]) -> Renewed {
         let mut response = Renewed {
             token: old_token.to_vec(),
@@ -143,12 +146,17 @@ impl Leases {
             diagnostic.severity = Severity::Warning;
         }
         let is_open = lease.update(|state| {
-            if let Ok(renewed) = renewed {
-                state.private = renewed.private;
-                state.ends_at = renewed.ends_at;
-                response.renew_at = next_renewal(renewed.renew_at);
+            match renewed {
+                Ok(renewed) => {
+                    state.has_expired |= state.is_past_end();
+                    state.private = renewed.private;
+                    state.ends_at = renewed.ends_at;
+                    response.renew_at = next_renewal(renewed.renew_at);
+                }
+                Err(()) => response.renew_at = next_renewal(retry_time(state.ends_at)),
             }
             // Terraform discards the diagnostics of a renewal, so keep them for the close response.
+            (response.diagnostics).retain(|it| !state.warnings.contains(it));
             state.warnings.extend_from_slice(&response.diagnostics);
             response.token = token(&lease.id, &state.private);
         });
@@ -203,9 +211,11 @@ impl Leases {
             return Vec::new();
         };
         let (resources, name) = (Arc::clone(&self.resources), lease.type_name.clone());
+        let has_expired = state.has_expired || state.is_past_end();
         let close = blocking(move || resources.close(&name, &state.private));
         let mut diagnostics = state.warnings;
-        if state.ends_at.is_some_and(|end| end < SystemTime::now()) {
+        diagnostics.extend(self.resources.take_warnings());
+        if has_expired {
             diagnostics.push(Diagnostic::warning(
                 "The lease expired while its values were in use",
                 "Give the resource a longer lifetime.",
@@ -265,6 +275,13 @@ fn token(id: &LeaseId, private: &[u8]) -> Vec<u8> {
 fn next_renewal(renew_at: Option<SystemTime>) -> Option<SystemTime> {
     let at = renew_at.filter(|at| *at <= SystemTime::UNIX_EPOCH + MAXIMUM_TIMESTAMP)?;
     Some(at.max(SystemTime::now() + MINIMUM_RENEWAL_DELAY))
+}
+
+/// When to retry a failed renewal. `None` unless the lease is known to have time left.
+fn retry_time(ends_at: Option<SystemTime>) -> Option<SystemTime> {
+    let now = SystemTime::now();
+    let left = ends_at?.duration_since(now).ok()?;
+    Some(now + (left / 2).min(MAXIMUM_RETRY_DELAY))
 }
 
 fn stopping_error() -> Diagnostic {

@@ -40,8 +40,8 @@ pub trait EphemeralResources: Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// If the lease was not renewed. The client has no way to retry. It also discards the errors of
-    /// a renewal, so they are reported as warnings when the lease is closed.
+    /// If the lease was not renewed. This is retried until the lease ends. The client discards the
+    /// errors of a renewal, so they are reported as warnings when the lease is closed.
     fn renew(&self, type_name: &str, private: &[u8]) -> Result<Lease, Vec<Diagnostic>>;
 
     /// Closes a lease, given its latest private state, possibly in a different process from the one
@@ -52,6 +52,12 @@ pub trait EphemeralResources: Send + Sync + 'static {
     ///
     /// If the lease may still be active.
     fn close(&self, type_name: &str, private: &[u8]) -> Result<(), Vec<Diagnostic>>;
+
+    /// Returns and forgets the warnings of calls that succeeded. The client shows them with the
+    /// next response to an open or close request.
+    fn take_warnings(&self) -> Vec<Diagnostic> {
+        Vec::new()
+    }
 }
 
 /// An ephemeral resource type.

@@ -31,8 +31,8 @@ pub(super) struct LeaseManager<'a> {
     latest: Vec<LeaseState>,
     /// The leases that this process has taken over from the supervisor.
     taken_over: Option<Leases>,
-    /// The addresses of the leases whose expiry has been reported.
-    expired: BTreeSet<String>,
+    /// The expiries that have been reported, by address and time.
+    expired: BTreeSet<(String, u64)>,
     /// Whether a lease could not be taken over, and so stays open.
     has_lost_lease: bool,
 }
@@ -104,8 +104,8 @@ impl<'a> LeaseManager<'a> {
         }
         let now = WallClock::system().seconds();
         for lease in &self.latest {
-            let has_ended = lease.ends_at.is_some_and(|end| end <= now);
-            if has_ended && self.expired.insert(lease.address.clone()) {
+            let ended = lease.ends_at.filter(|end| *end <= now);
+            if ended.is_some_and(|end| self.expired.insert((lease.address.clone(), end))) {
                 let user = lease.address.clone();
                 stderr::warning(&keyhost::Error::Ended { user }.to_string());
             }

@@ -48,7 +48,7 @@ impl EphemeralResource {
         let open = OpenResource {
             resource: self,
             outputs: outputs.unwrap_or_default(),
-            lease,
+            lease: in_time(lease),
         };
         let Some(violation) = violation else {
             return Ok(open);
@@ -90,7 +90,7 @@ impl OpenResource {
     /// [`Error::Call`] if the component fails. The lease is then unchanged.
     pub fn renew(&mut self, now: u64) -> Result<()> {
         let renewed = self.resource.0.component.renew(&self.lease.private, now);
-        self.lease = renewed.map_err(|cause| self.resource.failed("renew", cause))?;
+        self.lease = in_time(renewed.map_err(|cause| self.resource.failed("renew", cause))?);
         Ok(())
     }
 
@@ -117,4 +117,10 @@ impl OpenResource {
             .recv_timeout(Duration::from_secs(CLOSE_SECONDS))
             .unwrap_or_else(|_| Err(timed_out()))
     }
+}
+
+/// Corrects a lease that asks to be renewed after it has ended.
+fn in_time(lease: Lease) -> Lease {
+    let renew_at = (lease.renew_at).map(|at| lease.ends_at.map_or(at, |end| at.min(end)));
+    Lease { renew_at, ..lease }
 }

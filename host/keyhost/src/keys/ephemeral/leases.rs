@@ -23,8 +23,8 @@ struct Tracked {
     renewal: Option<Schedule>,
     /// Whether the last renewal failed. Consecutive failures are reported once.
     failing: bool,
-    /// Whether the lease's expiry has been reported.
-    expired: bool,
+    /// The last expiry that has been reported. A late renewal can lead to another.
+    expired: Option<u64>,
 }
 
 impl Leases {
@@ -64,7 +64,7 @@ impl Leases {
             resource,
             renewal,
             failing: false,
-            expired: false,
+            expired: None,
         });
         &self.open[position].resource
     }
@@ -80,8 +80,8 @@ impl Leases {
             let now = self.clock.seconds();
             let tracked = &mut self.open[position];
             let ends_at = tracked.resource.lease().ends_at;
-            if !tracked.expired && ends_at.is_some_and(|end| end <= now) {
-                tracked.expired = true;
+            if tracked.expired != ends_at && ends_at.is_some_and(|end| end <= now) {
+                tracked.expired = ends_at;
                 let user = tracked.resource.address().to_string();
                 (self.report)(&Error::Ended { user });
             }
@@ -92,7 +92,11 @@ impl Leases {
             let renewed = self.open[position].resource.renew(now);
             let renewal = match &renewed {
                 Ok(()) => self.plan(&self.open[position].resource),
-                Err(_) => Some(Schedule::retry(self.clock.seconds(), Instant::now())),
+                Err(_) => Some(Schedule::retry(
+                    ends_at,
+                    self.clock.seconds(),
+                    Instant::now(),
+                )),
             };
             let tracked = &mut self.open[position];
             tracked.renewal = renewal;

@@ -13,7 +13,7 @@ const MAXIMUM_MARGIN: u64 = 60;
 /// a time in the past.
 const MINIMUM_DELAY: u64 = 1;
 
-/// The delay before a failed renewal is retried, in seconds.
+/// The longest delay before a failed renewal is retried, in seconds.
 const RETRY_AFTER: u64 = 5;
 
 /// Returns the time at which to renew a lease that requests renewal at `renew_at`. The result is a
@@ -43,9 +43,11 @@ impl Schedule {
         Self::after(with_margin(renew_at, now).saturating_sub(now), now, instant)
     }
 
-    /// Schedules a retry after a failed renewal.
-    pub(crate) fn retry(now: u64, instant: Instant) -> Self {
-        Self::after(RETRY_AFTER, now, instant)
+    /// Schedules a retry after a failed renewal, before the lease ends if that is still possible.
+    pub(crate) fn retry(ends_at: Option<u64>, now: u64, instant: Instant) -> Self {
+        let left = ends_at.and_then(|end| end.checked_sub(now));
+        let delay = left.map_or(RETRY_AFTER, |left| left / 2);
+        Self::after(delay.clamp(MINIMUM_DELAY, RETRY_AFTER), now, instant)
     }
 
     fn after(seconds: u64, now: u64, planned: Instant) -> Self {
@@ -95,6 +97,15 @@ mod tests {
             let due = |after| renewal.is_due(NOW + after, start + seconds(after));
             assert!(!due(pause - 1), "{lease}");
             assert!(due(pause), "{lease}");
+        }
+    }
+
+    #[test]
+    fn a_failed_renewal_is_retried_before_the_lease_ends() {
+        let start = Instant::now();
+        for (ends_at, pause) in [(NOW + 300, 5), (NOW + 4, 2), (NOW + 1, 1), (NOW - 1, 5)] {
+            let retry = Schedule::retry(Some(ends_at), NOW, start);
+            assert_eq!(retry.pause, seconds(pause), "{ends_at}");
         }
     }
 

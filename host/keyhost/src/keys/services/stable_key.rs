@@ -22,11 +22,12 @@ struct KeyRecord {
     digest: String,
 }
 
+/// Returns the key, and whether this call created it.
 pub(super) fn get(
     providers: &KeyProviders<'_>,
     storage: &SealedStorage,
     address: &Address,
-) -> Result<Secret> {
+) -> Result<(Secret, bool)> {
     let (bucket, name) = (storage.bucket(BUCKET), address.to_string());
     let mut record = bucket.get(&name)?;
     if record.is_none() {
@@ -38,7 +39,7 @@ pub(super) fn get(
         };
         let new = serde_json::to_vec(&new).map_err(|_| Error::DamagedStorage)?;
         if bucket.set_if_absent(&name, &new)? {
-            return Ok(key);
+            return Ok((key, true));
         }
         // Another process won the race, so use its key.
         record = bucket.get(&name)?;
@@ -52,5 +53,5 @@ pub(super) fn get(
             address: address.clone(),
         });
     }
-    Ok(key)
+    Ok((key, false))
 }

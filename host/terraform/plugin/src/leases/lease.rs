@@ -27,6 +27,14 @@ pub(super) struct LeaseState {
     pub(super) ends_at: Option<SystemTime>,
     /// Renewal warnings, which reach the user only through the close response.
     pub(super) warnings: Vec<Diagnostic>,
+    /// Whether a renewal came only after the lease had ended.
+    pub(super) has_expired: bool,
+}
+
+impl LeaseState {
+    pub(super) fn is_past_end(&self) -> bool {
+        self.ends_at.is_some_and(|end| end < SystemTime::now())
+    }
 }
 
 impl Lease {

@@ -99,6 +99,7 @@ impl Provider {
                 renew_at: lease.renew_at.map(Into::into),
                 result: Some(object),
                 private: Some(lease.token),
+                diagnostics: to_wire(lease.warnings),
                 ..Default::default()
             }),
             Err(mut diagnostics) => {

@@ -2,13 +2,14 @@
 
 use crate::fixture::Fixture;
 
-fn client(fail: &str) -> Fixture {
+fn client(fail: &str, more: &str) -> Fixture {
     Fixture::new(&format!(
         r#"
 ephemeral "fake_session" "s" {{
   name        = "one"
   renew_after = 1200
   fail        = "{fail}"
+  {more}
 }}
 
 resource "terraform_data" "consumer" {{
@@ -23,7 +24,7 @@ resource "terraform_data" "consumer" {{
 
 #[test]
 fn a_slow_apply_renews_the_lease_and_closes_it_with_the_latest_private_state() {
-    let client = client("nothing");
+    let client = client("nothing", "");
     client.apply().expect_success();
     let calls = client.calls();
     assert_eq!(calls.count("renew"), 2, "{calls:#?}");
@@ -36,13 +37,23 @@ fn a_slow_apply_renews_the_lease_and_closes_it_with_the_latest_private_state() {
 }
 
 #[test]
-fn a_failed_renewal_is_shown_at_the_end_and_not_tried_again() {
-    let client = client("renew");
+fn a_failed_renewal_is_shown_at_the_end_and_not_retried_without_a_known_end() {
+    let client = client("renew", "");
     let run = client.apply().expect_success();
     assert!(run.output().contains("Warning: The fake fails"), "{run:?}");
     assert!(run.output().contains("In renew."), "{run:?}");
     let calls = client.calls();
     assert_eq!(calls.count("renew"), 1);
     assert_eq!(calls.of("log"), ["session: The fake fails: In renew."]);
+    client.assert_nothing_left();
+}
+
+#[test]
+fn a_failed_renewal_is_retried_before_the_lease_ends_and_shown_once() {
+    let client = client("renew", "ends_after = 3000");
+    let run = client.apply().expect_success();
+    assert_eq!(run.output().matches("In renew.").count(), 1, "{run:?}");
+    let calls = client.calls();
+    assert!(calls.count("renew") >= 2, "{calls:#?}");
     client.assert_nothing_left();
 }
