@@ -84,7 +84,7 @@ without-compiler: setup
 export RUST_TEST_THREADS ?= 4
 
 # These need a server, so transcripts run their compliance checks.
-NETWORK_GUESTS = openbao-kv
+NETWORK_GUESTS = openbao-kv openbao-lease
 # Only the bundled files, recognised by digest, may use these clouds' credentials.
 CLOUD_GUESTS = azure_vault gcp_kms
 

@@ -21,8 +21,8 @@ SOURCES = ROOT / "guest-providers"
 EXPLANATIONS = ROOT / "compliance/mutants.toml"
 WORK = ROOT / "target/mutants"
 TEMPLATES = ["key-provider", "kms-v2", "credentials-helper", "ephemeral-resource"]
-# openbao-kv needs a server. Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
-EXCLUDED = {"sdk", "faulty", "openbao-kv", "azure_vault", "gcp_kms"}
+# The OpenBao guests need a server. Only the bundled azure_vault and gcp_kms may use their clouds' credentials.
+EXCLUDED = {"sdk", "faulty", "openbao-kv", "openbao-lease", "azure_vault", "gcp_kms"}
 MAIN_TABLES = {"declared", "keys", "provide", "helper", "ephemeral"}
 # From the main block alone, the suite finds no second value for these, and asks for a declaration.
 SINGLE_VALUES = {"oci_kms": ["encryption_algorithm", "key_version_id"]}

@@ -45,6 +45,7 @@ pub static BUNDLED: &[Official] = &[
     bundled!("hkdf"),
     bundled!("oci_kms"),
     bundled!("openbao-kv"),
+    bundled!("openbao-lease"),
     bundled!("ovh_kms"),
     bundled!("pbkdf2"),
     bundled!("scaleway_kms"),
