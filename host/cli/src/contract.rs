@@ -8,6 +8,7 @@ use include_dir::{Dir, include_dir};
 use wit_parser::{CloneMaps, PackageId, Resolve, SourceMap, WorldId};
 
 use crate::embedded;
+use crate::project::templates;
 
 pub(crate) use kind::Kind;
 
@@ -15,6 +16,18 @@ static FILES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/wit");
 
 /// The world with the imports that need a grant.
 const GRANTED: &str = "granted";
+
+/// The WIT of `wasi:http` and its dependency, in dependency order. It is among the templates,
+/// because the host has its own copy in wasmtime.
+const HTTP_PACKAGES: [&str; 2] = ["common/wit/deps/io", "common/wit/deps/http"];
+
+/// The imports of the `network` grant.
+const NETWORK: &str = "
+package keyhost:network;
+world network {
+    import wasi:http/outgoing-handler@0.2.12;
+}
+";
 
 /// Every WIT file, as its path relative to `wit/` and its contents.
 pub(crate) fn files() -> Vec<(String, &'static str)> {
@@ -29,8 +42,18 @@ pub(crate) fn world(kind: Kind) -> anyhow::Result<(Resolve, WorldId)> {
     let (world, granted) = (select(&kind.world())?, select(GRANTED)?);
     if kind.has_handles() {
         resolve.merge_worlds(granted, world, &mut CloneMaps::default())?;
+        let network = network_world(&mut resolve)?;
+        resolve.merge_worlds(network, world, &mut CloneMaps::default())?;
     }
     Ok((resolve, world))
+}
+
+fn network_world(resolve: &mut Resolve) -> anyhow::Result<WorldId> {
+    for (path, text) in HTTP_PACKAGES.into_iter().flat_map(templates::layer) {
+        resolve.push_str(&path, text)?;
+    }
+    let package = resolve.push_str("network.wit", NETWORK)?;
+    resolve.select_world(&[package], None)
 }
 
 fn parse() -> anyhow::Result<(Resolve, PackageId)> {

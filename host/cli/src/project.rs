@@ -2,7 +2,7 @@
 
 pub(crate) mod bindings;
 mod name;
-mod templates;
+pub(crate) mod templates;
 
 use std::fmt;
 
@@ -34,6 +34,7 @@ impl fmt::Display for Language {
 pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(String, String)> {
     let folder = language.to_string().to_lowercase();
     let kind = kind.latest();
+    let network = kind.has_handles().then(|| format!("{folder}/network"));
     let (world, kind) = (kind.world(), kind.name());
     let expand = |text: &str| {
         text.replace("{{name}}", name.as_str())
@@ -51,8 +52,9 @@ pub(crate) fn files(name: &ProjectName, language: Language, kind: Kind) -> Vec<(
         &format!("{folder}/common"),
         &format!("{folder}/{kind}"),
     ];
-    let templates = layers.into_iter().flat_map(templates::layer);
-    let mut files: Vec<_> = templates
+    let layers = layers.into_iter().chain(network.as_deref());
+    let mut files: Vec<_> = layers
+        .flat_map(templates::layer)
         .map(|(path, text)| (expand(&path), expand(text)))
         .collect();
     let contract = contract::files().into_iter();
@@ -69,20 +71,18 @@ mod tests {
     use super::{Kind, Language};
 
     #[test]
-    fn a_kms_project_names_the_v2_interface_in_its_makefile() {
+    fn a_kms_project_names_the_v2_interface_in_its_build() {
         let name = "my-thing".parse().expect("name");
-        for (language, argument) in [
-            (Language::C, "--kind kms-v2 "),
-            (Language::Go, "--kind kms-v2 "),
-            (Language::Python, "--world kms-provider-v2-plugin "),
-            (Language::JavaScript, "--world kms-provider-v2-plugin "),
+        let include = "include kms-provider-v2-plugin;";
+        for (language, file, expected) in [
+            (Language::C, "Makefile", "--kind kms-v2 "),
+            (Language::Go, "Makefile", "--kind kms-v2 "),
+            (Language::Python, "wit/project.wit", include),
+            (Language::JavaScript, "wit/project.wit", include),
         ] {
             let files = super::files(&name, language, Kind::Kms);
-            let (_, makefile) = files
-                .iter()
-                .find(|(path, _)| path == "Makefile")
-                .expect("a Makefile");
-            assert!(makefile.contains(argument), "{language}");
+            let (_, text) = files.iter().find(|(path, _)| path == file).expect(file);
+            assert!(text.contains(expected), "{language}");
         }
     }
 

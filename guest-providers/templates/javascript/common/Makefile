@@ -4,7 +4,6 @@
 # make clean   remove the build output and the toolchain
 
 KEYHOST ?= keyhost
-STUB_WASI ?= --stub-wasi
 
 # For `make test`, if the component needs them: grants (secrets choose_keys network),
 # and the URL of a loopback server for its HTTP requests.
@@ -15,20 +14,25 @@ AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 
+# --stub-wasi would also replace HTTP and storage, so a world that imports them keeps all of
+# WASI. keyhost disables the rest, and `limits/imports` warns of it, which --strict would fail.
+STUB_WASI ?= $(if $(shell grep '^[[:space:]]*import wasi:' wit/project.wit),,--stub-wasi)
+STRICT = $(if $(STUB_WASI),--strict)
+
 .PHONY: all test debug clean
 .DELETE_ON_ERROR:
 
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) $(STRICT) $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)
 	$(MAKE) $(COMPONENT) STUB_WASI=
 
 $(COMPONENT): $(wildcard src/*.js) $(wildcard wit/*.wit wit/deps/*/*.wit) node_modules/.installed Makefile
-	node_modules/.bin/componentize-qjs --wit wit --world {{world}} \
+	node_modules/.bin/componentize-qjs --wit wit --world project \
 		--js src/app.js --module-root src --sync --opt-size $(STUB_WASI) --output $@
 
 node_modules/.installed: package-lock.json

@@ -4,7 +4,6 @@
 # make clean   remove the build output and the toolchain
 
 KEYHOST ?= keyhost
-STUB_WASI ?= --stub-wasi
 PYTHON ?= python3
 VENV ?= .venv
 
@@ -17,20 +16,25 @@ AGAINST ?=
 
 COMPONENT = {{name}}.wasm
 
+# --stub-wasi would also replace HTTP and storage, so a world that imports them keeps all of
+# WASI. keyhost disables the rest, and `limits/imports` warns of it, which --strict would fail.
+STUB_WASI ?= $(if $(shell grep '^[[:space:]]*import wasi:' wit/project.wit),,--stub-wasi)
+STRICT = $(if $(STUB_WASI),--strict)
+
 .PHONY: all test debug clean
 .DELETE_ON_ERROR:
 
 all: $(COMPONENT)
 
 test: $(COMPONENT)
-	$(KEYHOST) compliance $(COMPONENT) --strict $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
+	$(KEYHOST) compliance $(COMPONENT) $(STRICT) $(GRANTS:%=--grant %) $(MOCK:%=--mock %) $(AGAINST:%=--against %) $(REPORT)
 
 debug:
 	rm -f $(COMPONENT)
 	$(MAKE) $(COMPONENT) STUB_WASI=
 
 $(COMPONENT): $(wildcard src/*.py) $(wildcard wit/*.wit wit/deps/*/*.wit) $(VENV)/.installed Makefile
-	$(VENV)/bin/componentize-py --quiet --wit-path wit --world {{world}} \
+	$(VENV)/bin/componentize-py --quiet --wit-path wit --world project \
 		componentize $(STUB_WASI) --python-path src --output $@ app
 
 $(VENV)/.installed: requirements.txt

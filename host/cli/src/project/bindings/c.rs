@@ -40,7 +40,8 @@ pub(super) fn generate(kind: Kind) -> anyhow::Result<Files> {
     Ok(files)
 }
 
-/// Maps each interface of a world to its name in C.
+/// Maps each interface of a world to its name in C. Those of HTTP keep their package, because
+/// names such as `types` and `error` could collide with an author's own.
 fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
     let world = &resolve.worlds[world];
     let interfaces = world.imports.keys().chain(world.exports.keys());
@@ -50,7 +51,9 @@ fn short_names(resolve: &Resolve, world: WorldId) -> Vec<(String, String)> {
                 return None;
             };
             let name = resolve.interfaces[*id].name.as_ref()?;
-            Some((resolve.name_world_key(key), name.replace('-', "_")))
+            let full_name = resolve.name_world_key(key);
+            let is_http = full_name.starts_with("wasi:http/") || full_name.starts_with("wasi:io/");
+            (!is_http).then(|| (full_name, name.replace('-', "_")))
         })
         .collect()
 }

@@ -1,0 +1,102 @@
+"""A blocking HTTP client. To use it, import wasi:http in wit/project.wit."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+from componentize_py_types import Err, Ok
+from wit_world.imports import outgoing_handler, streams, types
+
+# The most that WASI accepts in one blocking write.
+WRITE_SIZE = 4096
+READ_SIZE = 64 << 10
+
+SCHEMES: dict[str, types.Scheme] = {"http": types.Scheme_Http(), "https": types.Scheme_Https()}
+
+# The host logs the details for the operator.
+CAUSES: dict[type, str] = {
+    types.ErrorCode_HttpRequestDenied: "the `network` grant does not allow it",
+    types.ErrorCode_ConnectionLimitReached: "too many requests in one call",
+    types.ErrorCode_ConnectionTimeout: "timed out",
+    types.ErrorCode_TlsCertificateError: "TLS error",
+}
+
+
+class Response(NamedTuple):
+    """A complete response. The names of its headers are in lower case."""
+
+    status: int
+    headers: list[tuple[str, bytes]]
+    body: bytes
+
+
+def fetch(
+    method: str, url: str, headers: Mapping[str, str] | None = None, body: bytes = b""
+) -> Response:
+    """Sends a request, and returns the response whatever its status.
+
+    Raises `Err` with a message, which never quotes a path, a header or a body.
+    """
+    scheme, authority, path = _split(url)
+    try:
+        entries = [(name, value.encode()) for name, value in (headers or {}).items()]
+        request = types.OutgoingRequest(types.Fields.from_list(entries))
+        request.set_method(types.Method_Other(method))
+        request.set_scheme(scheme)
+        request.set_authority(authority)
+        request.set_path_with_query(path)
+        if body:
+            _write(request, body)
+    except Err:
+        raise Err(f"the request to {authority} has an invalid method, URL, header or body") from None
+    try:
+        return _send(request)
+    except Err as error:
+        cause = CAUSES.get(type(error.value), "no valid response")
+        raise Err(f"the request to {authority} failed: {cause}") from None
+
+
+def _split(url: str) -> tuple[types.Scheme, str, str]:
+    invalid = Err("invalid URL: expected https://HOST[:PORT][/PATH]")
+    try:
+        scheme, authority, path, query, fragment = urlsplit(url)
+    except ValueError:
+        raise invalid from None
+    if scheme not in SCHEMES or not authority or "@" in authority or fragment:
+        raise invalid
+    return SCHEMES[scheme], authority, (path or "/") + (f"?{query}" if query else "")
+
+
+def _write(request: types.OutgoingRequest, data: bytes) -> None:
+    # keyhost buffers the body, so it can be written before the request starts.
+    body = request.body()
+    with body.write() as stream:
+        for start in range(0, len(data), WRITE_SIZE):
+            stream.blocking_write_and_flush(data[start : start + WRITE_SIZE])
+    types.OutgoingBody.finish(body, None)
+
+
+def _send(request: types.OutgoingRequest) -> Response:
+    # WASI traps if a resource is dropped before one that came from it, so `with` fixes the order.
+    with outgoing_handler.handle(request, None) as pending:
+        with pending.subscribe() as ready:
+            ready.block()
+        result = pending.get()
+    if not isinstance(result, Ok):
+        raise Err(None)
+    if isinstance(result.value, Err):
+        raise result.value
+    with result.value.value as response, response.headers() as headers:
+        return Response(response.status(), headers.entries(), _read(response))
+
+
+def _read(response: types.IncomingResponse) -> bytes:
+    data = bytearray()
+    with response.consume() as body, body.stream() as stream:
+        try:
+            while True:
+                data += stream.blocking_read(READ_SIZE)
+        except Err as error:
+            if not isinstance(error.value, streams.StreamError_Closed):
+                raise
+    return bytes(data)
