@@ -8,11 +8,14 @@ files() {
     git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf .ci/unlinted.txt || true
 }
 
-# The KMS template imports generated bindings.
+# The templates import generated bindings.
 export MYPYPATH=target/python-bindings
 rm -rf $MYPYPATH
 make --silent -C guest-providers/pbkdf2-python toolchain
-guest-providers/pbkdf2-python/.venv/bin/componentize-py --wit-path wit --world kms-provider-v2-plugin bindings $MYPYPATH
+mkdir -p $MYPYPATH
+cp -R wit guest-providers/templates/common/wit $MYPYPATH
+sed 's/{{world}}/kms-provider-v2-plugin/; s|// import|import|' guest-providers/templates/python/common/wit/project.wit >$MYPYPATH/wit/project.wit
+guest-providers/pbkdf2-python/.venv/bin/componentize-py --wit-path $MYPYPATH/wit --world project bindings $MYPYPATH
 
 status=0
 files '*.py' | xargs -r ruff check --no-cache || status=1

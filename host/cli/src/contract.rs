@@ -25,7 +25,7 @@ const HTTP_PACKAGES: [&str; 2] = ["common/wit/deps/io", "common/wit/deps/http"];
 const NETWORK: &str = "
 package keyhost:network;
 world network {
-    import wasi:http/outgoing-handler@0.2.12;
+    import wasi:http/outgoing-handler@0.2.0;
 }
 ";
 

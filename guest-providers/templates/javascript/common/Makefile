@@ -31,13 +31,12 @@ debug:
 	rm -f $(COMPONENT)
 	$(MAKE) $(COMPONENT) STUB_WASI=
 
-$(COMPONENT): $(wildcard src/*.js) $(wildcard wit/*.wit wit/deps/*/*.wit) node_modules/.installed Makefile
-	node_modules/.bin/componentize-qjs --wit wit --world project \
-		--js src/app.js --module-root src --sync --opt-size $(STUB_WASI) --output $@
+$(COMPONENT): $(wildcard src/*.js) $(wildcard wit/*.wit wit/deps/*/*.wit) node_modules/.installed build.js Makefile
+	node build.js $@ --world project --js src/app.js --module-root src --sync --opt-size $(STUB_WASI)
 
 node_modules/.installed: package-lock.json
 	npm ci --silent --ignore-scripts
 	touch $@
 
 clean:
-	rm -rf node_modules $(COMPONENT)
+	rm -rf build node_modules $(COMPONENT)

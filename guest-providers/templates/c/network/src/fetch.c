@@ -153,7 +153,8 @@ bool fetch(const fetch_request_t *request, fetch_response_t *response, plugin_st
     const char *cause = exchange(request, &url, response);
     if (!cause) return true;
     /* Not sprintf, which imports WASI. */
-    char *message = allocate(NULL, sizeof "the request to  failed: " + url.authority.len + strlen(cause));
+    char *message =
+        allocate(NULL, sizeof "the request to  failed: " + url.authority.len + strlen(cause));
     strncat(strcpy(message, "the request to "), (const char *)url.authority.ptr, url.authority.len);
     plugin_string_set(error, strcat(strcat(message, " failed: "), cause));
     return false;

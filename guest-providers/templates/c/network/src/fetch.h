@@ -19,7 +19,7 @@ typedef struct {
 typedef struct {
     uint16_t status;
     /* `f0` is the name, in lower case, and `f1` the value. */
-    wasi_http_types_list_tuple2_field_name_field_value_t headers;
+    wasi_http_types_list_tuple2_field_key_field_value_t headers;
     plugin_list_u8_t body;
 } fetch_response_t;
 

@@ -1,13 +1,15 @@
 /** A blocking HTTP client. To use it, import wasi:http in wit/project.wit. */
 
-import { handle } from "wasi:http/outgoing-handler@0.2.12";
-import { Fields, OutgoingBody, OutgoingRequest } from "wasi:http/types@0.2.12";
+import { handle } from "wasi:http/outgoing-handler@0.2.0";
+import { Fields, OutgoingBody, OutgoingRequest } from "wasi:http/types@0.2.0";
 
 import { decode, encode } from "./utf8.js";
 
 // The most that WASI accepts in one blocking write.
 const WRITE_SIZE = 4096;
 const READ_SIZE = 64 << 10;
+
+const URL = /^(https?):\/\/([^/?#@]+)([/?][^#]*)?$/;
 
 // The host logs the details for the operator.
 const CAUSES = {
@@ -30,7 +32,7 @@ const CAUSES = {
  * @returns {Response}
  */
 export function fetch(url, { method = "GET", headers = {}, body = "" } = {}) {
-  const [, scheme, authority, path] = /^(https?):\/\/([^/?#@]+)(?:\/|(?=\?|$))([^#]*)$/.exec(url) ?? [];
+  const [, scheme, authority, path = ""] = URL.exec(url) ?? [];
   if (!authority) throw "invalid URL: expected https://HOST[:PORT][/PATH]";
   let request;
   try {
@@ -39,10 +41,10 @@ export function fetch(url, { method = "GET", headers = {}, body = "" } = {}) {
     request.setMethod({ tag: "other", val: method });
     request.setScheme({ tag: scheme.toUpperCase() });
     request.setAuthority(authority);
-    request.setPathWithQuery(`/${path}`);
+    request.setPathWithQuery(path.startsWith("/") ? path : `/${path}`);
     if (body.length > 0) write(request, typeof body === "string" ? encode(body) : body);
   } catch {
-    throw `the request to ${authority} has an invalid method, URL, header or body`;
+    throw `the request to ${authority} failed: invalid method, URL, header or body`;
   }
   try {
     return send(request);

@@ -1,8 +1,8 @@
 """A blocking HTTP client. To use it, import wasi:http in wit/project.wit."""
 
+import re
 from collections.abc import Mapping
 from typing import NamedTuple
-from urllib.parse import urlsplit
 
 from componentize_py_types import Err, Ok
 from wit_world.imports import outgoing_handler, streams, types
@@ -11,6 +11,7 @@ from wit_world.imports import outgoing_handler, streams, types
 WRITE_SIZE = 4096
 READ_SIZE = 64 << 10
 
+URL = re.compile(r"(https?)://([^/?#@]+)([/?][^#]*)?")
 SCHEMES: dict[str, types.Scheme] = {"http": types.Scheme_Http(), "https": types.Scheme_Https()}
 
 # The host logs the details for the operator.
@@ -38,6 +39,7 @@ def fetch(
     Raises `Err` with a message, which never quotes a path, a header or a body.
     """
     scheme, authority, path = _split(url)
+    failed = f"the request to {authority} failed"
     try:
         entries = [(name, value.encode()) for name, value in (headers or {}).items()]
         request = types.OutgoingRequest(types.Fields.from_list(entries))
@@ -48,23 +50,21 @@ def fetch(
         if body:
             _write(request, body)
     except Err:
-        raise Err(f"the request to {authority} has an invalid method, URL, header or body") from None
+        raise Err(f"{failed}: invalid method, URL, header or body") from None
     try:
         return _send(request)
     except Err as error:
         cause = CAUSES.get(type(error.value), "no valid response")
-        raise Err(f"the request to {authority} failed: {cause}") from None
+        raise Err(f"{failed}: {cause}") from None
 
 
 def _split(url: str) -> tuple[types.Scheme, str, str]:
-    invalid = Err("invalid URL: expected https://HOST[:PORT][/PATH]")
-    try:
-        scheme, authority, path, query, fragment = urlsplit(url)
-    except ValueError:
-        raise invalid from None
-    if scheme not in SCHEMES or not authority or "@" in authority or fragment:
-        raise invalid
-    return SCHEMES[scheme], authority, (path or "/") + (f"?{query}" if query else "")
+    # Not `urlsplit`, which silently removes line breaks.
+    match = URL.fullmatch(url)
+    if not match:
+        raise Err("invalid URL: expected https://HOST[:PORT][/PATH]")
+    scheme, authority, path = match.groups("")
+    return SCHEMES[scheme], authority, "/" + path.removeprefix("/")
 
 
 def _write(request: types.OutgoingRequest, data: bytes) -> None:

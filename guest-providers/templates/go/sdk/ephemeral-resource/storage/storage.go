@@ -32,23 +32,6 @@ func Delete(key string) error {
 	return err
 }
 
-// Keys returns all keys, in no particular order.
-func Keys() ([]string, error) {
-	var keys []string
-	for cursor := types.None[uint64](); ; {
-		page, err := with(func(b *store.Bucket) types.Result[store.KeyResponse, store.Error] {
-			return b.ListKeys(cursor)
-		})
-		if err != nil {
-			return nil, err
-		}
-		keys, cursor = append(keys, page.Keys...), page.Cursor
-		if cursor.Tag() == types.OptionNone {
-			return keys, nil
-		}
-	}
-}
-
 func with[T any](operation func(*store.Bucket) types.Result[T, store.Error]) (T, error) {
 	bucket, err := lift(store.Open("default"))
 	if err != nil {

@@ -1,0 +1,67 @@
+/**
+ * Runs componentize-qjs with the given arguments, and works around one of its limits.
+ *
+ * While it initializes the component, componentize-qjs supplies real WASI streams but a
+ * placeholder for wasi:http, and refuses the mismatch. So the build gives the streams of wasi:http
+ * a version that it does not know, and restores the real one in the component's imports.
+ *
+ * Usage: node build.js OUTPUT ARGUMENT...
+ */
+
+import { execFileSync } from "node:child_process";
+import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+
+const WIT = "build/wit";
+const REAL_VERSION = "0.2.0";
+// Of the same length, so that no section changes its size.
+const UNKNOWN_VERSION = "9.9.9";
+
+// The binary format of a component.
+const HEADER_SIZE = 8;
+const IMPORT_SECTION = 10;
+
+/** @type {(text: string, from: string, to: string) => string} */
+function changeVersion(text, from, to) {
+  const name = /(wasi:io(?:\/[a-z]+)?@)(\d\.\d\.\d)/g;
+  return text.replace(name, (all, prefix, version) => (version === from ? prefix + to : all));
+}
+
+/** @type {(component: Buffer) => void} */
+function restoreImports(component) {
+  for (let offset = HEADER_SIZE; offset < component.length; ) {
+    const id = component[offset++];
+    // The section's size is in LEB128.
+    let size = 0;
+    for (let shift = 0, byte = 0x80; byte & 0x80; shift += 7) {
+      byte = component[offset++];
+      size += (byte & 0x7f) * 2 ** shift;
+    }
+    if (id === IMPORT_SECTION) {
+      const imports = component.toString("latin1", offset, offset + size);
+      component.write(changeVersion(imports, UNKNOWN_VERSION, REAL_VERSION), offset, "latin1");
+    }
+    offset += size;
+  }
+}
+
+const [output, ...options] = process.argv.slice(2);
+
+rmSync(WIT, { recursive: true, force: true });
+cpSync("wit", WIT, { recursive: true });
+for (const file of [`${WIT}/deps/io/io.wit`, `${WIT}/deps/http/http.wit`]) {
+  writeFileSync(file, changeVersion(readFileSync(file, "utf8"), REAL_VERSION, UNKNOWN_VERSION));
+}
+
+try {
+  execFileSync("node_modules/.bin/componentize-qjs", ["--wit", WIT, "--output", output, ...options], {
+    stdio: "inherit",
+  });
+} catch (error) {
+  // With a status, componentize-qjs has printed its own message.
+  if (!error.status) throw error;
+  process.exit(error.status);
+}
+
+const component = readFileSync(output);
+restoreImports(component);
+writeFileSync(output, component);
