@@ -2,7 +2,7 @@
  * Runs componentize-qjs with the given arguments, and works around one of its limits.
  *
  * While it initializes the component, componentize-qjs supplies real WASI streams but a
- * placeholder for wasi:http, and refuses the mismatch. So the build gives the streams of wasi:http
+ * placeholder for wasi:http, and refuses the mismatch. So the build gives wasi:http and its streams
  * a version that it does not know, and restores the real one in the component's imports.
  *
  * Usage: node build.js OUTPUT ARGUMENT...
@@ -22,7 +22,7 @@ const IMPORT_SECTION = 10;
 
 /** @type {(text: string, from: string, to: string) => string} */
 function changeVersion(text, from, to) {
-  const name = /(wasi:io(?:\/[a-z]+)?@)(\d\.\d\.\d)/g;
+  const name = /(wasi:(?:io|http)(?:\/[a-z-]+)?@)(\d\.\d\.\d)/g;
   return text.replace(name, (all, prefix, version) => (version === from ? prefix + to : all));
 }
 
@@ -48,7 +48,8 @@ const [output, ...options] = process.argv.slice(2);
 
 rmSync(WIT, { recursive: true, force: true });
 cpSync("wit", WIT, { recursive: true });
-for (const file of [`${WIT}/deps/io/io.wit`, `${WIT}/deps/http/http.wit`]) {
+for (const name of ["project.wit", "deps/io/io.wit", "deps/http/http.wit"]) {
+  const file = `${WIT}/${name}`;
   writeFileSync(file, changeVersion(readFileSync(file, "utf8"), REAL_VERSION, UNKNOWN_VERSION));
 }
 

@@ -1,7 +1,8 @@
 /** A blocking HTTP client. To use it, import wasi:http in wit/project.wit. */
 
-import { handle } from "wasi:http/outgoing-handler@0.2.0";
-import { Fields, OutgoingBody, OutgoingRequest } from "wasi:http/types@0.2.0";
+// These have no version, because build.js changes it.
+import { handle } from "wasi:http/outgoing-handler";
+import { Fields, OutgoingBody, OutgoingRequest } from "wasi:http/types";
 
 import { decode, encode } from "./utf8.js";
 

@@ -1,0 +1,72 @@
+# shellcheck shell=bash
+# Helpers for lease-templates.md. Load them after ../../support.sh.
+
+LEASES=$TESTDIR/data/leases
+PROJECTS=$PWD
+
+# start_servers: serves PostgreSQL roles that last 10 seconds at database/creds/app, and a secret
+# without a lease at plain/large. That one takes several reads of the response's stream.
+start_servers() {
+    start_postgres || return
+    export DATABASE=postgres://127.0.0.1:$PORT/postgres PSQL=${postgres_bin:?}/psql
+    start_openbao
+    quietly bao secrets enable database
+    quietly bao write database/config/postgres plugin_name=postgresql-database-plugin \
+        allowed_roles=app connection_url="$PG_CONN_STR"
+    quietly bao write database/roles/app db_name=postgres default_ttl=10s \
+        creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
+    quietly bao secrets enable -path=plain kv
+    quietly bao write plain/large username=a password=b padding="$(printf 'é%.0s' {1..40000})"
+}
+
+# quietly COMMAND...: prints the command's output only if it fails.
+quietly() { "$@" >"$SERVERS/output" 2>&1 || { cat "$SERVERS/output"; return 1; }; }
+
+# new_project LANGUAGE SOURCE: enters a new project, and replaces its source with the example.
+new_project() {
+    cd "$PROJECTS" && quietly keyhost new database --language "$1" --kind ephemeral-resource --directory "$1"
+    cd "$1" && cp "$LEASES/${2##*/}" "$2" && cp "$LEASES/database.compliance.toml" .
+    sed "s/127.0.0.1:8200/${BAO_ADDR#http://}/" "$LEASES/keyhost.hcl" >keyhost.hcl
+}
+
+# build [MAKE_ARGUMENT...]: builds and pins the component, and prints the checks that do not pass.
+build() {
+    quietly make "$@" || return
+    make "$@" test GRANTS=secrets MOCK="$BAO_ADDR" 2>&1 | grep -E '^(FAILED|WARNING|error|make)|components passed'
+    quietly keyhost pin
+}
+
+# with_lease COMMAND...: runs the command with the leased credentials.
+with_lease() {
+    keyhost exec ephemeral_resource.database.app --env PGUSER=username --env PGPASSWORD=password -- "$@"
+}
+
+# is_renewed: whether the only lease has been renewed.
+is_renewed() {
+    local id
+    id=$(bao_request 'sys/leases/lookup/database/creds/app?list=true' | sed -E 's/.*"keys":\["([^"]*)"\].*/\1/')
+    bao_request sys/leases/lookup --data "{\"lease_id\": \"database/creds/app/$id\"}" | grep '"last_renewal":"'
+}
+
+# use_lease: waits for a renewal, logs in, and then counts the roles that are left.
+use_lease() {
+    export -f eventually is_renewed bao_request
+    # The compliance suite can leave leases open.
+    quietly bao lease revoke -sync -prefix database/creds/app
+    # shellcheck disable=SC2016
+    with_lease bash -c 'eventually is_renewed && "$PSQL" -XAtc "SELECT '\''logged in'\''" "$DATABASE"'
+    pg_query <<<"SELECT count(*) || ' roles left' FROM pg_roles WHERE rolname LIKE 'v-%'"
+}
+
+# fail_with SED_SCRIPT: opens the resource with an edited configuration.
+fail_with() {
+    sed "$1" keyhost.hcl >edited.hcl
+    KEYHOST_CONFIG=edited.hcl with_lease echo opened 2>&1 | sed "/^help:/d; s/${BAO_ADDR#http://}/BAO/g"
+}
+
+# failures: prints the errors for a wrong token, a secret without a lease and an ungranted host.
+failures() {
+    fail_with 's/var.token/"not-a-token-of-this-server"/'
+    fail_with 's|database/creds/app|plain/large|'
+    fail_with 's/network = .*/network = ["bao.invalid"]/'
+}
