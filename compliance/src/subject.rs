@@ -110,6 +110,12 @@ pub trait Kms {
         None
     }
 
+    /// The field for the data key, if the operator must confirm it.
+    #[doc(hidden)]
+    fn unknown_key_field(&self, _settings: &Settings) -> Option<String> {
+        None
+    }
+
     /// Whether the component implements `kms-provider` rather than `kms-provider-v2`. If so, its
     /// exchanges need not state an `encoding`.
     #[doc(hidden)]

@@ -21,13 +21,15 @@ pub(crate) struct Request {
     pub(crate) parts: Vec<(String, String)>,
     /// The values that a KMS component took from the metadata.
     pub(crate) stored: Vec<String>,
+    /// The names of the parts that are integers from the metadata.
+    pub(crate) integers: BTreeSet<String>,
     /// The fields of the same block's wrap request, by name.
     pub(crate) wrap_fields: Vec<(String, String)>,
 }
 
 impl PartialEq for Request {
     fn eq(&self, other: &Self) -> bool {
-        self.url == other.url && self.parts == other.parts
+        self.url == other.url && self.parts == other.parts && self.integers == other.integers
     }
 }
 
@@ -39,7 +41,11 @@ impl Request {
             .as_ref()
             .map_or(&body, |name| &body[name]);
         let fields = body.as_object().into_iter().flatten();
-        let fields = fields.map(|(name, value)| (format!("the field `{name}`"), unquoted(value)));
+        let field = |name: &String| format!("the field `{name}`");
+        let names = stored.fields.iter().map(|(name, _)| name);
+        let integers = names.filter(|name| body[name].is_number());
+        let integers = integers.map(field).collect();
+        let fields = fields.map(|(name, value)| (field(name), unquoted(value)));
         let key_id = service.key_id.iter();
         let key_id = key_id.map(|(_, id)| ("the expected key ID".to_owned(), id.clone()));
         let headers = service.headers.iter().map(header);
@@ -52,6 +58,7 @@ impl Request {
             url,
             parts,
             stored: values.chain(stored.version).collect(),
+            integers,
             wrap_fields: wrap_fields
                 .map(|(name, value)| (name, unquoted(&value)))
                 .collect(),
@@ -121,6 +128,8 @@ impl Request {
                 .map(|(name, _)| name.clone())
         };
         let name = only_in(self, other).or_else(|| only_in(other, self));
+        let mut retyped = self.integers.symmetric_difference(&other.integers);
+        let name = name.or_else(|| retyped.next().cloned());
         format!(
             "differs in {}",
             name.as_deref().unwrap_or("the order of its parts")

@@ -133,6 +133,11 @@ impl Kms for HostedKms {
         Some(protocol.service().attributes().into_iter().collect())
     }
 
+    fn unknown_key_field(&self, settings: &Settings) -> Option<String> {
+        let protocol = self.build(settings).ok()?;
+        protocol.unknown_key_field().map(str::to_owned)
+    }
+
     fn is_first_interface(&self) -> bool {
         self.is_first_interface
     }

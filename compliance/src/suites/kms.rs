@@ -147,6 +147,14 @@ fn rule(context: &Context<'_>, id: &str) -> CheckResult {
         }),
         invalid => invalid,
     };
+    if id == "kms/key-field"
+        && result.is_ok()
+        && let Some(name) = kms.unknown_key_field(&context.provide_case()?.1)
+    {
+        context.note(&format!(
+            "operators must confirm the key field with `keyhost pin --allow-key-field {name}`; say so in your README"
+        ));
+    }
     match result {
         Ok(()) => match unused_feature(kms, &context.provide_case()?.1, id) {
             Some(reason) => not_applicable(reason),

@@ -76,7 +76,10 @@ impl Tolerance {
         {
             // A value may move only if the new request has no part with its old name.
             let is_sent = match new.parts.iter().any(|(other, _)| other == name) {
-                true => new.parts.contains(&(name.clone(), value.clone())),
+                true => {
+                    new.parts.contains(&(name.clone(), value.clone()))
+                        && old.integers.contains(name) == new.integers.contains(name)
+                }
                 false => value.is_empty() || new.has(value),
             };
             if !is_sent {
@@ -113,8 +116,8 @@ mod tests {
         Request {
             url: url.to_owned(),
             parts,
-            stored: Vec::new(),
             wrap_fields,
+            ..Request::default()
         }
     }
 
@@ -146,6 +149,17 @@ mod tests {
             let loss = tolerance.loss(&old, &request(url, parts));
             assert_eq!(loss.is_some(), is_lost, "{url} {parts:?}: {loss:?}");
         }
+    }
+
+    #[test]
+    fn a_stored_integer_may_not_become_a_string() {
+        let string = request("a/decrypt", &[("version", "3")]);
+        let mut integer = string.clone();
+        integer.integers.insert("version".to_owned());
+        assert_ne!(integer, string);
+        let loss = |old, new| Tolerance::default().loss(old, new);
+        assert!(loss(&integer, &string).is_some() && loss(&string, &integer).is_some());
+        assert!(loss(&integer, &integer).is_none());
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! A KMS component, and the division of a block's attributes between it and the host.
 
 use keyhost_policy::descriptor::{Attribute, Descriptor};
+use keyhost_policy::kms::Service;
 use keyhost_sandbox::plugins::component::{Component, Given};
 use keyhost_sandbox::plugins::error::CallError;
 use keyhost_secrets::message::message;
@@ -136,6 +137,20 @@ impl KmsComponent {
             key_length: key_length.unwrap_or(attributes::DEFAULT_KEY_LENGTH).into(),
             approved_values,
         })
+    }
+
+    /// The grants without the values of withheld attributes, which 0.2.0 recorded.
+    pub(super) fn without_withheld(&self, grants: &[Service]) -> Vec<Service> {
+        let mut grants = grants.to_vec();
+        for recorded in grants.iter_mut().flat_map(|it| &mut it.block_attributes) {
+            for attribute in &self.withheld {
+                if recorded.remove(&attribute.name).is_some() {
+                    recorded.extend(substitute(attribute));
+                    recorded.sort_keys();
+                }
+            }
+        }
+        grants
     }
 
     pub(super) fn is_default(&self, attribute: &str, value: &Value) -> bool {

@@ -30,7 +30,8 @@ impl BlockGrants {
         component: &KmsComponent,
         all: &[Service],
     ) -> Self {
-        let mut own = all.to_vec();
+        let all = component.without_withheld(all);
+        let mut own = all.clone();
         own.retain(|grant| may_belong_to(grant, address.name()));
         for other in block::addresses(config, address.kind()).filter(|other| *other != address) {
             if own.iter().any(|grant| grant.block.is_none()) {
@@ -47,7 +48,7 @@ impl BlockGrants {
         }
         Self {
             attributes: BlockAttributes::of(config, address),
-            all: all.to_vec(),
+            all,
             own,
         }
     }

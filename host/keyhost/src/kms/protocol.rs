@@ -12,6 +12,7 @@ use super::endpoints::Endpoints;
 use super::error::Error;
 use super::fixed::ApprovedValues;
 use super::interface::{self, StoredParts};
+use super::key_field;
 use super::response::Response;
 use super::scheme::Scheme;
 use crate::keys::key_provider::metadata;
@@ -117,7 +118,13 @@ impl Protocol {
         body: String,
     ) -> Result<Secret, Error> {
         let response = transport.post(url, &body.clone().into())?;
-        response.key(&self.service, &body)
+        response.key(&self.service, &format!("{url}/{body}"))
+    }
+
+    /// The field for the data key, if the operator must confirm it.
+    #[doc(hidden)]
+    pub fn unknown_key_field(&self) -> Option<&str> {
+        (!key_field::is_known(&self.service)).then_some(&self.service.key_field)
     }
 
     /// Returns the URL and body that [`Protocol::unwrap`] would send, and the resources

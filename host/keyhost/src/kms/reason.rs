@@ -26,6 +26,9 @@ const REASONS: [&str; 11] = [
 /// The length of a 16-byte key in base64, without padding.
 const MIN_ENCODED_KEY: usize = 22;
 
+/// The number of unprintable bytes at which a reason counts as binary data.
+const MIN_RAW_BYTES: usize = 3;
+
 /// The secrets, besides the credentials, to keep out of the reason that is quoted from a service's
 /// error response.
 #[derive(Clone, Copy)]
@@ -51,7 +54,7 @@ pub(super) fn find(body: &[u8], credentials: &[Secret], hidden: Hidden<'_>) -> O
     let secrets = redactions(credentials.iter().chain(key));
     let masked = matches!(hidden, Hidden::Login).then(|| secrets.sanitize(reason));
     let reason = masked.as_deref().unwrap_or(reason);
-    if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) {
+    if secrets.occur_in(reason.as_bytes()) || has_byte_list(reason) || has_raw_bytes(reason) {
         return None;
     }
     let hide = |word| match hidden {
@@ -129,6 +132,22 @@ fn has_byte_list(text: &str) -> bool {
     runs.any(|run| run.len() >= MINIMUM_LENGTH)
 }
 
+/// Whether the text quotes binary data, as in Python's `b'a\xc2,\x0f'`. Most bytes of a key are not
+/// printable, so they appear as escapes, control characters or replacement characters.
+fn has_raw_bytes(text: &str) -> bool {
+    let is_unprintable = |rest: &str, digits: usize, radix| {
+        let value = rest.get(..digits).map(|it| u32::from_str_radix(it, radix));
+        matches!(value, Some(Ok(..0x20 | 0x7f..)))
+    };
+    let escapes = [("\\x", 2, 16), ("\\u", 4, 16), ("\\", 3, 8), ("%", 2, 16)];
+    let escaped = escapes.into_iter().flat_map(|(prefix, digits, radix)| {
+        let rests = text.split(prefix).skip(1);
+        rests.filter(move |rest| is_unprintable(rest, digits, radix))
+    });
+    let is_raw = |c: &char| *c == '\u{fffd}' || (c.is_control() && !c.is_whitespace());
+    escaped.count() + text.chars().filter(is_raw).count() >= MIN_RAW_BYTES
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -161,6 +180,37 @@ mod tests {
                 "{list}"
             );
         }
+    }
+
+    #[test]
+    fn a_reason_that_quotes_raw_bytes_is_withheld() {
+        let service = Service::default();
+        let shown = |reason: &str| {
+            let body = json!({ "message": reason }).to_string();
+            find(body.as_bytes(), &[], Hidden::AnyKey(&service))
+        };
+        let mut random = keyhost_secrets::crypto::random::Random::new(Some(1));
+        for _ in 0..200 {
+            let key = random.bytes(32).expect("seeded");
+            let escaped = |escape: fn(u8) -> String| {
+                let shown = |byte: &u8| match byte.is_ascii_graphic() {
+                    true => char::from(*byte).to_string(),
+                    false => escape(*byte),
+                };
+                String::from_iter(key.iter().map(shown))
+            };
+            for text in [
+                key.escape_ascii().to_string(),
+                escaped(|byte| format!("\\{byte:03o}")),
+                escaped(|byte| format!("\\u{byte:04x}")),
+                escaped(|byte| format!("%{byte:02X}")),
+                String::from_utf8_lossy(&key).into_owned(),
+            ] {
+                assert_eq!(shown(&format!("cannot decode {text}")), None);
+            }
+        }
+        let reason = r"no key a%2Fb%2Fc%2Fd in C:\users\xavier, 100% déjà vu";
+        assert!(shown(reason).is_some());
     }
 
     #[test]

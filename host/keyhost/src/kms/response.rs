@@ -52,7 +52,7 @@ impl Response {
         Ok(text)
     }
 
-    /// Extracts the data key from the response to the unwrap request with the body `request`.
+    /// Extracts the data key from the response to an unwrap request. `request` has its URL and body.
     pub(super) fn key(&self, service: &Service, request: &str) -> Result<Secret, Error> {
         let mut body = self.success(Hidden::AnyKey(service))?;
         if let Some(name) = service.response_enclosure() {
@@ -79,7 +79,8 @@ impl Response {
         // Whoever wrote the metadata knows the request, so a repeated value is no secret.
         let unpadded = |text: &str| Secret::from(text.trim_end_matches('=').as_bytes());
         let encoded = unpadded(&text);
-        if !encoded.is_empty() && request.split('"').any(|sent| unpadded(sent) == encoded) {
+        let mut sent = request.split('"').chain(request.split('/'));
+        if !encoded.is_empty() && sent.any(|sent| unpadded(sent) == encoded) {
             return Err(Rule::KeyField.violated(format!(
                 "`{key_field}` in the unwrap response repeats a value of the request, so it is not the data key"
             )));

@@ -15,7 +15,7 @@ use super::error::{Error, Rule};
 use super::grants::{self, BlockGrants};
 use super::protocol::Protocol;
 use super::provider::block_error;
-use super::{key_field, login, summary};
+use super::{login, summary};
 
 /// The services to which a component's blocks send data keys.
 #[derive(Debug)]
@@ -68,6 +68,12 @@ impl Review {
             .map(|(address, _, protocol)| BlockAttributes::of(config, address).grant(protocol));
         let required: Vec<_> = required.collect();
         let (mut all, mut withdrawn) = (configured.kms_grants.clone(), Vec::new());
+        if let Some((_, component, _)) = blocks.first() {
+            all = component.without_withheld(&all);
+            if grants::changed(&configured.kms_grants, &all).is_some() {
+                text += "removed the values of `login` from the grants; if they had a password, change it\n";
+            }
+        }
         let mut approved = all.clone();
         if is_upgrade {
             // The previous release is no longer installed, so for a grant that is not bound to a
@@ -134,10 +140,10 @@ fn require_confirmation(
     protocol: &Protocol,
     confirmed: &[String],
 ) -> crate::Result<()> {
-    let name = &protocol.service.key_field;
-    if key_field::is_known(&protocol.service) || confirmed.contains(name) {
+    let unknown = protocol.unknown_key_field();
+    let Some(name) = unknown.filter(|name| !confirmed.iter().any(|it| it == name)) else {
         return Ok(());
-    }
+    };
     let message = message!(
         "sending the data key to {} needs your confirmation",
         protocol.destination(),

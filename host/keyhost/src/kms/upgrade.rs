@@ -97,7 +97,7 @@ impl Upgrade {
                 .lost_values
                 .extend(lost.map(|value| format!("{address}: {value}")));
         }
-        let (all, withdrawn) = grants::bind(current, &used);
+        let (all, withdrawn) = grants::bind(&old.unwrap_or(new).without_withheld(current), &used);
         upgrade.summary += &summary::unbound(&withdrawn);
         upgrade.needs_pin = required
             .iter()

@@ -99,6 +99,8 @@ fn a_value_of_the_unwrap_request_is_never_taken_as_the_key() {
     for (sent, is_accepted) in [("a2V5IQ==", false), ("a2V5IQ", false), ("a2V5IQAA", true)] {
         let result = response.key(&service, &format!(r#"{{"ciphertext":"{sent}"}}"#));
         assert_eq!(result.is_ok(), is_accepted, "{sent}");
+        let result = response.key(&service, &format!("https://a.test/{sent}/decrypt/{{}}"));
+        assert_eq!(result.is_ok(), is_accepted, "{sent} as a version");
     }
 }
 
