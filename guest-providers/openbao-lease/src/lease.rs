@@ -6,6 +6,7 @@ use keyhost_guest::ephemeral_resource::Lease;
 use keyhost_guest::log;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use wasip2::clocks::wall_clock;
 
 use crate::server::{Failure, Server};
 
@@ -21,6 +22,8 @@ pub(crate) struct State {
     /// The first lifetime, which each renewal asks for again. Zero if it never expires.
     seconds: u64,
     is_renewable: bool,
+    /// When the lease ends, unless it never does.
+    end: Option<u64>,
     subject: Subject,
 }
 
@@ -33,8 +36,8 @@ enum Subject {
         token: String,
         /// Empty for a batch token, which the server does not store and so cannot revoke.
         accessor: String,
-        /// Whether one of its policies normally lets it look up and revoke itself.
-        manages_itself: bool,
+        /// Whether the token has a limited number of uses, which a renewal must not spend.
+        is_counted: bool,
     },
 }
 
@@ -47,8 +50,7 @@ impl State {
             _ if auth.is_object() => Subject::Token {
                 token: text(&auth["client_token"]),
                 accessor: text(&auth["accessor"]),
-                manages_itself: (auth["policies"].as_array().into_iter().flatten())
-                    .any(|policy| policy == "default" || policy == "root"),
+                is_counted: auth["num_uses"].as_u64().is_some_and(|uses| uses > 0),
             },
             id if id.is_empty() => return None,
             id => Subject::Secret { id },
@@ -59,6 +61,7 @@ impl State {
             path: path.to_owned(),
             seconds: terms["lease_duration"].as_u64().unwrap_or(0),
             is_renewable: terms["renewable"] == true,
+            end: None,
             subject,
         })
     }
@@ -67,93 +70,88 @@ impl State {
         serde_json::from_str(private).map_err(|_| "there is no such lease".to_owned())
     }
 
-    pub(crate) fn first_lease(&self, now: u64) -> Result<Lease, String> {
+    pub(crate) fn first_lease(self, now: u64) -> Result<Lease, String> {
         let end = (self.seconds > 0).then(|| now.saturating_add(self.seconds));
-        self.lease(end, self.is_renewable)
+        self.lease(end)
     }
 
     /// The host retries a failed renewal.
-    pub(crate) fn renew(&self, now: u64) -> Result<Lease, String> {
-        let (server, endpoint, mut body) = match &self.subject {
-            Subject::Secret { id } => (
-                self.server.clone(),
-                "sys/leases/renew",
-                json!({ "lease_id": id }),
-            ),
-            Subject::Token { token, .. } => (self.using(token), "auth/token/renew-self", json!({})),
+    pub(crate) fn renew(mut self, now: u64) -> Result<Lease, String> {
+        let renew = |server: &Server, endpoint, mut body: Value| {
+            body["increment"] = self.seconds.into();
+            server.send(endpoint, endpoint, Some(&body))
         };
-        body["increment"] = self.seconds.into();
-        let response = server.send(endpoint, endpoint, Some(&body))?;
+        let response = match &self.subject {
+            Subject::Secret { id } => {
+                renew(&self.server, "sys/leases/renew", json!({ "lease_id": id }))
+            }
+            Subject::Token {
+                token,
+                accessor,
+                is_counted,
+            } => {
+                let own = || renew(&self.using(token), "auth/token/renew-self", json!({}));
+                let body = json!({ "accessor": accessor });
+                let by_accessor = || renew(&self.server, "auth/token/renew-accessor", body);
+                match is_counted {
+                    true => by_accessor(),
+                    false => unless_denied(own(), by_accessor),
+                }
+            }
+        }?;
         let terms = self.subject.terms(&response);
         let seconds = terms["lease_duration"].as_u64();
         let seconds = seconds.ok_or("the response to the renewal has no lease_duration")?;
         let is_last = seconds < self.seconds || terms["renewable"] == false;
         if is_last {
             let message = format!(
-                "the lease of {} has reached its maximum lifetime, and ends in {seconds} s; to keep it longer, raise its max_ttl",
+                "the lease of {} has reached its maximum lifetime, and ends in {seconds} s; to keep it longer, raise its max_ttl or use a token that lasts longer",
                 self.path
             );
             log::write(log::Level::Warn, &message);
         }
-        self.lease(Some(now.saturating_add(seconds)), !is_last)
+        self.is_renewable = !is_last;
+        self.lease(Some(now.saturating_add(seconds)))
     }
 
     pub(crate) fn revoke(&self) -> Result<(), String> {
+        let server = &self.server;
         let (result, kind, name) = match &self.subject {
-            Subject::Secret { id } => (self.revoke_secret(id), "ID", id),
+            Subject::Secret { id } => {
+                // A policy can limit the first form to the leases of one path. `bao` uses the second.
+                let revoke = |suffix: &str, body| server.insist("sys/leases/revoke", suffix, &body);
+                let limited = revoke(&format!("/{id}"), json!({ "sync": true }));
+                let general = || revoke("", json!({ "lease_id": id, "sync": true }));
+                (unless_denied(limited, general), "ID", id)
+            }
             Subject::Token { accessor, .. } if accessor.is_empty() => return Ok(()),
             Subject::Token {
-                token,
-                accessor,
-                manages_itself,
-            } => (
-                self.revoke_token(token, accessor, *manages_itself),
-                "accessor",
-                accessor,
-            ),
-        };
-        result.map_err(|failure| {
-            let skipped = name.chars().count().saturating_sub(SHOWN_CHARACTERS);
-            format!(
-                "the lease of {} whose {kind} ends in {} was not revoked, and stays valid until it expires: {}",
-                self.path,
-                String::from_iter(name.chars().skip(skipped)),
-                String::from(failure)
-            )
-        })
-    }
-
-    /// A policy can limit the first form to the leases of one path. `bao` itself uses the second.
-    fn revoke_secret(&self, id: &str) -> Result<(), Failure> {
-        let revoke = |suffix: &str, body| self.server.insist("sys/leases/revoke", suffix, &body);
-        match revoke(&format!("/{id}"), json!({ "sync": true })) {
-            Err(failure) if failure.is_denied() => {
-                revoke("", json!({ "lease_id": id, "sync": true }))
+                token, accessor, ..
+            } => {
+                let own = (self.using(token)).insist("auth/token/revoke-self", "", &json!({}));
+                let body = json!({ "accessor": accessor });
+                let by_accessor = || server.insist("auth/token/revoke-accessor", "", &body);
+                (unless_denied(own, by_accessor), "accessor", accessor)
             }
-            result => result,
-        }
-        .map(drop)
-    }
-
-    /// The server denies the requests of a token that has ended, and those of one without
-    /// permission, in the same way.
-    fn revoke_token(
-        &self,
-        token: &str,
-        accessor: &str,
-        manages_itself: bool,
-    ) -> Result<(), Failure> {
-        let own = self.using(token);
-        match own.insist("auth/token/revoke-self", "", &json!({})) {
-            Err(failure) if failure.is_denied() => {}
-            result => return result.map(drop),
-        }
-        let lookup = "auth/token/lookup-self";
-        if manages_itself && (own.send(lookup, lookup, None)).is_err_and(|it| it.is_denied()) {
-            return Ok(());
-        }
-        let body = json!({ "accessor": accessor });
-        (self.server.insist("auth/token/revoke-accessor", "", &body)).map(drop)
+        };
+        // The server denies the requests of a token that has ended, and those of one without
+        // permission or from another network, in the same way.
+        let has_ended = || self.end.is_some_and(|end| end <= wall_clock::now().seconds);
+        let cause = match result {
+            Ok(_) => return Ok(()),
+            Err(failure) if failure.is_denied() && has_ended() => return Ok(()),
+            Err(failure) if failure.is_denied() && server.rejects_token() => format!(
+                "{}; if the token has expired, the lease ended with it",
+                String::from(failure)
+            ),
+            Err(failure) => failure.into(),
+        };
+        let skipped = name.chars().count().saturating_sub(SHOWN_CHARACTERS);
+        Err(format!(
+            "the lease of {} whose {kind} ends in {} was not revoked, and may stay valid until it expires: {cause}",
+            self.path,
+            String::from_iter(name.chars().skip(skipped))
+        ))
     }
 
     fn using(&self, token: &str) -> Server {
@@ -164,12 +162,24 @@ impl State {
     }
 
     /// The host renews ahead of `renew_at`.
-    fn lease(&self, end: Option<u64>, is_renewable: bool) -> Result<Lease, String> {
+    fn lease(mut self, end: Option<u64>) -> Result<Lease, String> {
+        self.end = end;
         Ok(Lease {
-            private: serde_json::to_string(self).map_err(|error| error.to_string())?,
-            renew_at: end.filter(|_| is_renewable),
+            private: serde_json::to_string(&self).map_err(|error| error.to_string())?,
+            renew_at: end.filter(|_| self.is_renewable),
             ends_at: end,
         })
+    }
+}
+
+/// Returns `first`, or tries `second` if the server denied it.
+fn unless_denied(
+    first: Result<Value, Failure>,
+    second: impl FnOnce() -> Result<Value, Failure>,
+) -> Result<Value, Failure> {
+    match first {
+        Err(failure) if failure.is_denied() => second(),
+        result => result,
     }
 }
 

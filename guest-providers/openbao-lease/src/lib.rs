@@ -7,6 +7,7 @@ mod server;
 use std::collections::BTreeMap;
 
 use keyhost_guest::ephemeral_resource::{Lease, Opened, Output};
+use keyhost_guest::log;
 use keyhost_guest::secrets::{conceal_text, reveal};
 use keyhost_guest::{Attribute, AttributeType, Descriptor, EphemeralResource, Keys, Plugin};
 use serde::Deserialize;
@@ -68,7 +69,8 @@ impl Plugin for OpenBaoLease {
         let address = "The server, such as https://bao.example.com:8200.";
         let token = "The token that reads the secret, and renews and revokes its lease.";
         let path = "The secret's path, such as database/creds/app.";
-        let parameters = "If set, the path is written to with these, as by `bao write`.";
+        let parameters =
+            "If set, the path is written to with these, as by `bao write`. Write a list in JSON.";
         Descriptor {
             id: "openbao-lease".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -116,6 +118,10 @@ impl EphemeralResource for OpenBaoLease {
         let fields = FIELDS.map(|(name, _, pointers)| (name, field(pointers)));
         let secrets = fields.into_iter().chain([(RESPONSE, text.as_str())]);
         let state = State::of(server, path, &response);
+        if state.is_none() {
+            let message = format!("{path} has no lease, so keyhost neither renews nor revokes it");
+            log::write(log::Level::Warn, &message);
+        }
         Ok(Opened {
             values: "{}".to_owned(),
             secrets: secrets

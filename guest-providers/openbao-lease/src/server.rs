@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use keyhost_guest::http::{Request, percent_encode};
+use keyhost_guest::log;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use wasip2::clocks::monotonic_clock;
@@ -53,12 +54,28 @@ impl Server {
         path: &str,
         parameters: Option<&BTreeMap<String, String>>,
     ) -> Result<Value, String> {
-        let body = parameters.map(|it| json!(it));
+        let typed = |(name, text): (&String, &String)| match serde_json::from_str(text) {
+            Ok(Value::Array(list)) => (name.clone(), Value::Array(list)),
+            _ => (name.clone(), json!(text)),
+        };
+        let body = parameters.map(|it| Value::from_iter(it.iter().map(typed)));
         let send = || self.send(path, path, body.as_ref());
         match retry(send, Failure::is_postponed)? {
-            response if response.is_object() => Ok(response),
+            response if response.is_object() => {
+                if let warnings @ [_, ..] = &*words(&response["warnings"]) {
+                    let message = format!("{} warns: {}", self.address, warnings.join(" "));
+                    log::write(log::Level::Warn, &message);
+                }
+                Ok(response)
+            }
             _ => Err(format!("{} returned no secret for {path}", self.address)),
         }
+    }
+
+    /// Whether the token may not even look itself up, which the `default` policy allows.
+    pub(crate) fn rejects_token(&self) -> bool {
+        let lookup = "auth/token/lookup-self";
+        (self.send(lookup, lookup, None)).is_err_and(|it| it.is_denied())
     }
 
     /// Sends a request that is safe to repeat. Messages name `endpoint`, and leave out `suffix`.
@@ -88,11 +105,8 @@ impl Server {
             message,
         })?;
         let (body, address) = (response.json::<Value>().unwrap_or_default(), &self.address);
-        let errors = body["errors"].as_array().into_iter().flatten();
-        let words = errors
-            .flat_map(Value::as_str)
-            .flat_map(str::split_whitespace);
-        let reason = Vec::from_iter(words.filter(|word| *word != "*")).join(" ");
+        let reason = [words(&body["errors"]), words(&body["warnings"])];
+        let reason = reason.concat().join(" ");
         let message = match response.status {
             200..300 => return Ok(body),
             300..400 => {
@@ -131,6 +145,13 @@ impl Server {
             namespace => request.header("x-vault-namespace", namespace),
         })
     }
+}
+
+/// The words of a list of messages, which may span lines and have bullets.
+fn words(messages: &Value) -> Vec<&str> {
+    let messages = messages.as_array().into_iter().flatten();
+    let words = (messages.flat_map(Value::as_str)).flat_map(str::split_whitespace);
+    words.filter(|word| *word != "*").collect()
 }
 
 fn retry(

@@ -1,5 +1,7 @@
 //! Serves components as Terraform ephemeral resources.
 
+use std::fs::File;
+use std::io::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -234,6 +236,16 @@ impl EphemeralResources for Provider {
             let open = components.resume(&address, host_lease(private));
             open.and_then(|open| open.close()).map_err(to_diagnostic)
         })
+    }
+
+    fn report_unclosed(&self, error: &Diagnostic) {
+        let agent = Client::from_environment("".as_ref());
+        if !agent.is_some_and(|agent| agent.warn(&error.detail))
+            && let Ok(mut terminal) = File::options().write(true).open("/dev/tty")
+        {
+            // The log has the error too.
+            let _ = writeln!(terminal, "warning: {}", error.detail);
+        }
     }
 
     fn take_warnings(&self) -> Vec<Diagnostic> {

@@ -188,7 +188,12 @@ impl Leases {
         }
         let all = self.lock().clone();
         for lease in all.iter().rev() {
-            self.log_all(&lease.type_name, &self.close_once(lease).await);
+            let diagnostics = self.close_once(lease).await;
+            self.log_all(&lease.type_name, &diagnostics);
+            let errors = diagnostics.iter();
+            for error in errors.filter(|it| it.severity == Severity::Error) {
+                self.resources.report_unclosed(error);
+            }
         }
     }
 

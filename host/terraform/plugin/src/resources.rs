@@ -53,6 +53,10 @@ pub trait EphemeralResources: Send + Sync + 'static {
     /// If the lease may still be active.
     fn close(&self, type_name: &str, private: &[u8]) -> Result<(), Vec<Diagnostic>>;
 
+    /// Receives the error of a close that the client did not request, after a failed or interrupted
+    /// run. The client cannot show it.
+    fn report_unclosed(&self, _error: &Diagnostic) {}
+
     /// Returns and forgets the warnings of calls that succeeded. The client shows them with the
     /// next response to an open or close request.
     fn take_warnings(&self) -> Vec<Diagnostic> {

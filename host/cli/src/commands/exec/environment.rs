@@ -13,6 +13,7 @@ use serde_json::Value;
 use zeroize::Zeroizing;
 
 use crate::error::UsageError;
+use crate::stderr;
 
 /// The environment variable that holds the path of the in-memory file with the values.
 #[cfg(target_os = "linux")]
@@ -84,6 +85,11 @@ impl Values {
                     help = "use --file-descriptor"
                 )
             );
+            if text.is_empty() {
+                stderr::warning(&format!(
+                    "{variable} is empty, because the output {path} is"
+                ));
+            }
             child.env(variable, text.as_str());
         }
         Ok(())

@@ -81,6 +81,12 @@ impl Client {
         Self { caller, ..self }
     }
 
+    /// Has the agent show a warning to the user. Returns whether it did.
+    #[doc(hidden)]
+    pub fn warn(&self, text: &str) -> bool {
+        matches!(self.send(Operation::Warning(text.to_owned())), Ok(Some(_)))
+    }
+
     /// Whether the agent is running and serves this configuration.
     pub fn is_available(&self) -> bool {
         matches!(self.send(Operation::Presence), Ok(Some(_)))

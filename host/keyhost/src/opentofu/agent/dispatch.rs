@@ -44,6 +44,10 @@ impl Agent {
     }
 
     pub(super) fn handle(&self, request: Request, payload: &mut Payload) -> Result<Response> {
+        if let Operation::Warning(text) = &request.operation {
+            self.warn_once(text);
+            return Ok(Response::Text(Zeroizing::default()));
+        }
         let loaded = self.served_config(&request);
         if !matches!(
             (&loaded, &request.operation),
@@ -60,7 +64,9 @@ impl Agent {
         let parse = |address: String| address.parse::<Address>().map_err(plain_failure);
         let new = |output: Output| (output.keys.encryption_key, output.metadata);
         let (key, metadata) = match request.operation {
-            Operation::Presence => return Ok(Response::Text(Zeroizing::default())),
+            Operation::Presence | Operation::Warning(_) => {
+                return Ok(Response::Text(Zeroizing::default()));
+            }
             Operation::Tofu(call, stored) => {
                 let lookup = self
                     .resolver

@@ -68,6 +68,8 @@ pub(crate) enum Operation {
     },
     /// A call from the generated `TF_ENCRYPTION`, with the metadata that `tofu` sent.
     Tofu(Call, Option<StoredMetadata>),
+    /// Shows a warning from a process whose own messages the user does not see.
+    Warning(String),
 }
 
 /// The settings of one key provider or method in the generated `TF_ENCRYPTION`. They are encoded in
