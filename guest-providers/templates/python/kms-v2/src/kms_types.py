@@ -1,5 +1,6 @@
 """The JSON objects of wit/kms-provider-v2.wit, which documents each property."""
 
+from collections.abc import Mapping
 from typing import Literal, Required, TypedDict
 
 Authentication = Literal[
@@ -45,5 +46,5 @@ class Service(TypedDict, total=False):
 class UnwrapRequest(TypedDict, total=False):
     """The result of `unwrap`."""
 
-    fields: Required[dict[str, str | int]]
+    fields: Required[Mapping[str, str | int]]
     version: str
