@@ -51,8 +51,6 @@ is_renewed() {
 # use_lease: waits for a renewal, logs in, and then counts the roles that are left.
 use_lease() {
     export -f eventually is_renewed bao_request
-    # The compliance suite can leave leases open.
-    quietly bao lease revoke -sync -prefix database/creds/app
     # shellcheck disable=SC2016
     with_lease bash -c 'eventually is_renewed && "$PSQL" -XAtc "SELECT '\''logged in'\''" "$DATABASE"'
     pg_query <<<"SELECT count(*) || ' roles left' FROM pg_roles WHERE rolname LIKE 'v-%'"
