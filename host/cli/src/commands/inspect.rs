@@ -182,7 +182,7 @@ impl Inspection {
                 is_secret,
             } = output;
             let secret = match is_secret {
-                true if self.interface.imports_secrets() => ", secret, which the component can see",
+                true if self.interface.imports_secrets() => ", secret, seen by the component",
                 true => ", secret, computed by the host",
                 false => "",
             };

@@ -87,7 +87,7 @@ impl Values {
             );
             if text.is_empty() {
                 stderr::warning(&format!(
-                    "{variable} is empty, because the output {path} is"
+                    "the output {path} is empty, so {variable} is set to an empty string"
                 ));
             }
             child.env(variable, text.as_str());
