@@ -48,8 +48,9 @@ def pbkdf2(context: Context, peers: Path) -> None:
             if key.hex() not in results[name][0].output:
                 raise SystemExit(f"error: {name} derived the wrong key")
         caption = (
-            f"{context.iterations:,} iterations. The crate is built with `opt-level = 3` and LTO. "
-            "The component runs under `keyhost provide`, already compiled and with raised limits."
+            f"Each command runs {context.iterations:,} iterations. The crate is built with "
+            "`opt-level = 3` and LTO. For the second row, `keyhost provide` runs a precompiled "
+            "component that contains the crate, with raised resource limits."
         )
         context.report.comparison(f"One PBKDF2-{function.upper()} key", caption, results)
 
@@ -68,7 +69,7 @@ def argon2id(context: Context) -> None:
         "`argon2`": Command(directory, words, stdin=directory / "passphrase"),
         PROVIDE: provide(context, "argon2id", config),
     }
-    caption = f"{memory:,} KiB, t={passes}, p={lanes}."
+    caption = f"The derivation uses {memory:,} KiB of memory, {passes} passes and {lanes} lanes."
     context.report.comparison("One Argon2id key", caption, context.measure(commands, seconds=4))
 
 

@@ -56,9 +56,9 @@ def compare(context: Context, guests: Path) -> None:
         clear = partial(shutil.rmtree, cache, ignore_errors=True)
         rows.append(first_start(context, language, replace(warm[language], prepare=clear)))
     caption = (
-        "The whole of `keyhost inspect` on the pbkdf2 provider, with an empty compile cache. "
-        f"The peer is PyPI's `wasmtime` {version('wasmtime')} with the same fuel, epoch and "
-        "Cranelift settings, and only its compilation is timed."
+        "The keyhost column times `keyhost inspect` on a PBKDF2 provider in each language, with an "
+        f"empty compile cache. The Wasmtime column times PyPI's `wasmtime` {version('wasmtime')} "
+        "as it compiles the same file with the same settings."
     )
     header = ["", "keyhost (ms)", "Wasmtime (ms)", "Ratio", "Rounds"]
     context.report.section("First start", caption, header, rows)
@@ -75,8 +75,9 @@ def compare(context: Context, guests: Path) -> None:
         for language, command in warm.items()
     ]
     caption = (
-        "The same command with a filled cache. Memory and fuel are from the `limits` compliance "
-        f"suite. Rounds: {len(later['Rust'])}."
+        "This times `keyhost inspect` when the component is already in the cache. The `limits` "
+        "compliance checks measure the memory and the fuel (Wasmtime's count of instructions). "
+        f"Rounds: {len(later['Rust'])}."
     )
     header = ["", "Size (KiB)", "Time (ms)", "Memory (KiB)", "Fuel"]
     context.report.section("Later starts", caption, header, rows)

@@ -80,7 +80,8 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
     languages.compare(context, guests)
     sizes = {name: (context.programs / name).stat().st_size / MB for name in PROGRAMS}
     rows = [[f"`{name}`", f"{size:.1f}"] for name, size in sizes.items()]
-    report.section("Installed size", "With the default features.", ["", "Size (MB)"], rows)
+    caption = "The programs have the default Cargo features."
+    report.section("Installed size", caption, ["", "Size (MB)"], rows)
 
     kind = "smoke test, not a measurement" if context.smoke else "the programs of `make dist`"
     setting += f"- Run: {time.strftime('%Y-%m-%d')}, {kind}, {time.monotonic() - start:.0f} s\n"

@@ -53,7 +53,8 @@ def compare(context: Context, setup: Setup) -> None:
         large_results = {name: [command.run()] for name, command in large.items()}
     caption = (
         f"The http backend delays each request by {LATENCY_MS} ms. `tofu` reads unencrypted states "
-        "in initialized modules. keyhost has a team key with an SSH member, and a fresh clone."
+        "in initialized modules. keyhost starts in a fresh clone, and reads states that are "
+        "encrypted with a team key, which an SSH key unlocks."
     )
     context.report.comparison(f"{few} modules", caption, results)
     rows = [
@@ -65,6 +66,9 @@ def compare(context: Context, setup: Setup) -> None:
         for name in small
         for count, samples in [(few, results), (many, large_results)]
     ]
-    caption = f"The same setup, and one round with {many} modules. Memory is that of keyhost itself."
+    caption = (
+        f"The setup is the same as above, but the commands on {many} modules run only once. "
+        "The memory column does not include `tofu`."
+    )
     header = ["", "Time per module (ms)", "Peak memory (MB)"]
     context.report.section(f"{many} modules", caption, header, rows)

@@ -55,7 +55,8 @@ def with_empty_cache(context: Context, command: Command) -> Command:
 def local(context: Context, setups: Setups) -> Results:
     commands = {name: applied(context, setups[name], PLAN) for name in COMPARED}
     results = context.measure(commands, seconds=26)
-    context.report.comparison("`tofu plan`, local state", "One resource.", results, OPENTOFU)
+    caption = "The module has one resource."
+    context.report.comparison("`tofu plan`, local state", caption, results, OPENTOFU)
     return results
 
 
@@ -76,7 +77,7 @@ def remote(context: Context, setups: Setups) -> Results:
 def apply(context: Context, setups: Setups) -> None:
     commands = {name: applied(context, setups[name], APPLY) for name in COMPARED}
     results = context.measure(commands, seconds=22)
-    caption = "One resource is replaced."
+    caption = "Each apply replaces the module's one resource."
     context.report.comparison("`tofu apply`, local state", caption, results, OPENTOFU)
 
 
@@ -111,14 +112,14 @@ def second_plan(context: Context, setups: Setups) -> None:
             for name in COMPARED
         }
         results = context.measure(commands, seconds=16)
-    caption = "Local state, in a shell that `keyhost exec` started and that has run one plan."
+    caption = "The state is local. `keyhost exec` starts a shell, and its second plan is timed."
     context.report.comparison("A second `tofu plan` in one `exec`", caption, results, OPENTOFU)
 
 
 def process_starts(context: Context, setups: Setups) -> None:
     names = [PLAIN, SHELL, AGE, TEAM_SSH]
     commands = {name: applied(context, setups[name], PLAN) for name in names}
-    caption = "Local state, one SSH Ed25519 key."
+    caption = "The state is local. keyhost unlocks it with one SSH Ed25519 key."
     results = context.measure(commands, seconds=15)
     context.report.comparison("`tofu plan` without a passphrase", caption, results)
 
@@ -130,7 +131,7 @@ def many_plans(context: Context, setups: Setups) -> None:
         name: replace(applied(context, setups[name], PLAN), words=setups[name].prefix + script)
         for name in [PLAIN, SHELL, TEAM_SSH]
     }
-    caption = "A shell script, which for keyhost runs under one `keyhost exec`. Local state."
+    caption = "The state is local. In the keyhost row, one `keyhost exec` runs the whole script."
     results = context.measure(commands, seconds=35)
     context.report.comparison(f"{count} plans from a script", caption, results)
 
@@ -150,6 +151,6 @@ def terragrunt(context: Context, setups: Setups, units: int, names: list[str]) -
         # These modules need no `init`, and Terragrunt would repeat it in every round.
         words = ["terragrunt", "run", "--all", "--no-auto-init", "--", *PLAN]
         commands[name] = Command(root, setup.prefix + words, setup.environment)
-    caption = "`terragrunt run --all plan`. Each unit has a local state with its own salt."
+    caption = "This times `terragrunt run --all plan`. Each unit has its own local state and salt."
     results = context.measure(commands, seconds=1.5 * units + 15)
     context.report.comparison(f"Terragrunt, {units} units", caption, results)
