@@ -10,6 +10,8 @@ use crate::files;
 /// Lists the bundled components and the built-in key providers.
 pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
     let mut text = String::new();
+    let names = keyhost_components::BUNDLED.iter().map(|it| it.name.len());
+    let width = names.max().unwrap_or_default();
     for bundled in keyhost_components::BUNDLED {
         let inspection = Inspection::of(global, Path::new(bundled.name), Some(bundled))?;
         let secrets = match inspection.interface.imports_secrets() {
@@ -19,7 +21,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         // Writing to a `String` cannot fail.
         let _ = writeln!(
             text,
-            "{:<12}  {:<18}  {}  {secrets:<28}  {}",
+            "{:<width$}  {:<18}  {}  {secrets:<28}  {}",
             bundled.name,
             inspection.kind.to_string(),
             inspection.descriptor.version,
@@ -30,7 +32,7 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         let version = &native.version;
         let _ = writeln!(
             text,
-            "{:<12}  {:<18}  {version}  uses your credentials         built into keyhost",
+            "{:<width$}  {:<18}  {version}  uses your credentials         built into keyhost",
             native.id, "key provider",
         );
     }
