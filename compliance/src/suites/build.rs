@@ -7,7 +7,7 @@ use crate::subject::{FailureKind, Syntax};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "build/valid",
-        "Each valid configuration builds a provider.",
+        "The component accepts each configuration that the case file marks as valid.",
         |context| check(context, true),
     ),
     Check::new(

@@ -13,7 +13,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "completeness/invalid-hcl",
-        "At least one HCL case fails to decode, to show that invalid blocks are rejected.",
+        "The case file has an HCL block that the host cannot decode, to show that invalid blocks are rejected.",
         |context| {
             needs(context, "an HCL case with valid = false", |cases| {
                 cases.hcl.iter().any(|case| !case.valid)
@@ -22,12 +22,12 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "completeness/invalid-build",
-        "At least one HCL case decodes but fails to build, to show that invalid values are rejected.",
+        "The case file has an HCL block that the host decodes but the component rejects, to show that values are validated.",
         invalid_build,
     ),
     Check::new(
         "completeness/valid-hcl",
-        "At least one HCL case decodes and builds.",
+        "The case file has an HCL block that both the host and the component accept.",
         |context| {
             let expected = "an HCL case with valid = true and valid_build = true";
             needs(context, expected, |cases| {
@@ -47,7 +47,7 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
     Check::new(
         "completeness/provide",
-        "The case file has a provide case that decodes.",
+        "The case file has a [provide] section with attributes that the host can decode.",
         |context| decodes(context, "a provide case", context.provide_case()),
     )
     .only(Kind::KeyProvider),
@@ -67,13 +67,13 @@ pub(super) const CHECKS: &[Check] = &[
     .warns(),
     Check::new(
         "completeness/helper",
-        "The case file has a helper case that decodes.",
+        "The case file has a [helper] section with attributes that the host can decode.",
         |context| decodes(context, "a helper case", context.helper_case()),
     )
     .only(Kind::CredentialsHelper),
     Check::new(
         "completeness/ephemeral",
-        "The case file has an ephemeral case that decodes.",
+        "The case file has an [ephemeral] section with attributes that the host can decode.",
         |context| decodes(context, "an ephemeral case", context.ephemeral_case()),
     )
     .only(Kind::EphemeralResource),

@@ -13,7 +13,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "credentials/changes",
-        "The helper allows store and forget or, if it is read-only, rejects them with a reason.",
+        "The helper allows storing and removing tokens. A read-only helper rejects both, and gives a reason.",
         changes,
     ),
 ];

@@ -29,7 +29,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "ephemeral/renews",
-        "A new instance can renew a lease from its private state.",
+        "A new instance of the component can renew a lease, given the private state that open returned.",
         |context| with_resource(context, |_, ephemeral| renews(ephemeral)),
     ),
     Check::new(
@@ -64,12 +64,12 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "ephemeral/revokes",
-        "If opening sends a request to a service, closing does too.",
+        "If opening a lease sends a request to a service, closing the lease also sends one, to revoke it.",
         |context| with_resource(context, |_, ephemeral| service::revokes(context, ephemeral)),
     ),
     Check::new(
         "ephemeral/service-failure",
-        "Opening, renewing and closing report a failure of the service.",
+        "If the service fails, open, renew and close each return an error.",
         |context| with_resource(context, |_, ephemeral| service::reports_failures(ephemeral)),
     ),
 ];

@@ -21,17 +21,17 @@ pub(crate) use changed_block::Changes;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "generated/no-trap",
-        "No block makes the component trap.",
+        "The component does not trap on any generated configuration block.",
         |context| with_blocks(context, traps::check),
     ),
     Check::new(
         "generated/values",
-        "Each attribute has a second value, and different values have different effects.",
+        "Each attribute accepts at least two values, and different values have different effects.",
         |context| with_blocks(context, values::check),
     ),
     Check::new(
         "generated/effect",
-        "Each attribute has an effect in some block, so that no setting is silently ignored.",
+        "Each attribute has an effect in at least one generated block, so that no setting is silently ignored.",
         |context| with_blocks(context, effect::check),
     ),
     Check::new(
@@ -54,7 +54,7 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
     Check::new(
         "generated/ciphertext",
-        "A KMS gets its ciphertext and authenticated data back intact, for any block and any ciphertext.",
+        "For any block and any ciphertext, the unwrap request contains the unchanged ciphertext and authenticated data.",
         |context| with_blocks(context, ciphertext::check),
     )
     .only(Kind::KeyProvider),

@@ -32,7 +32,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "hostile-metadata/typed-answer",
-        "Any metadata results in a key, invalid-metadata or an exceeded limit, and no other error.",
+        "For any metadata, the component returns a key, returns invalid-metadata, or is stopped by a resource limit.",
         |context| {
             let expected = "a key, invalid-metadata or an exceeded limit";
             check(context, expected, |failure| match failure.kind {

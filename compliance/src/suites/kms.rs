@@ -31,7 +31,7 @@ macro_rules! rule {
 pub(super) const CHECKS: &[Check] = &[
     rule!(
         "kms/attributes",
-        "The component declares only plain attributes, and none that the host reserves for credentials and connections."
+        "The component declares no secret attribute, and no attribute whose name the host uses for credentials or connections."
     ),
     rule!(
         "kms/authentication",
@@ -39,19 +39,19 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/description",
-        "The description and the unwrap request are JSON with known properties and values."
+        "The service description and the unwrap request are JSON, and use only the documented properties and values."
     ),
     rule!(
         "kms/data-key",
-        "The wrap request leaves the data key to the host."
+        "The component does not put a data key into the wrap request, because the host generates that key."
     ),
     rule!(
         "kms/key-field",
-        "The data key has a valid field and encoding, and returns in a field that does not repeat the unwrap request."
+        "The data key's field name and encoding are valid, and an echo of the unwrap request cannot be mistaken for the key."
     ),
     rule!(
         "kms/fields",
-        "Field names are valid, unique regardless of case, and declared in the service record."
+        "Each request field has a valid name that is unique regardless of case, and is listed in the service description."
     ),
     rule!(
         "kms/fixed-fields",
@@ -59,27 +59,27 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/key-id",
-        "If the description checks the key's ID, the unwrap response has that ID."
+        "If the service description sets key_id, the unwrap response names that master key."
     ),
     rule!(
         "kms/signer",
-        "A component that uses a request signature describes only that vendor's own requests."
+        "A component that uses a vendor's signature scheme describes only that vendor's encrypt and decrypt requests."
     ),
     rule!(
         "kms/urls",
-        "The wrap and unwrap URLs are plain HTTPS URLs that address the same key."
+        "The wrap and unwrap URLs use HTTPS, contain only allowed characters, and address the same master key."
     ),
     rule!(
         "kms/verbs",
-        "The wrap URL encrypts, because the component sees its response."
+        "The wrap URL names an encrypt operation. The component sees the response, so a decrypt operation would reveal keys to it."
     ),
     rule!(
         "kms/version",
-        "The key version is one path segment of letters and digits, and does not replace the key's name."
+        "In the unwrap URL, the key version is one path segment of letters and digits, and cannot take the place of the key's name."
     ),
     rule!(
         "kms/headers",
-        "The component sets only listed public headers and media types, and its URLs contain no user name or password."
+        "The component sets only the headers and media types that the host allows, and its URLs contain no user name or password."
     ),
     rule!(
         "kms/echo",
@@ -87,17 +87,17 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "kms/requests",
-        "The wrap and unwrap requests equal the example exchanges, with no other key and no extra option.",
+        "The wrap and unwrap requests have exactly the URLs and fields of the case file's example exchanges.",
         requests,
     ),
     Check::new(
         "kms/exchanges",
-        "Some case uses each example exchange, since an unused one is a request that the component never sends.",
+        "The component sends every request in the case file's example exchanges.",
         coverage::exchanges,
     ),
     Check::new(
         "kms/encoding",
-        "The component encodes the data key as the example exchanges state.",
+        "The component uses the same encoding for the data key as the example exchanges.",
         coverage::encoding,
     ),
     Check::new(
@@ -107,17 +107,17 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "kms/attribute-use",
-        "Each attribute that the cases set affects a request, so that no key or region is hard-coded.",
+        "Changing any attribute that the case file sets also changes a request, which shows that no key or region is hard-coded.",
         coverage::attribute_use,
     ),
     Check::new(
         "kms/malformed-responses",
-        "No wrap response makes the component trap, and an empty one is an error.",
+        "The component never traps on a malformed wrap response, and returns an error for an empty response.",
         malformed_responses,
     ),
     Check::new(
         "kms/failing-responses",
-        "An error status, a redirect or an oversized response yields no key, and reveals none in an error or log.",
+        "If the KMS returns an error status, a redirect or an oversized response, the call fails without showing a key in the error or log.",
         failing_responses,
     ),
 ];

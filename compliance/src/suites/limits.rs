@@ -7,7 +7,7 @@ use crate::subject::{Decision, Kind};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "limits/imports",
-        "The component's only WASI imports are storage, or HTTP with clocks and randomness. The others are disabled, and cost time and memory.",
+        "The component imports WASI only for storage or HTTP (which includes clocks and randomness). Other WASI interfaces are disabled, so importing them only costs time and memory.",
         imports,
     )
     .warns(),

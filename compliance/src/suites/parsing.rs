@@ -8,12 +8,12 @@ use crate::subject::Syntax;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "parsing/hcl",
-        "Each HCL case decodes if and only if it is marked valid.",
+        "The host can decode each HCL block that the case file marks as valid, and no other.",
         |context| check(context, Syntax::Hcl, &context.cases()?.hcl),
     ),
     Check::new(
         "parsing/json",
-        "Each JSON case decodes if and only if it is marked valid.",
+        "The host can decode each JSON block that the case file marks as valid, and no other.",
         |context| check(context, Syntax::Json, &context.cases()?.json),
     ),
     Check::new(

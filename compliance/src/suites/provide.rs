@@ -13,12 +13,12 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "provide/may-encrypt",
-        "The encryption key is secret: it is the operator's key, or is derived with a new salt and a sufficient cost.",
+        "Nobody can guess the encryption key: it is either a key that the user configured, or is derived with a new salt and a sufficient cost.",
         may_encrypt,
     ),
     Check::new(
         "provide/round-trip",
-        "A new instance derives the same key from the stored metadata.",
+        "A new instance of the component derives the same key from the stored metadata.",
         round_trip,
     ),
     Check::new(

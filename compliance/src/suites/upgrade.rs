@@ -11,7 +11,7 @@ use releases::Releases;
 
 pub(crate) const CHECKS: &[Check] = &[Check::new(
     "upgrade/old-keys",
-    "The component recovers the keys of the release given to --against, so that existing data still decrypts.",
+    "The component reproduces the keys made by the earlier release that --against names, so that existing data still decrypts.",
     check,
 )];
 

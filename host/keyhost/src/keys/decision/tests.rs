@@ -26,24 +26,24 @@ const TABLE: [[&str; 5]; 27] = [
     ["State", "`state: team`", "`--migrate-from unencrypted`", "team", "team, plain"],
     ["State", "`state: team`", "`--migrate-from opentofu`", "team", "team, opentofu"],
     ["State", "`state: team`", "`--migrate-to opentofu`", "opentofu", "opentofu, team"],
-    ["State", "`state: new` (enforced)", "Its file was loaded for another workspace too", "new", "new, earlier"],
-    ["State", "`state: team`", "Its file was loaded for another workspace too", "team", "team"],
-    ["State", "`state: new` (enforced)", "Unidentified Terragrunt dependency", "new", "new, parent"],
-    ["State", "`state: team`", "Unidentified Terragrunt dependency", "team", "team"],
-    ["State", "`state: team`; parent `state: team2`", "Unidentified Terragrunt dependency", "team", "team, team2"],
-    ["State", "`state: new`", "Saved plan, and a key per backend location", "new", "new"],
+    ["State", "`state: new` (enforced)", "This run also evaluated the configuration for another workspace", "new", "new, earlier"],
+    ["State", "`state: team`", "This run also evaluated the configuration for another workspace", "team", "team"],
+    ["State", "`state: new` (enforced)", "Terragrunt reads a dependency that keyhost cannot identify", "new", "new, parent"],
+    ["State", "`state: team`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team"],
+    ["State", "`state: team`; parent `state: team2`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team, team2"],
+    ["State", "`state: new`", "`tofu` applies a saved plan, and the key depends on the location", "new", "new"],
     ["Plan", "`state: team`, `plan: team`", "`--migrate-from unencrypted`", "team", "team"],
     ["Plan", "`state: team`, `plan: team`", "`--migrate-to opentofu`", "plain", "plain"],
     ["Plan", "`state: team`", "", "plain", "plain"],
-    ["Plan", "`state: team`", "A wrapper's configuration encrypts plans", "team", "team"],
-    ["Remote `a`", "`state: new, old`", "", "", "new, old, plain, parent"],
-    ["Remote `a`", "`state: team`", "", "", "team"],
-    ["Remote `a`", "`state: team`", "`--migrate-from unencrypted`", "", "team, plain"],
-    ["Remote `a`", "`state: team`, `default: old`", "", "", "old"],
-    ["Remote `a`", "`state: team`, `default: new`, `a: old`", "", "", "old"],
-    ["Remote `a`", "`state: team`, `b: old, plain`", "", "", "team"],
-    ["Remote `a`", "`state: new`, `a: team`", "", "", "team"],
-    ["Remote `a`", "`state: new`, `a: new`; parent `state: parent`, `b: old`", "", "", "new, parent"],
+    ["Plan", "`state: team`", "A wrapper runs, and the starting configuration encrypts plans", "team", "team"],
+    ["Remote state `a`", "`state: new, old`", "", "", "new, old, plain, parent"],
+    ["Remote state `a`", "`state: team`", "", "", "team"],
+    ["Remote state `a`", "`state: team`", "`--migrate-from unencrypted`", "", "team, plain"],
+    ["Remote state `a`", "`state: team`, `default: old`", "", "", "old"],
+    ["Remote state `a`", "`state: team`, `default: new`, `a: old`", "", "", "old"],
+    ["Remote state `a`", "`state: team`, `b: old, plain`", "", "", "team"],
+    ["Remote state `a`", "`state: new`, `a: team`", "", "", "team"],
+    ["Remote state `a`", "`state: new`, `a: new`; parent `state: parent`, `b: old`", "", "", "new, parent"],
 ];
 
 /// Builds a configuration from targets such as `` `state: new, old`, `a: plain` ``.
@@ -115,10 +115,10 @@ fn decision(data: &str, targets: &str, command: &str) -> [String; 2] {
         "`--migrate-from unencrypted`" => migration = Migration::From(OtherMethod::Unencrypted),
         "`--migrate-from opentofu`" => migration = Migration::From(OtherMethod::OpenTofu),
         "`--migrate-to opentofu`" => migration = Migration::To(OtherMethod::OpenTofu),
-        "Its file was loaded for another workspace too" => unit.relatives = &relatives,
-        "Unidentified Terragrunt dependency" => unit.is_dependency = true,
-        "Saved plan, and a key per backend location" => unit.may_be_elsewhere = true,
-        "A wrapper's configuration encrypts plans" => unit.needs_key = true,
+        "This run also evaluated the configuration for another workspace" => unit.relatives = &relatives,
+        "Terragrunt reads a dependency that keyhost cannot identify" => unit.is_dependency = true,
+        "`tofu` applies a saved plan, and the key depends on the location" => unit.may_be_elsewhere = true,
+        "A wrapper runs, and the starting configuration encrypts plans" => unit.needs_key = true,
         other => panic!("{other}"),
     }
     let target = match data {
@@ -146,10 +146,30 @@ fn each_case_has_the_keys_of_the_table() {
     }
 }
 
+/// Spells out targets such as `` `state: new, old` `` for the manual.
+fn in_words(targets: &str) -> String {
+    if let Some((own, parent)) = targets.split_once("; parent ") {
+        return format!("{}. In the parent, {}", in_words(own), in_words(parent));
+    }
+    let blocks = targets.split('`').skip(1).step_by(2).map(|target| {
+        let (name, methods) = target.split_once(": ").expect("valid");
+        let methods = methods.replace(", ", "` with the fallback `");
+        format!("`{name}` uses `{methods}`")
+    });
+    let text = Vec::from_iter(blocks).join("; ");
+    match targets.ends_with("(enforced)") {
+        true => format!("{text} and is `enforced`"),
+        false => text,
+    }
+}
+
 #[test]
 fn the_manual_shows_the_table() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/key-decisions.md");
-    let rows = TABLE.map(|row| format!("| {} |\n", row.join(" | ")).replace("  ", " "));
+    let rows = TABLE.map(|[data, targets, command, writer, readers]| {
+        let targets = in_words(targets);
+        format!("| {data} | {targets} | {command} | {writer} | {readers} |\n").replace("  ", " ")
+    });
     let table = format!("|---|---|---|---|---|\n{}\n", rows.concat());
     let page = fs::read_to_string(page).expect("the manual");
     assert!(page.contains(&table), "the manual lacks:\n{table}");
