@@ -69,7 +69,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "ephemeral/service-failure",
-        "If the service fails, open, renew and close each return an error.",
+        "If open, renew or close sends a request and the service fails, that call returns an error.",
         |context| with_resource(context, |_, ephemeral| service::reports_failures(ephemeral)),
     ),
 ];

@@ -47,7 +47,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/key-field",
-        "The data key's field name and encoding are valid, and an echo of the unwrap request cannot be mistaken for the key."
+        "The data key's field name and encoding are valid. The unwrap response does not return the key in a field that the request also has, apart from the documented exceptions."
     ),
     rule!(
         "kms/fields",

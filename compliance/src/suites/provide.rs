@@ -13,7 +13,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "provide/may-encrypt",
-        "Nobody can guess the encryption key: it is either a key that the user configured, or is derived with a new salt and a sufficient cost.",
+        "The host accepts the key for new data: it is either a key that the user configured, or is derived with a new salt and a sufficient cost.",
         may_encrypt,
     ),
     Check::new(

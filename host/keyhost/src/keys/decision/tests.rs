@@ -115,9 +115,13 @@ fn decision(data: &str, targets: &str, command: &str) -> [String; 2] {
         "`--migrate-from unencrypted`" => migration = Migration::From(OtherMethod::Unencrypted),
         "`--migrate-from opentofu`" => migration = Migration::From(OtherMethod::OpenTofu),
         "`--migrate-to opentofu`" => migration = Migration::To(OtherMethod::OpenTofu),
-        "This run also evaluated the configuration for another workspace" => unit.relatives = &relatives,
+        "This run also evaluated the configuration for another workspace" => {
+            unit.relatives = &relatives;
+        }
         "Terragrunt reads a dependency that keyhost cannot identify" => unit.is_dependency = true,
-        "`tofu` applies a saved plan, and the key depends on the location" => unit.may_be_elsewhere = true,
+        "`tofu` applies a saved plan, and the key depends on the location" => {
+            unit.may_be_elsewhere = true;
+        }
         "A wrapper runs, and the starting configuration encrypts plans" => unit.needs_key = true,
         other => panic!("{other}"),
     }
