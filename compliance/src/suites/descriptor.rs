@@ -11,7 +11,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "descriptor/contract",
-        "The ID, attribute names, types and defaults follow the contract.",
+        "The component's type name, and the names, types and defaults of its attributes, follow the rules in configuration.wit.",
         contract,
     ),
     Check::new(

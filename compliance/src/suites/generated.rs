@@ -54,7 +54,7 @@ pub(super) const CHECKS: &[Check] = &[
     .only(Kind::KeyProvider),
     Check::new(
         "generated/ciphertext",
-        "For any block and any ciphertext, the unwrap request contains the unchanged ciphertext and authenticated data.",
+        "The unwrap request always has the ciphertext exactly as the KMS returned it, and the same associated data (AAD) as the wrap request.",
         |context| with_blocks(context, ciphertext::check),
     )
     .only(Kind::KeyProvider),

@@ -23,7 +23,7 @@ const MINIMUM_RANDOM: usize = 4;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "hostile-metadata/no-trap",
-        "No metadata makes the component trap. An attacker can modify stored metadata.",
+        "The component never traps, whatever the metadata contains. An attacker can modify stored metadata.",
         |context| {
             check(context, "no trap", |failure| {
                 (failure.kind == FailureKind::Trap).then(|| failure.message.clone())

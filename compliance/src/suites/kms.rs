@@ -71,7 +71,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/verbs",
-        "The wrap URL names an encrypt operation. The component sees the response, so a decrypt operation would reveal keys to it."
+        "The wrap URL names an encrypt operation. The component sees the wrap response, so a wrap URL that decrypts could reveal keys to it."
     ),
     rule!(
         "kms/version",
@@ -92,7 +92,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     Check::new(
         "kms/exchanges",
-        "The component sends every request in the case file's example exchanges.",
+        "Every example exchange in the case file matches a request that the component describes.",
         coverage::exchanges,
     ),
     Check::new(

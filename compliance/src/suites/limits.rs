@@ -7,19 +7,19 @@ use crate::subject::{Decision, Kind};
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "limits/imports",
-        "The component imports WASI only for storage or HTTP (which includes clocks and randomness). Other WASI interfaces are disabled, so importing them only costs time and memory.",
+        "The component imports WASI only for storage or HTTP. A component that uses HTTP may also import clocks and randomness. Other WASI interfaces are disabled, so importing them only costs time and memory.",
         imports,
     )
     .warns(),
     Check::new(
         "limits/memory",
-        "The component stays within the memory budget, so that many instances can run in parallel.",
+        "Each call stays within the suite's memory budget, 32 MiB by default, so that many instances can run in parallel.",
         |context| check(context, "bytes", context.options.memory, |used| used.memory),
     )
     .only(Kind::KeyProvider),
     Check::new(
         "limits/fuel",
-        "The component stays within the instruction budget.",
+        "Each call stays within the suite's instruction budget, 100 million by default.",
         |context| check(context, "instructions", context.options.fuel, |used| used.fuel),
     )
     .only(Kind::KeyProvider),

@@ -8,17 +8,17 @@ use crate::subject::Syntax;
 pub(super) const CHECKS: &[Check] = &[
     Check::new(
         "parsing/hcl",
-        "The host can decode each HCL block that the case file marks as valid, and no other.",
+        "The host decodes the HCL blocks that the case file marks as valid, and rejects those that the file marks as invalid.",
         |context| check(context, Syntax::Hcl, &context.cases()?.hcl),
     ),
     Check::new(
         "parsing/json",
-        "The host can decode each JSON block that the case file marks as valid, and no other.",
+        "The host decodes the JSON blocks that the case file marks as valid, and rejects those that the file marks as invalid.",
         |context| check(context, Syntax::Json, &context.cases()?.json),
     ),
     Check::new(
         "parsing/references",
-        "A reference in JSON decodes both with and without \"${…}\".",
+        "In a JSON block, a reference to another key provider can be written either as key_provider.a.b or as ${key_provider.a.b}.",
         references,
     ),
 ];
