@@ -7,7 +7,6 @@ use std::sync::{Mutex, PoisonError};
 
 use keyhost::log_file;
 use keyhost_policy::log::{Level, LogSink};
-use keyhost_secrets::message::help_line;
 use keyhost_secrets::{shown_text, terminal};
 
 use crate::cli::LogLevel;
@@ -57,8 +56,9 @@ pub(crate) fn warning(message: &(impl Display + ?Sized)) {
 }
 
 /// Prints advice after a command that succeeded.
+#[cfg(feature = "oci")]
 pub(crate) fn help(advice: &str) {
-    note(&help_line(advice));
+    note(&keyhost_secrets::message::help_line(advice));
 }
 
 /// Shows progress or a summary.
