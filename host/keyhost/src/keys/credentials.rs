@@ -163,10 +163,20 @@ impl<'a> Credentials<'a> {
         Ok(())
     }
 
-    /// Lists the hosts that have a stored or configured token.
+    /// Lists the hosts that have a stored token, or a configured token that the helper selects.
     pub fn hosts(&self) -> Result<BTreeSet<String>> {
-        let configured = self.services.config().tokens(self.address)?.into_keys();
-        let mut hosts: BTreeSet<_> = configured.map(|host| host.to_string()).collect();
+        let configured = self.services.config().tokens(self.address)?;
+        let mut hosts = BTreeSet::new();
+        if !configured.is_empty() {
+            let helper = self.services.load(self.address)?;
+            for host in configured.keys() {
+                let response = helper.component.get(&helper.given(), host);
+                let response = response.map_err(|cause| self.refused("get", host, cause))?;
+                if matches!(response.answer, Answer::Configured) {
+                    hosts.insert(host.to_string());
+                }
+            }
+        }
         if self.has_encrypted_store() {
             for bucket in [&self.bucket, &self.legacy(legacy::DEFAULT_NAME).bucket()] {
                 hosts.extend(self.hosts_in(bucket)?.iter().map(HostName::to_string));

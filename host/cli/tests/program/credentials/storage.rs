@@ -98,6 +98,18 @@ fn list_omits_records_with_invalid_host_names() {
 }
 
 #[test]
+fn list_omits_configured_tokens_that_the_helper_does_not_return() {
+    let block = "credentials_helper \"storage\" {";
+    let tokens = format!("{block}\n  tokens = {{ \"example.org\" = \"{TOKEN}\" }}");
+    let config = storage_config("s");
+    assert!(config.contains(block));
+    let fixture = Fixture::new(&config.replace(block, &tokens));
+    fixture.store_token("example.com");
+    assert_success(&fixture.get("example.org"), "{}\n");
+    assert_success(&fixture.run(&["list"]), "example.com\n");
+}
+
+#[test]
 fn a_long_list_is_complete() {
     let fixture = Fixture::with_storage();
     let storage = fixture.storage();
