@@ -73,11 +73,16 @@ pub(super) fn check_version(
         let last = value.as_str().and_then(|value| value.rsplit('/').next());
         (names_key(attribute) || attribute.ends_with("key")) && last == Some(name)
     });
-    if (is_in_collection || is_attribute) && keys_in_body(service).is_empty() {
-        return Ok(());
+    if !is_in_collection && !is_attribute {
+        return Err(Rule::Version
+            .violated("{version} must follow the key's name, as in /keys/NAME/{version}/decrypt"));
     }
-    Err(Rule::Version
-        .violated("{version} must follow the key's name, as in /keys/NAME/{version}/decrypt"))
+    if !keys_in_body(service).is_empty() {
+        return Err(Rule::Version.violated(
+            "the wrap request names the key in its body, so {version} in the unwrap URL could select another key",
+        ));
+    }
+    Ok(())
 }
 
 /// The values that stored metadata may supply for an unwrap field: the field's value in the wrap

@@ -136,6 +136,17 @@ fn url_query_and_key_version_rules_are_the_same_in_kms_v1_and_v2() {
 }
 
 #[test]
+fn a_version_is_refused_with_its_cause_if_the_body_names_the_key() {
+    let mut changes = urls("/keys/aes/encrypt", "/keys/aes/{version}/decrypt");
+    changes["wrap_fields"] = json!({ "id": "main" });
+    let service = Service::from_description(&description(changes).to_string()).expect("valid");
+    let Err(error) = check(&service, &Current, &serde_json::Map::new()) else {
+        panic!("accepted");
+    };
+    assert!(error.to_string().contains("in its body"), "{error}");
+}
+
+#[test]
 fn a_v1_component_may_use_field_names_that_v2_restricts() {
     let changes = json!({ "wrap_fields": { "message": "a", "id": "k" }, "unwrap_fields": ["id"] });
     assert_eq!(violation(&changes, &First), None);
