@@ -16,9 +16,11 @@ use crate::model::OPERATOR;
 /// Only a command that hangs takes this long.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-const ENVIRONMENT: [(&str, &str); 7] = [
+const ENVIRONMENT: [(&str, &str); 8] = [
     ("CHECKPOINT_DISABLE", "1"),
     ("GIT_CONFIG_NOSYSTEM", "1"),
+    // A short run of tofu otherwise spends a quarter of its time collecting garbage.
+    ("GOGC", "400"),
     ("TF_INPUT", "0"),
     ("TG_NON_INTERACTIVE", "true"),
     ("TG_NO_COLOR", "true"),

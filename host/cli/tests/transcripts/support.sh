@@ -18,6 +18,8 @@ export TF_CLI_CONFIG_FILE=/dev/null AWS_CONFIG_FILE=/dev/null AWS_SHARED_CREDENT
 export CHECKPOINT_DISABLE=1 AWS_EC2_METADATA_DISABLED=true SOPS_DISABLE_VERSION_CHECK=1
 export TF_INPUT=0 TF_CLI_ARGS=-no-color TF_CLI_ARGS_apply=-auto-approve
 export TG_TF_PATH=tofu TG_NON_INTERACTIVE=true TG_NO_COLOR=true
+# A short run of tofu otherwise spends a quarter of its time collecting garbage.
+export GOGC=400
 
 # new_module [DIRECTORY]: writes a module that needs no provider download. Its output `secret`
 # is "swordfish"; `-var secret=...` changes the state.
