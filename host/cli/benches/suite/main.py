@@ -83,8 +83,12 @@ def run(context: Context, guests: Path, peers: Path) -> tuple[str, str]:
     caption = "The programs have the default Cargo features."
     report.section("Installed size", caption, ["", "Size (MB)"], rows)
 
-    kind = "smoke test, not a measurement" if context.smoke else "the programs of `make dist`"
-    setting += f"- Run: {time.strftime('%Y-%m-%d')}, {kind}, {time.monotonic() - start:.0f} s\n"
+    build = "debug, for a smoke test that measures nothing" if context.smoke else "`make dist`"
+    setting += (
+        f"- Build: {build}\n"
+        f"- Date: {time.strftime('%Y-%m-%d')}\n"
+        f"- Duration of the whole run: {time.monotonic() - start:.0f} s\n"
+    )
     subtitle = f"Median and range. PBKDF2-SHA512, {context.iterations:,} iterations. {processor()}."
     image = chart.draw("Time for tofu plan", subtitle, groups)
     link = "![Time for tofu plan, with and without encryption](benchmark.svg)\n"
