@@ -140,7 +140,7 @@ fn a_version_is_refused_with_its_cause_if_the_body_names_the_key() {
     let mut changes = urls("/keys/aes/encrypt", "/keys/aes/{version}/decrypt");
     changes["wrap_fields"] = json!({ "id": "main" });
     let service = Service::from_description(&description(changes).to_string()).expect("valid");
-    let Err(error) = check(&service, &Current, &serde_json::Map::new()) else {
+    let Err(error) = check(&service, &Current, &Map::new()) else {
         panic!("accepted");
     };
     assert!(error.to_string().contains("in its body"), "{error}");
