@@ -33,11 +33,17 @@ export const ephemeralResource = {
     const { address, path } = JSON.parse(attributes);
     const state = { address, token: decode(reveal(new Map(keys).get("token"))) };
     const secret = call(state, "GET", path);
-    if (!secret.lease_id || !OUTPUTS.every((name) => secret.data?.[name])) {
-      throw "the secret is not a leased username and password";
-    }
     state.id = secret.lease_id;
-    openBucket("default").set(state.id, encode(`${secret.lease_duration}s`));
+    try {
+      if (!state.id || !OUTPUTS.every((name) => secret.data?.[name])) {
+        throw "the secret is not a leased username and password";
+      }
+      openBucket("default").set(state.id, encode(`${secret.lease_duration}s`));
+    } catch (error) {
+      // keyhost does not call `close` after a failed `open`.
+      if (state.id) ephemeralResource.close(JSON.stringify(state));
+      throw error;
+    }
     return {
       values: "{}",
       secrets: OUTPUTS.map((name) => [name, [{ tag: "secret", val: concealText(secret.data[name]) }]]),

@@ -44,15 +44,14 @@ class EphemeralResource(exports.EphemeralResource):
         token = secrets.reveal(dict(keys)["token"]).decode()
         state = {"address": block["address"], "token": token}
         secret = call(state, "GET", block["path"])
-        data = secret.get("data") or {}
-        if not secret.get("lease_id") or not all(name in data for name in OUTPUTS):
-            raise Err("the secret is not a leased username and password")
-        values: list[tuple[str, list[Part]]] = [
-            (name, [Part_Secret(secrets.conceal_text(data[name]))]) for name in OUTPUTS
-        ]
-        state["id"] = secret["lease_id"]
-        store.open("default").set(state["id"], f"{secret['lease_duration']}s".encode())
-        return Opened("{}", values, lease(state, secret, now))
+        state["id"] = secret.get("lease_id") or ""
+        try:
+            return opened(state, secret, now)
+        except Err:
+            # keyhost does not call `close` after a failed `open`.
+            if state["id"]:
+                self.close(json.dumps(state))
+            raise
 
     def renew(self, private: str, now: int) -> Lease:
         state = parse(private)
@@ -66,6 +65,17 @@ class EphemeralResource(exports.EphemeralResource):
         state = parse(private)
         call(state, "PUT", "sys/leases/revoke", {"lease_id": state["id"], "sync": True})
         store.open("default").delete(state["id"])
+
+
+def opened(state: dict[str, str], secret: Any, now: int) -> Opened:
+    data = secret.get("data") or {}
+    if not state["id"] or not all(name in data for name in OUTPUTS):
+        raise Err("the secret is not a leased username and password")
+    values: list[tuple[str, list[Part]]] = [
+        (name, [Part_Secret(secrets.conceal_text(data[name]))]) for name in OUTPUTS
+    ]
+    store.open("default").set(state["id"], f"{secret['lease_duration']}s".encode())
+    return Opened("{}", values, lease(state, secret, now))
 
 
 def parse(private: str) -> dict[str, str]:

@@ -84,6 +84,13 @@ static exports_ephemeral_resource_lease_t lease(const state_t *state, yyjson_val
     };
 }
 
+/* Fails `open`, and revokes any lease, because keyhost does not call `close` after that. */
+static bool abandon(const state_t *state, plugin_string_t *error, const char *message) {
+    if (!state->id || !*state->id) return fail(error, message);
+    plugin_string_t private_ = lease(state, NULL, 0).private_;
+    return exports_ephemeral_resource_close(&private_, error) && fail(error, message);
+}
+
 void exports_configuration_describe(exports_configuration_descriptor_t *descriptor) {
 #define ATTRIBUTE(name, kind, description)                                                         \
     {TEXT(name), EXPORTS_CONFIGURATION_ATTRIBUTE_TYPE_##kind, true, {0}, TEXT(description)}
@@ -127,7 +134,7 @@ bool exports_ephemeral_resource_open(plugin_string_t *attributes,
     for (size_t index = 0; index < 2; index++) {
         const char *value = field(yyjson_obj_get(secret, "data"), names[index]);
         if (!value || !state.id || !*state.id)
-            return fail(error, "the secret is not a leased username and password");
+            return abandon(&state, error, "the secret is not a leased username and password");
         plugin_string_t plain = text(value);
         parts[index].tag = EXPORTS_EPHEMERAL_RESOURCE_PART_SECRET;
         parts[index].val.secret = secrets_conceal_text(&plain);
@@ -139,7 +146,7 @@ bool exports_ephemeral_resource_open(plugin_string_t *attributes,
     const char *increment = decimal(yyjson_get_uint(yyjson_obj_get(secret, "lease_duration")));
     plugin_list_u8_t record = {(uint8_t *)increment, strlen(increment)};
     if (!open_bucket(&bucket) || !store_method_bucket_set(bucket, &id, &record, &(store_error_t){0}))
-        return fail(error, "storage error");
+        return abandon(&state, error, "storage error");
     *opened = (exports_ephemeral_resource_opened_t){TEXT("{}"), {secrets, 2}, lease(&state, secret, now)};
     return true;
 }

@@ -68,17 +68,13 @@ impl EphemeralResource for Database {
             id: String::new(),
         };
         let secret: Secret = state.call("GET", &block.path, None)?.json()?;
-        let output = |name| match secret.data[name].as_str() {
-            Some(text) if !secret.lease_id.is_empty() => {
-                Ok((name, vec![conceal_text(text).into()]))
-            }
-            _ => Err("the secret is not a leased username and password"),
-        };
-        let outputs = [output("username")?, output("password")?];
         state.id.clone_from(&secret.lease_id);
-        // The bucket has a record for each open lease: the duration to renew it for.
-        open_bucket()?.set(&state.id, format!("{}s", secret.lease_duration).as_bytes())?;
-        Opened::new(&json!({}), outputs, state.lease(&secret, now))
+        let opened = state.opened(&secret, now);
+        // keyhost does not call `close` after a failed `open`.
+        if opened.is_err() && !state.id.is_empty() {
+            Self::close(&json!(state).to_string())?;
+        }
+        opened
     }
 
     fn renew(private: &str, now: u64) -> Result<Lease, String> {
@@ -102,6 +98,17 @@ impl EphemeralResource for Database {
 impl State {
     fn parse(private: &str) -> Result<Self, String> {
         serde_json::from_str(private).map_err(|_| "invalid lease".to_owned())
+    }
+
+    fn opened(&self, secret: &Secret, now: u64) -> Result<Opened, String> {
+        let output = |name| match secret.data[name].as_str() {
+            Some(text) if !self.id.is_empty() => Ok((name, vec![conceal_text(text).into()])),
+            _ => Err("the secret is not a leased username and password"),
+        };
+        let outputs = [output("username")?, output("password")?];
+        // The bucket has a record for each open lease: the duration to renew it for.
+        open_bucket()?.set(&self.id, format!("{}s", secret.lease_duration).as_bytes())?;
+        Opened::new(&json!({}), outputs, self.lease(secret, now))
     }
 
     fn lease(&self, secret: &Secret, now: u64) -> Lease {

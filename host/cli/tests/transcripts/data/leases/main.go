@@ -58,14 +58,24 @@ func (c config) Open(keys keyhost.Keys, now time.Time) (keyhost.Opened, error) {
 	if err != nil {
 		return keyhost.Opened{}, err
 	}
-	if s.ID = read.ID; s.ID == "" || read.Data.Username == "" || read.Data.Password == "" {
+	s.ID = read.ID
+	opened, err := s.opened(read, now)
+	// keyhost does not call Close after a failed Open.
+	if err != nil && s.ID != "" {
+		err = errors.Join(err, c.Close(s.lease(read, now).Private))
+	}
+	return opened, err
+}
+
+func (s state) opened(read secret, now time.Time) (keyhost.Opened, error) {
+	if s.ID == "" || read.Data.Username == "" || read.Data.Password == "" {
 		return keyhost.Opened{}, errors.New("the secret is not a leased username and password")
 	}
 	secrets := map[string][]keyhost.Part{
 		"username": {keyhost.SecretPart(keyhost.ConcealText(read.Data.Username))},
 		"password": {keyhost.SecretPart(keyhost.ConcealText(read.Data.Password))},
 	}
-	err = storage.Set(s.ID, fmt.Appendf(nil, "%ds", read.Seconds))
+	err := storage.Set(s.ID, fmt.Appendf(nil, "%ds", read.Seconds))
 	return keyhost.Opened{Secrets: secrets, Lease: s.lease(read, now)}, err
 }
 

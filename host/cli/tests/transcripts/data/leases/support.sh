@@ -6,6 +6,7 @@ PROJECTS=$PWD
 
 # start_servers: serves PostgreSQL roles that last 10 seconds at database/creds/app, and a secret
 # without a lease at plain/large. That one takes several reads of the response's stream.
+# leased/other has a lease, but no password.
 start_servers() {
     start_postgres || return
     export DATABASE=postgres://127.0.0.1:$PORT/postgres PSQL=${postgres_bin:?}/psql
@@ -17,6 +18,8 @@ start_servers() {
         creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
     quietly bao secrets enable -path=plain kv
     quietly bao write plain/large username=a password=b padding="$(printf 'é%.0s' {1..40000})"
+    quietly bao secrets enable -path=leased -options=leased_passthrough=true kv
+    quietly bao write leased/other username=a ttl=1h
 }
 
 # quietly COMMAND...: prints the command's output only if it fails.
@@ -62,9 +65,12 @@ fail_with() {
     KEYHOST_CONFIG=edited.hcl with_lease echo opened 2>&1 | sed "/^help:/d; s/${BAO_ADDR#http://}/BAO/g"
 }
 
-# failures: prints the errors for a wrong token, a secret without a lease and an ungranted host.
+# failures: prints the errors for a wrong token, a secret without a lease, a lease without a password
+# and an ungranted host. It also counts the leases that the third failure leaves behind.
 failures() {
     fail_with 's/var.token/"not-a-token-of-this-server"/'
     fail_with 's|database/creds/app|plain/large|'
+    fail_with 's|database/creds/app|leased/other|'
+    echo "$(bao list sys/leases/lookup/leased/other 2>/dev/null | tail -n +3 | wc -l) leases left"
     fail_with 's/network = .*/network = ["bao.invalid"]/'
 }
