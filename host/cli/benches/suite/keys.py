@@ -48,9 +48,11 @@ def pbkdf2(context: Context, peers: Path) -> None:
             if key.hex() not in results[name][0].output:
                 raise SystemExit(f"error: {name} derived the wrong key")
         caption = (
-            f"Each command runs {context.iterations:,} iterations. The crate is built with "
-            "`opt-level = 3` and LTO. For the second row, `keyhost provide` runs a precompiled "
-            "component that contains the crate, with raised resource limits."
+            f"Each command runs {context.iterations:,} iterations. The first row is a native "
+            "program that calls Rust's `pbkdf2` crate, built with `opt-level = 3` and LTO. In the "
+            "second row, `keyhost provide` runs the same crate inside a precompiled component, "
+            "whose `fuel` and `deadline` limits are raised. In the last row, keyhost computes the "
+            "key itself."
         )
         context.report.comparison(f"One PBKDF2-{function.upper()} key", caption, results)
 

@@ -34,7 +34,7 @@ def first_start(context: Context, language: str, cold: Command) -> list[str]:
     script = Path(__file__).with_name("peer_compile.py")
     peer = Command(context.home, [sys.executable, script, cold.words[-1]])
     # Single compilations vary by a third, so the ratio needs many rounds.
-    seconds = {"JavaScript": 50, "Go": 25}.get(language, 5)
+    seconds = {"JavaScript": 150, "Go": 25}.get(language, 5)
     results = context.measure({"own": cold, "peer": peer}, seconds)
     compiled = [replace(sample, ms=float(sample.output)) for sample in results["peer"]]
     return [
@@ -75,9 +75,9 @@ def compare(context: Context, guests: Path) -> None:
         for language, command in warm.items()
     ]
     caption = (
-        "This times `keyhost inspect` when the component is already in the cache. The `limits` "
-        "compliance checks measure the memory and the fuel (Wasmtime's count of instructions). "
-        f"Rounds: {len(later['Rust'])}."
+        "This times `keyhost inspect` when the component is already in the cache. The last two "
+        "columns show what the component needs, as measured by `keyhost compliance --suite limits`. "
+        f"Fuel is Wasmtime's count of instructions. Rounds: {len(later['Rust'])}."
     )
     header = ["", "Size (KiB)", "Time (ms)", "Memory (KiB)", "Fuel"]
     context.report.section("Later starts", caption, header, rows)

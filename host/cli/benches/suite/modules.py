@@ -52,9 +52,9 @@ def compare(context: Context, setup: Setup) -> None:
         large = commands(repository(context, server, setup, many), setup)
         large_results = {name: [command.run()] for name, command in large.items()}
     caption = (
-        f"The http backend delays each request by {LATENCY_MS} ms. `tofu` reads unencrypted states "
-        "in initialized modules. keyhost starts in a fresh clone, and reads states that are "
-        "encrypted with a team key, which an SSH key unlocks."
+        f"The http backend delays each request by {LATENCY_MS} ms. In the `tofu` row, the modules "
+        "are initialized and the states are unencrypted. In the keyhost rows, the modules are not "
+        "initialized, and the states are encrypted with a team key that an SSH key unlocks."
     )
     context.report.comparison(f"{few} modules", caption, results)
     rows = [

@@ -69,7 +69,10 @@ def remote(context: Context, setups: Setups) -> Results:
         commands = {name: with_empty_cache(context, plan) for name, plan in plans.items()}
         commands[f"{PBKDF2}, state seen before"] = plans[PBKDF2]
         results = context.measure(commands, seconds=32)
-    caption = "The server is on loopback. keyhost's cache is empty, except in the last row."
+    caption = (
+        "The server is on loopback. In the last row, keyhost has cached the state's salt from an "
+        "earlier run. In the other rows, its cache is empty."
+    )
     context.report.comparison("`tofu plan`, http backend", caption, results, OPENTOFU)
     return results
 
@@ -112,14 +115,20 @@ def second_plan(context: Context, setups: Setups) -> None:
             for name in COMPARED
         }
         results = context.measure(commands, seconds=16)
-    caption = "The state is local. `keyhost exec` starts a shell, and its second plan is timed."
+    caption = (
+        "The state is local. A shell under `keyhost exec` has already run one plan, so keyhost has "
+        "derived the keys. This times the next plan."
+    )
     context.report.comparison("A second `tofu plan` in one `exec`", caption, results, OPENTOFU)
 
 
 def process_starts(context: Context, setups: Setups) -> None:
     names = [PLAIN, SHELL, AGE, TEAM_SSH]
     commands = {name: applied(context, setups[name], PLAN) for name in names}
-    caption = "The state is local. keyhost unlocks it with one SSH Ed25519 key."
+    caption = (
+        "The state is local. In the keyhost rows, an SSH Ed25519 key unlocks it. In the `sh` row, "
+        "OpenTofu's external key provider is a shell script that prints a fixed key."
+    )
     results = context.measure(commands, seconds=15)
     context.report.comparison("`tofu plan` without a passphrase", caption, results)
 

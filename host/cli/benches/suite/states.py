@@ -38,7 +38,11 @@ def many(context: Context) -> None:
         "`state rotate` (two keys per file)": Command(directory, [*STATE, "rotate", *files]),
     }
     results = context.measure(commands, seconds=35)
-    context.report.comparison(f"{count} state files", "Each file has its own salt.", results)
+    caption = (
+        "Each file has its own salt, and so needs its own PBKDF2 derivation. The first row only "
+        "derives one key per file."
+    )
+    context.report.comparison(f"{count} state files", caption, results)
 
 
 def beside_age(context: Context) -> None:
@@ -59,7 +63,10 @@ def beside_age(context: Context) -> None:
             f"`keyhost state {verb}`": [*STATE, verb, ours],
         }
         commands = {name: Command(directory, it, stdout=os.devnull) for name, it in lines.items()}
-        caption = "The output is discarded. keyhost uses the `static` provider, a fixed key."
+        caption = (
+            "The output is discarded. keyhost gets a fixed key from the `static` provider, so it "
+            "derives nothing."
+        )
         results = context.measure(commands, seconds=8)
         context.report.comparison(f"{verb.capitalize()}ing {size} MB", caption, results)
 
@@ -93,9 +100,9 @@ def large(context: Context) -> None:
         for name, samples in results.items()
     ]
     caption = (
-        "`keyhost state` uses the `static` provider and writes its output to a file. Each row "
-        "names the size of the plaintext. The limit is the most memory that the command should "
-        "use: twice the size of its input file plus 32 MB. "
+        "`keyhost state` uses the `static` provider. Each command except `verify` writes a file. "
+        "Each row names the size of the plaintext. The limit is the most memory that the command "
+        "should use: twice the size of its input file plus 32 MB. "
         f"Rounds: {len(next(iter(results.values())))}."
     )
     header = ["", "Time (ms)", "Peak memory (MB)", "Limit (MB)"]
