@@ -47,7 +47,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/key-field",
-        "The data key's field name and encoding are valid. The unwrap response does not return the key in a field that the request also has, apart from the documented exceptions."
+        "The data key's field name and encoding are valid. The field that returns the key is not also a field of the unwrap request, unless keyhost knows a service that uses those field names."
     ),
     rule!(
         "kms/fields",

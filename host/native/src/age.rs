@@ -60,7 +60,7 @@ fn attributes() -> Vec<Attribute> {
         Attribute::optional(
             "refuse_reader_changes",
             Bool,
-            "Refuse an apply that would change a state's recipients; only `keyhost rekey` may.",
+            "Fail an apply that would change a state's recipients. Use `keyhost rekey` to change them.",
         ),
     ]
 }

@@ -17,7 +17,7 @@ type Row = (&'static str, AttributeType, &'static str);
 
 #[rustfmt::skip]
 const TOKEN: &[Row] = &[
-    ("token", Passphrase, "The access token, of any length."),
+    ("token", Passphrase, "The access token. Unlike a passphrase, it has no minimum length."),
     ("token_command", ListOfString, "A command that prints a token. It runs again when the token expires."),
     ("login", Object, "A request that obtains a token. It is sent again when the token expires."),
 ];
@@ -25,7 +25,7 @@ const TOKEN: &[Row] = &[
 #[rustfmt::skip]
 const BASIC: &[Row] = &[
     ("username", Text, "The user name for Basic authentication."),
-    ("password", Passphrase, "The password for Basic authentication, of any length."),
+    ("password", Passphrase, "The password for Basic authentication. It has no minimum length."),
 ];
 
 #[rustfmt::skip]
@@ -41,7 +41,7 @@ const ORACLE: &[Row] = &[
     ("fingerprint", Text, "The fingerprint of the user's API key."),
     ("private_key", Passphrase, "The API key, as unencrypted PEM."),
     ("private_key_path", Text, "A file with the API key."),
-    ("config_file_profile", Text, "The profile in ~/.oci/config to use instead of the attributes above. Defaults to DEFAULT."),
+    ("config_file_profile", Text, "The profile in ~/.oci/config to take the credentials from, if no attribute sets them. Defaults to DEFAULT."),
 ];
 
 #[rustfmt::skip]

@@ -189,12 +189,12 @@ pub(super) fn all() -> Vec<Attribute> {
         (
             "ec2_metadata_service_endpoint",
             String,
-            "Set AWS_EC2_METADATA_SERVICE_ENDPOINT instead.",
+            "Not supported. Set the environment variable AWS_EC2_METADATA_SERVICE_ENDPOINT instead.",
         ),
         (
             "ec2_metadata_service_endpoint_mode",
             String,
-            "Set AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE instead.",
+            "Not supported. Set the environment variable AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE instead.",
         ),
         (
             "max_retries",

@@ -49,7 +49,11 @@ pub fn attributes() -> Vec<Attribute> {
         ("use_msi", Bool, "Log in with a managed identity."),
         ("msi_endpoint", String, "The managed identity token URL."),
         ("use_aks_workload_identity", Bool, "Log in as an AKS pod."),
-        ("use_cli", Bool, "Allow `az login`. Defaults to true."),
+        (
+            "use_cli",
+            Bool,
+            "Use the Azure CLI's login. Defaults to true.",
+        ),
         ("client_certificate", Passphrase, "Not supported."),
         ("client_certificate_password", Passphrase, "Not supported."),
         ("client_certificate_path", String, "Not supported."),

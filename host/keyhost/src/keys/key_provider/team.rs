@@ -59,7 +59,7 @@ pub(super) fn attributes() -> Vec<Attribute> {
         attribute(
             "identity",
             AttributeType::Passphrase,
-            "The age or SSH private key to unlock it with.",
+            "The age or SSH private key that unlocks the team key.",
         ),
         attribute(
             "identity_file",
