@@ -17,7 +17,7 @@ type Row = (&'static str, AttributeType, &'static str);
 
 #[rustfmt::skip]
 const TOKEN: &[Row] = &[
-    ("token", Passphrase, "The access token. Unlike a passphrase, it has no minimum length."),
+    ("token", Passphrase, "The access token. It has no minimum length."),
     ("token_command", ListOfString, "A command that prints a token. It runs again when the token expires."),
     ("login", Object, "A request that obtains a token. It is sent again when the token expires."),
 ];
