@@ -47,7 +47,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/key-field",
-        "The data key's field name and encoding are valid. The field that returns the key is not also a field of the unwrap request, unless keyhost knows a service that uses those field names."
+        "The data key's field name and encoding are valid. The unwrap response returns the key in a field whose name does not appear in the unwrap request. As an exception, keyhost allows a few names that known services use in both the request and the response."
     ),
     rule!(
         "kms/fields",
@@ -75,7 +75,7 @@ pub(super) const CHECKS: &[Check] = &[
     ),
     rule!(
         "kms/version",
-        "In the unwrap URL, the key version is one path segment of letters and digits, and cannot take the place of the key's name."
+        "A key version in the unwrap URL is one path segment of letters and digits. The version comes from untrusted metadata, so the URL must not put it in a position where it could select another master key."
     ),
     rule!(
         "kms/headers",
