@@ -75,16 +75,7 @@ impl Outline {
     /// `tofu` reports them.
     pub fn read(directory: &Path, inputs: &Inputs) -> Self {
         let files = ModuleFiles::find(&directory.join(".")).unwrap_or_default();
-        let bodies = files
-            .primary
-            .iter()
-            .chain(&files.overrides)
-            .filter_map(|path| {
-                let source = read(path)
-                    .ok()
-                    .filter(|source| source.text().contains("encryption"))?;
-                Syntax::of(path).parse(&source, &MODULE_FILE).ok()
-            });
+        let bodies = bodies_that_mention(&files, "encryption");
         let inherited = environment::source(inputs.encryption.as_ref());
         let inherited = inherited.and_then(|source| environment::parse(&source).ok());
         let mut merged = Body::default();
@@ -140,6 +131,29 @@ impl Outline {
         });
         outline
     }
+}
+
+/// Whether the module declares this variable, and has neither a default for it nor an automatically
+/// loaded variables file that mentions it. Invalid files are skipped.
+#[doc(hidden)]
+pub fn lacks_value(directory: &Path, name: &str) -> bool {
+    let files = ModuleFiles::find(&directory.join(".")).unwrap_or_default();
+    let blocks: Vec<_> = bodies_that_mention(&files, name)
+        .flat_map(|body| body.blocks)
+        .filter(|block| block.name == "variable" && block.labels == [name])
+        .collect();
+    let has_default = (blocks.iter()).any(|block| block.body.attribute("default").is_some());
+    let mut values = files.variables.iter().filter_map(|path| read(path).ok());
+    !blocks.is_empty() && !has_default && !values.any(|file| file.text().contains(name))
+}
+
+/// Parses only the files that contain `word`, because a module can be large.
+fn bodies_that_mention(files: &ModuleFiles, word: &str) -> impl Iterator<Item = Body> {
+    let paths = files.primary.iter().chain(&files.overrides);
+    paths.filter_map(move |path| {
+        let source = read(path).ok().filter(|it| it.text().contains(word))?;
+        Syntax::of(path).parse(&source, &MODULE_FILE).ok()
+    })
 }
 
 fn provider(encryption: &Body, method: &str) -> Option<OwnProvider> {

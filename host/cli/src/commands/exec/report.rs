@@ -50,6 +50,9 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
     let succeeded = exit_code == 0 || exit_code == 2 && setup.invocation.is_tofu();
     if succeeded {
         setup.agent.remember_metadata(&setup.invocation);
+    } else {
+        let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
+        show(global, setup, hidden);
     }
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
     // Do not repeat decryption failures after an interactive shell. Its user saw each one when it

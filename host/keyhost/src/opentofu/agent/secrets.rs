@@ -48,6 +48,19 @@ impl Agent {
         remove(names, &configs, child);
     }
 
+    /// The variables whose `TF_VAR_…` value is set, but hidden from the command.
+    pub(crate) fn hidden_variables(&self) -> Vec<String> {
+        if self.options.shares_environment {
+            return Vec::new();
+        }
+        let loaded = self.resolver.loader.loaded();
+        let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
+        (self.environment().iter())
+            .filter_map(|(name, _)| Some(name.to_str()?.strip_prefix("TF_VAR_")?.to_owned()))
+            .filter(|name| is_sensitive(&configs, name))
+            .collect()
+    }
+
     /// Describes the inputs that this agent has and its clients lack.
     pub(super) fn enclosing(&self) -> Enclosing {
         let (resolver, root) = (&self.resolver, self.root());

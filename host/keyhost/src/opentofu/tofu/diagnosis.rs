@@ -8,11 +8,12 @@ use keyhost_config::backend::BackendBlock;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::lookup;
 use keyhost_config::method::Method;
-use keyhost_config::outline::Outline;
+use keyhost_config::outline::{Outline, lacks_value};
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::message;
 use keyhost_secrets::{file, shown_text};
 
+use super::invocation::Invocation;
 use super::{guard, messages, plaintext};
 use crate::keys::envelope::Contents;
 use crate::keys::key_provider::cache::lock;
@@ -54,6 +55,8 @@ pub enum Finding {
     /// The module has a backend of this type, to which `tofu` uploads the state or its outputs in
     /// plaintext, even with encryption.
     PlaintextBackend(String),
+    /// The module requires this variable, and `keyhost exec` hid its `TF_VAR_…` value from `tofu`.
+    HiddenVariable(String),
 }
 
 impl Finding {
@@ -133,6 +136,11 @@ impl Finding {
                 shown(path),
                 help = "delete it once every workspace is migrated"
             ),
+            Self::HiddenVariable(name) => message!(
+                "the module requires the variable {name}, but tofu did not get TF_VAR_{name}",
+                cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
+                help = "if the module no longer uses the variable, delete it from the module; otherwise rename one of the two variables"
+            ),
         };
         message.to_string()
     }
@@ -200,6 +208,18 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
         );
     }
     findings
+}
+
+/// Reports the variables for which `tofu` has no value because `exec` hides their `TF_VAR_…`.
+/// Reports nothing if they might get a value in another way, as from a wrapper or `-var`.
+#[doc(hidden)]
+pub fn hidden_variables(agent: &Agent, invocation: &Invocation) -> Vec<Finding> {
+    if !invocation.needs_variables_from_module() {
+        return Vec::new();
+    }
+    let hidden = agent.hidden_variables().into_iter();
+    let missing = hidden.filter(|name| lacks_value(&invocation.directory, name));
+    missing.map(Finding::HiddenVariable).collect()
 }
 
 /// Checks a module's files, and decrypts the local states of its workspaces.

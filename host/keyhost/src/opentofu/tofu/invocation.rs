@@ -99,6 +99,16 @@ impl Invocation {
         }
     }
 
+    /// Whether the command is `tofu`, needs all the module's variables, and has no option that sets
+    /// any.
+    pub(super) fn needs_variables_from_module(&self) -> bool {
+        let evaluates = matches!(
+            self.command.words()[..],
+            ["plan" | "apply" | "destroy" | "refresh"] | ["import", ..]
+        );
+        self.is_tofu() && evaluates && !self.command.has("var") && !self.command.has("var-file")
+    }
+
     /// The unit that the command works on. The arguments count only if the command is `tofu`
     /// itself.
     pub(super) fn unit(&self, agent: &Agent) -> Result<Unit> {
