@@ -36,9 +36,8 @@ impl TeamKey<'_> {
             ),
             None => (self.staged(2, "our")?, self.staged(3, "their")?),
         };
-        let mut generations = theirs.contents.generations.iter();
         // Anyone can create a file that these members can unlock, so require a shared history.
-        if generations.all(|it| !ours.contents.has(&it.reference)) {
+        if !ours.contents.is_related_to(&theirs.contents) {
             return Err(refused(message!(
                 "{} and {} have no generation in common",
                 ours.name,

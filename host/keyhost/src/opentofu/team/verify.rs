@@ -30,7 +30,9 @@ impl TeamKey<'_> {
         };
         let mut causes = violations(&base.contents, &file.contents);
         let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
-        if causes.is_empty() {
+        if !file.contents.is_related_to(&base.contents) {
+            help = "the files have no generation in common; restore the base's file, or, if it was replaced on purpose, review the new members yourself";
+        } else if causes.is_empty() {
             causes = exposures(&base.contents, &file.contents);
             help = "pass the base to `keyhost team merge FILE`, which retires such generations";
         }

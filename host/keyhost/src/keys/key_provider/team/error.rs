@@ -106,7 +106,7 @@ impl Explain for TeamError {
         match self {
             Self::Missing(file) => message!(
                 "the team key file {file} does not exist",
-                help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with your private key"
+                help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with a recovery key or a member's private key"
             ),
             Self::Io {
                 action,
