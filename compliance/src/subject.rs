@@ -116,6 +116,12 @@ pub trait Kms {
         None
     }
 
+    /// Checks that the unwrap request names the key of the wrap request.
+    #[doc(hidden)]
+    fn check_key_is_named(&self, _settings: &Settings) -> Result<(), KmsFailure> {
+        Ok(())
+    }
+
     /// Whether the component implements `kms-provider` rather than `kms-provider-v2`. If so, its
     /// exchanges need not state an `encoding`.
     #[doc(hidden)]

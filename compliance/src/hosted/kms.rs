@@ -138,6 +138,15 @@ impl Kms for HostedKms {
         protocol.unknown_key_field().map(str::to_owned)
     }
 
+    fn check_key_is_named(&self, settings: &Settings) -> Result<(), KmsFailure> {
+        if !self.is_first_interface {
+            return Ok(());
+        }
+        let metadata = self.decide(settings, None)?.metadata.unwrap_or_default();
+        let result = self.build(settings)?.check_key_is_named(&metadata);
+        result.map_err(|error| failure(error, FailureKind::Failure))
+    }
+
     fn is_first_interface(&self) -> bool {
         self.is_first_interface
     }

@@ -141,12 +141,15 @@ fn incomplete(error: &KmsFailure) -> String {
 
 fn rule(context: &Context<'_>, id: &str) -> CheckResult {
     let kms = kms(context)?;
-    let result = match kms.validate() {
+    let mut result = match kms.validate() {
         Ok(()) => round_trip(kms, &context.provide_case()?.1, &|url, body| {
             kms.replay().respond(url, body)
         }),
         invalid => invalid,
     };
+    if id == "kms/fixed-fields" && result.is_ok() {
+        result = kms.check_key_is_named(&context.provide_case()?.1);
+    }
     if id == "kms/key-field"
         && result.is_ok()
         && let Some(name) = kms.unknown_key_field(&context.provide_case()?.1)

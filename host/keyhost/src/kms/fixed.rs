@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 use super::endpoints::{Endpoints, check_version_text, opposite};
 use super::error::{Error, Rule};
 use super::fields::{names_algorithm, names_key, names_version, normalize, unquoted};
-use super::interface::Interface;
+use super::interface::{First, Interface};
 
 /// Checks that a description's `fixed_unwrap_fields` include every unwrap field that selects the
 /// key or algorithm, and that those fields match the wrap request.
@@ -69,10 +69,7 @@ pub(super) fn check_version(
         return Ok(());
     };
     let is_in_collection = normalize(collection).trim_end_matches('s').ends_with("key");
-    let is_attribute = attributes.iter().any(|(attribute, value)| {
-        let last = value.as_str().and_then(|value| value.rsplit('/').next());
-        (names_key(attribute) || attribute.ends_with("key")) && last == Some(name)
-    });
+    let is_attribute = key_names(attributes).any(|key| key == name);
     if !is_in_collection && !is_attribute {
         return Err(Rule::Version
             .violated("{version} must follow the key's name, as in /keys/NAME/{version}/decrypt"));
@@ -83,6 +80,40 @@ pub(super) fn check_version(
         ));
     }
     Ok(())
+}
+
+/// Checks that the URL or the fields of an unwrap request name the key of the wrap request.
+/// [`check_description`] ensures this, but does not apply to the first interface.
+pub(super) fn check_key_is_named(
+    service: &Service,
+    endpoints: &Endpoints,
+    attributes: &Map<String, Value>,
+    mut fields: Vec<(String, String)>,
+) -> Result<(), Error> {
+    let approved = ApprovedValues::new(service, &First);
+    approved.enforce(service, &mut fields)?;
+    fields.extend(jwe_header(&fields)?);
+    let keys = keys_in_body(service);
+    let mut names = keys
+        .iter()
+        .filter_map(Value::as_str)
+        .chain(key_names(attributes));
+    if keys.is_empty()
+        || fields.iter().any(|(name, _)| approved.restricts_key(name))
+        || names.any(|key| endpoints.mentions(key))
+    {
+        return Ok(());
+    }
+    Err(Rule::FixedFields.violated(
+        "only the wrap request names the key, so a forged ciphertext could select another; declare the key's field for the unwrap request too, and send it",
+    ))
+}
+
+/// The last path segment of each attribute that names a key.
+fn key_names(attributes: &Map<String, Value>) -> impl Iterator<Item = &str> {
+    (attributes.iter())
+        .filter(|(name, _)| names_key(name) || name.ends_with("key"))
+        .filter_map(|(_, value)| value.as_str()?.rsplit('/').next())
 }
 
 /// The values that stored metadata may supply for an unwrap field: the field's value in the wrap
@@ -131,13 +162,18 @@ impl ApprovedValues {
         }
     }
 
-    /// Refuses unapproved values, and adds the field that names the key if the component omitted
-    /// it.
+    /// Whether an unwrap field selects the key, and only among approved ones.
+    fn restricts_key(&self, name: &str) -> bool {
+        selects_key(name) && !self.of(name).is_empty()
+    }
+
+    /// Refuses unapproved values. If the component omitted the field that names the key, appends it
+    /// with the current key, and returns that field with each of the block's earlier keys.
     pub(super) fn enforce(
         &self,
         service: &Service,
         fields: &mut Vec<(String, String)>,
-    ) -> Result<(), Error> {
+    ) -> Result<Vec<(String, String)>, Error> {
         for (name, value) in fields.iter().chain(&jwe_header(fields)?) {
             if self.versions.contains(&normalize(name)) {
                 check_version_text(value)?;
@@ -154,14 +190,17 @@ impl ApprovedValues {
         }
         // Without a field that names the key, some services use the key that the ciphertext names,
         // which may not be the approved one.
-        let selects = |name: &str| selects_key(name) && !self.of(name).is_empty();
-        if !fields.iter().any(|(name, _)| selects(name))
-            && let Some(name) = service.unwrap_field_names.iter().find(|name| selects(name))
-            && let [only] = self.of(name)[..]
-        {
-            fields.push((name.clone(), only.to_owned()));
+        let is_named = fields.iter().any(|(name, _)| self.restricts_key(name));
+        let mut declared = service.unwrap_field_names.iter();
+        let Some(name) = declared.find(|name| !is_named && self.restricts_key(name)) else {
+            return Ok(Vec::new());
+        };
+        let mut keys = (self.of(name).into_iter()).map(|key| (name.clone(), key.to_owned()));
+        // A block that now uses the service's default key has no current name to send.
+        if !keys_in_body(service).is_empty() {
+            fields.extend(keys.next());
         }
-        Ok(())
+        Ok(keys.collect())
     }
 }
 
@@ -197,85 +236,4 @@ pub(super) fn keys_in_body(service: &Service) -> Vec<Value> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::kms::interface::First;
-
-    fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
-        let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        pairs.iter().map(owned).collect()
-    }
-
-    /// Returns the fields that would be sent, or `None` if the stored fields are refused.
-    fn enforce(wrap: &[(&str, &str)], stored: &[(&str, &str)]) -> Option<Vec<(String, String)>> {
-        let mut service = Service::default();
-        service.wrap_fields = pairs(wrap);
-        service.unwrap_field_names = vec!["key_id".to_owned()];
-        let mut fields = pairs(stored);
-        let approved = ApprovedValues::new(&service, &First);
-        approved
-            .enforce(&service, &mut fields)
-            .ok()
-            .map(|()| fields)
-    }
-
-    #[test]
-    fn a_stored_key_id_or_mode_that_differs_from_the_wrap_request_is_refused() {
-        let wrap = [("key_id", "main"), ("mode", "gcm"), ("op", "encrypt")];
-        let stored = [
-            ("keyId", "main"),
-            ("mode", "gcm"),
-            ("op", "decrypt"),
-            ("iv", "any"),
-        ];
-        assert_eq!(enforce(&wrap, &stored), Some(pairs(&stored)));
-        for field in [
-            ("key_id", "other"),
-            ("keyId", "other"),
-            ("kid", "other"),
-            ("mode", "cbc"),
-        ] {
-            assert_eq!(enforce(&wrap, &[field]), None, "{field:?}");
-        }
-    }
-
-    #[test]
-    fn a_version_alias_allows_any_well_formed_stored_version() {
-        for (wrap, stored, is_accepted) in [
-            ("0", "7", true),
-            ("latest", "7", true),
-            ("0", "../7", false),
-            ("8", "7", false),
-        ] {
-            let sent = enforce(&[("key_version", wrap)], &[("key_version", stored)]);
-            assert_eq!(sent.is_some(), is_accepted, "{wrap} {stored}");
-        }
-    }
-
-    #[test]
-    fn a_key_id_missing_from_stored_metadata_is_added_to_the_unwrap_request() {
-        let sent = enforce(&[("key_id", "main")], &[("iv", "any")]);
-        assert_eq!(sent, Some(pairs(&[("iv", "any"), ("key_id", "main")])));
-    }
-
-    #[test]
-    fn a_jwe_header_with_another_key_or_algorithm_is_refused() {
-        for (header, is_accepted) in [
-            (r#"{"kid":"main","enc":"A256GCM"}"#, true),
-            (r#"{"kid":"other","enc":"A256GCM"}"#, false),
-            (r#"{"kid":"main","enc":"A128CBC-HS256"}"#, false),
-            (r#"{"kid":["other"]}"#, false),
-            ("[]", false),
-        ] {
-            let stored = [("protected", &*URL_SAFE_NO_PAD.encode(header))];
-            let sent = enforce(&[("kid", "main"), ("enc", "A256GCM")], &stored);
-            assert_eq!(sent.is_some(), is_accepted, "{header}");
-        }
-    }
-
-    #[test]
-    fn a_missing_key_id_is_added_even_if_another_approved_field_is_present() {
-        let sent = enforce(&[("key_id", "main"), ("mode", "gcm")], &[("mode", "gcm")]);
-        assert_eq!(sent, Some(pairs(&[("mode", "gcm"), ("key_id", "main")])));
-    }
-}
+mod tests;

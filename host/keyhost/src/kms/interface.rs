@@ -18,7 +18,7 @@ use super::{attributes, fixed, key_field};
 pub(super) use first::First;
 
 /// The parts of an unwrap request that come from stored metadata.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoredParts {
     /// Fields of the body. An integer is in decimal, so that it passes the same checks as a string.

@@ -10,7 +10,7 @@ use keyhost_secrets::secret::Secret;
 use super::body;
 use super::endpoints::Endpoints;
 use super::error::Error;
-use super::fixed::ApprovedValues;
+use super::fixed::{self, ApprovedValues};
 use super::interface::{self, StoredParts};
 use super::key_field;
 use super::response::Response;
@@ -38,6 +38,13 @@ pub struct Protocol {
     /// The values that stored metadata may supply. `None` for bundled components, whose stored
     /// values the host does not restrict.
     pub(super) approved_values: Option<ApprovedValues>,
+}
+
+/// The bodies of an unwrap request.
+pub(super) struct Bodies {
+    current: String,
+    /// If the metadata names no key, each key that the block used earlier, with its body.
+    earlier: Vec<(String, String)>,
 }
 
 /// A new data key.
@@ -107,18 +114,53 @@ impl Protocol {
 
     /// Recovers the data key from `stored` metadata, which is untrusted.
     pub fn unwrap(&self, transport: &dyn Transport, stored: &str) -> Result<Secret, Error> {
-        let (url, body, _) = self.unwrap_request(stored)?;
-        self.send_unwrap(transport, &url, body)
+        let (url, bodies) = self.unwrap_requests(stored)?;
+        self.send_unwrap(transport, &url, &bodies)
+            .map_err(|(error, _)| error)
     }
 
+    /// The URL, and a body for each approved key that may have wrapped the data key.
+    pub(super) fn unwrap_requests(&self, stored: &str) -> Result<(String, Bodies), Error> {
+        self.unwrap_requests_of(&mut self.stored_parts(stored)?.0)
+    }
+
+    /// Tries each key. If all fail, returns the current key's error, and a line for each other key.
     pub(super) fn send_unwrap(
         &self,
         transport: &dyn Transport,
         url: &str,
-        body: String,
-    ) -> Result<Secret, Error> {
-        let response = transport.post(url, &body.clone().into())?;
-        response.key(&self.service, &format!("{url}/{body}"))
+        bodies: &Bodies,
+    ) -> Result<Secret, (Error, Vec<String>)> {
+        let send = |body: &String| {
+            let response = transport.post(url, &body.clone().into())?;
+            response.key(&self.service, &format!("{url}/{body}"))
+        };
+        let error = match send(&bodies.current) {
+            Ok(key) => return Ok(key),
+            Err(error) => error,
+        };
+        let mut others = Vec::new();
+        // Services differ in how they refuse the wrong key, but these failures concern every key.
+        if !matches!(
+            error,
+            Error::Transport(_) | Error::Status(401 | 429 | 502.., _)
+        ) {
+            for (name, body) in &bodies.earlier {
+                match send(body) {
+                    Ok(key) => return Ok(key),
+                    Err(error) => others.push(format!("with the earlier key {name:?}: {error}")),
+                }
+            }
+        }
+        Err((error, others))
+    }
+
+    /// Checks that a component of the first interface names the key when it unwraps `stored`. Only
+    /// the compliance suite requires this, so that installed components keep working.
+    #[doc(hidden)]
+    pub fn check_key_is_named(&self, stored: &str) -> Result<(), Error> {
+        let (attributes, fields) = (&self.given.attributes, self.stored_parts(stored)?.0.fields);
+        fixed::check_key_is_named(&self.service, &self.endpoints, attributes, fields)
     }
 
     /// The field for the data key, if the operator must confirm it.
@@ -127,7 +169,7 @@ impl Protocol {
         (!key_field::is_known(&self.service)).then_some(&self.service.key_field)
     }
 
-    /// Returns the URL and body that [`Protocol::unwrap`] would send, and the resources
+    /// Returns the URL and body that [`Protocol::unwrap`] would send first, and the resources
     /// that the component used.
     pub fn unwrap_request(&self, stored: &str) -> Result<(String, String, Usage), Error> {
         let (mut parts, usage) = self.stored_parts(stored)?;
@@ -138,11 +180,25 @@ impl Protocol {
     /// The URL and body of the unwrap request with these stored values.
     #[doc(hidden)]
     pub fn unwrap_request_of(&self, parts: &mut StoredParts) -> Result<(String, String), Error> {
-        if let Some(approved) = &self.approved_values {
-            approved.enforce(&self.service, &mut parts.fields)?;
-        }
+        let (url, bodies) = self.unwrap_requests_of(parts)?;
+        Ok((url, bodies.current))
+    }
+
+    fn unwrap_requests_of(&self, parts: &mut StoredParts) -> Result<(String, Bodies), Error> {
+        let stored = parts.clone();
+        let earlier_keys = match &self.approved_values {
+            Some(approved) => approved.enforce(&self.service, &mut parts.fields)?,
+            None => Vec::new(),
+        };
         let url = self.endpoints.unwrap_url(parts.version.as_deref())?;
-        Ok((url, body::unwrap(&self.service, parts)?))
+        let current = body::unwrap(&self.service, parts)?;
+        let earlier = earlier_keys.into_iter().map(|(name, key)| {
+            let mut parts = stored.clone();
+            parts.fields.push((name, key.clone()));
+            Ok((key, body::unwrap(&self.service, &parts)?))
+        });
+        let earlier = earlier.collect::<Result<_, Error>>()?;
+        Ok((url, Bodies { current, earlier }))
     }
 
     /// The values that the component extracts from stored metadata, before the host validates them.

@@ -140,7 +140,13 @@ fn host_settings(
 }
 
 impl KmsProvider {
-    fn failure(&self, operation: &str, url: &str, error: Error) -> ProviderError {
+    fn failure(
+        &self,
+        operation: &str,
+        url: &str,
+        error: Error,
+        others: &[String],
+    ) -> ProviderError {
         let help = match error {
             Error::Configuration(message) => return ProviderError::Configuration(message),
             Error::Metadata(message) => return ProviderError::Metadata(message),
@@ -178,11 +184,10 @@ impl KmsProvider {
             }
         };
         let identity = self.transport.identity();
-        let message = message!(
-            "cannot {operation} the data key with {url}",
-            cause = error,
-            cause = format!("identity: {identity}")
-        );
+        let message = message!("cannot {operation} the data key with {url}", cause = error);
+        let message = message
+            .causes(others)
+            .cause(&format!("identity: {identity}"));
         // Never return `AccessDenied`, which would let the user encrypt without a successful
         // unwrap. The component wrote the metadata, so only an unwrap proves that the key can be
         // recovered from it.
@@ -193,8 +198,8 @@ impl KmsProvider {
 impl KeyProvider for KmsProvider {
     fn new_key(&self) -> Result<NewKey> {
         let wrapped = self.protocol.wrap(&self.transport);
-        let wrapped =
-            wrapped.map_err(|error| self.failure("wrap", self.protocol.destination(), error))?;
+        let wrapped = wrapped
+            .map_err(|error| self.failure("wrap", self.protocol.destination(), error, &[]))?;
         Ok(NewKey {
             key: wrapped.key,
             metadata: wrapped.metadata,
@@ -203,10 +208,11 @@ impl KeyProvider for KmsProvider {
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
         let default_url = self.protocol.endpoints.unwrap.as_str();
-        let request = self.protocol.unwrap_request(metadata);
-        let (url, body, _) = request.map_err(|error| self.failure("unwrap", default_url, error))?;
-        let key = self.protocol.send_unwrap(&self.transport, &url, body);
-        key.map_err(|error| self.failure("unwrap", &url, error))
+        let request = self.protocol.unwrap_requests(metadata);
+        let (url, bodies) =
+            request.map_err(|error| self.failure("unwrap", default_url, error, &[]))?;
+        let key = self.protocol.send_unwrap(&self.transport, &url, &bodies);
+        key.map_err(|(error, others)| self.failure("unwrap", &url, error, &others))
     }
 
     fn explain(&self) -> String {
