@@ -190,9 +190,11 @@ impl ApprovedValues {
         }
         // Without a field that names the key, some services use the key that the ciphertext names,
         // which may not be the approved one.
-        let is_named = fields.iter().any(|(name, _)| self.restricts_key(name));
+        if fields.iter().any(|(name, _)| self.restricts_key(name)) {
+            return Ok(Vec::new());
+        }
         let mut declared = service.unwrap_field_names.iter();
-        let Some(name) = declared.find(|name| !is_named && self.restricts_key(name)) else {
+        let Some(name) = declared.find(|name| self.restricts_key(name)) else {
             return Ok(Vec::new());
         };
         let mut keys = (self.of(name).into_iter()).map(|key| (name.clone(), key.to_owned()));

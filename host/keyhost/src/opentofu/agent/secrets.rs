@@ -19,15 +19,19 @@ pub fn remove_secrets(config: &Config, child: &mut Command) {
 fn remove(names: impl Iterator<Item = OsString>, configs: &[&Config], child: &mut Command) {
     for name in names {
         let text = name.to_string_lossy();
-        if text
-            .strip_prefix("TF_VAR_")
-            .is_some_and(|name| is_sensitive(configs, name))
+        if sensitive_variable(configs, &text).is_some()
             || [TF_ENCRYPTION, "KEYHOST_AGE_IDENTITY"].contains(&&*text)
             || text.starts_with(OWN_PREFIX)
         {
             child.env_remove(&name);
         }
     }
+}
+
+/// The sensitive variable that a `TF_VAR_…` environment variable sets, if any.
+fn sensitive_variable<'a>(configs: &[&Config], environment_name: &'a str) -> Option<&'a str> {
+    let name = environment_name.strip_prefix("TF_VAR_")?;
+    is_sensitive(configs, name).then_some(name)
 }
 
 fn is_sensitive(configs: &[&Config], variable: &str) -> bool {
@@ -56,8 +60,7 @@ impl Agent {
         let loaded = self.resolver.loader.loaded();
         let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
         (self.environment().iter())
-            .filter_map(|(name, _)| Some(name.to_str()?.strip_prefix("TF_VAR_")?.to_owned()))
-            .filter(|name| is_sensitive(&configs, name))
+            .filter_map(|(name, _)| Some(sensitive_variable(&configs, name.to_str()?)?.to_owned()))
             .collect()
     }
 
