@@ -77,7 +77,7 @@ fn create_configured(
     }
     if may_be_lost {
         report += &format!(
-            "\nIf states use a key file that is lost, move them with a recovery key or the private key of one of its members:\n  {} rekey --recovery-identity FILE\n",
+            "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  {} rekey --recovery-identity FILE\n",
             global.keyhost()
         );
     }

@@ -31,7 +31,7 @@ impl TeamKey<'_> {
         let mut causes = violations(&base.contents, &file.contents);
         let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
         if !file.contents.is_related_to(&base.contents) {
-            help = "the files have no generation in common; restore the base's file, or, if it was replaced on purpose, review the new members yourself";
+            help = "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose";
         } else if causes.is_empty() {
             causes = exposures(&base.contents, &file.contents);
             help = "pass the base to `keyhost team merge FILE`, which retires such generations";
