@@ -22,7 +22,7 @@ const FIELDS: [(&str, &str, &[&str]); 8] = [
     ("password", "The password.", &["/data/password"]),
     (
         "leased_token",
-        "A token for the server itself, Consul, Google Cloud, Kubernetes or Nomad.",
+        "The token that the server issued. It can be for OpenBao, Vault, Consul, Google Cloud, Kubernetes or Nomad.",
         &[
             "/auth/client_token",
             "/data/token",
@@ -69,8 +69,7 @@ impl Plugin for OpenBaoLease {
         let address = "The server, such as https://bao.example.com:8200.";
         let token = "The token that reads the secret, and renews and revokes its lease.";
         let path = "The secret's path, such as database/creds/app.";
-        let parameters =
-            "If set, the path is written to with these, as by `bao write`. Write a list in JSON.";
+        let parameters = "Values to write to `path`, as with `bao write`. If unset, `path` is read instead. Pass a list with `jsonencode`.";
         Descriptor {
             id: "openbao-lease".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
