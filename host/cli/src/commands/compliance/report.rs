@@ -4,7 +4,8 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use keyhost_compliance::Report;
-use keyhost_compliance::report::{Details, in_toto, json, junit, markdown, text};
+use keyhost_compliance::check::Outcome;
+use keyhost_compliance::report::{Details, Verdict, in_toto, json, junit, markdown, text};
 use serde_json::{Value, json};
 
 use super::flags::rerun_flags;
@@ -33,7 +34,31 @@ pub(super) fn write(command: &Compliance, results: &[Report]) -> anyhow::Result<
             .collect(),
     };
     let path = command.output.as_deref().unwrap_or(Path::new("-"));
-    files::publish(path, report.as_bytes())
+    files::publish(path, report.as_bytes())?;
+    if command.format != ReportFormat::Text || !files::is_standard_stream(path) {
+        // A CI job's log would otherwise not say what failed.
+        for verdict in verdicts.iter().filter(|verdict| !verdict.passed(strict)) {
+            stderr::note(&failure(verdict, strict));
+        }
+    }
+    Ok(())
+}
+
+/// One line that names a component and the checks that it failed. It has none of the component's
+/// own text, which a CI service might read as a command.
+fn failure(verdict: &Verdict, strict: bool) -> String {
+    let judgements = verdict.result.iter().flatten();
+    let failed = judgements.filter(|judgement| match judgement.outcome {
+        Outcome::Failed(_) => true,
+        Outcome::Warned(_) => strict,
+        _ => false,
+    });
+    let checks: Vec<_> = failed.map(|judgement| judgement.check.id).collect();
+    let reason = match checks.is_empty() {
+        true => "could not be tested".to_owned(),
+        false => checks.join(", "),
+    };
+    format!("failed: {}: {reason}", verdict.component)
 }
 
 fn predicate(command: &Compliance, report: &Report) -> Value {
