@@ -327,6 +327,15 @@ fn the_library_tests_a_component_by_its_path() {
     assert!(report.to_string().contains("upgrade"), "{report}");
 }
 
+/// The example in `docs/compliance.md`.
+#[test]
+fn passes_compliance() -> Result<(), keyhost_compliance::HarnessError> {
+    keyhost_compliance::Harness::new()?
+        .test(guest("static"))
+        .assert_passed();
+    Ok(())
+}
+
 #[test]
 #[should_panic(expected = "FAILED generated/changed-block")]
 fn a_failed_assertion_of_the_library_shows_the_report() {

@@ -226,6 +226,15 @@ fn any_accepted_description_sends_the_key_once_and_round_trips_as_a_grant() {
 }
 
 #[test]
+fn the_manuals_example_is_valid() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/kms-components.md");
+    let page = fs::read_to_string(path).expect(path);
+    let example = page.split("```").find_map(|it| it.strip_prefix("json\n"));
+    let example = serde_json::from_str(example.expect("example")).expect("JSON");
+    assert_eq!(violation(&example, &Current), None);
+}
+
+#[test]
 fn the_published_schema_matches_the_allowlists() {
     let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
