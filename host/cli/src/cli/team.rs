@@ -57,7 +57,7 @@ pub(crate) enum TeamCommand {
         #[arg(long, value_name = "FORMAT", default_value = "text")]
         format: Format,
     },
-    /// Check that the key file is authentic
+    /// Unlock the key file, and check that it is authentic
     Verify {
         /// Also check that the key file reverts no change recorded in this earlier version; - is
         /// standard input

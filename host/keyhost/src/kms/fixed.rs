@@ -42,12 +42,15 @@ pub(super) fn check_description(service: &Service, endpoints: &Endpoints) -> Res
             )));
         }
     }
-    if let Some((name, id)) = &service.key_id
-        && !(selects_key(name) && is_wrap_key(&id.as_str().into()))
-    {
-        return Err(Rule::KeyId.violated(
-            "`key_id_field` must be a field that names a key, and `key_id` the key of the wrap request",
-        ));
+    if let Some((name, id)) = &service.key_id {
+        if !selects_key(name) {
+            return Err(Rule::KeyId.violated(
+                "`key_id_field` must be a name that keyhost recognizes for a key, such as `key`, `kid`, `keyId` or `keyName`",
+            ));
+        }
+        if !is_wrap_key(&id.as_str().into()) {
+            return Err(Rule::KeyId.violated("`key_id` must be the key of the wrap request"));
+        }
     }
     let mut fixed = service.fixed_unwrap_fields.iter();
     if !keys.is_empty() && service.key_id.is_none() && !fixed.any(|(name, _)| selects_key(name)) {

@@ -77,7 +77,7 @@ impl Findings {
             return Some(self.retired.iter().fold(message, Message::help));
         }
         let advice = self.bypassed.iter().map(|keyhost| {
-            format!("run `{keyhost} team retire --remove-fallbacks`, and regenerate any `encryption` block that is named above")
+            format!("if the fallback is in keyhost's configuration, run `{keyhost} team retire --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
         });
         let message = message!("a fallback accepts data from outside the team");
         (!self.bypassed.is_empty()).then(|| advice.fold(message, Message::help))

@@ -226,6 +226,19 @@ fn any_accepted_description_sends_the_key_once_and_round_trips_as_a_grant() {
 }
 
 #[test]
+fn the_error_for_a_key_id_check_says_which_part_is_wrong() {
+    for (field, id, expected) in [
+        ("ring", "main", "`key_id_field` must be a name"),
+        ("kid", "other", "`key_id` must be the key"),
+    ] {
+        let text = description(json!({ "key_id_field": field, "key_id": id })).to_string();
+        let service = Service::from_description(&text).expect("description");
+        let error = check(&service, &Current, &Map::new()).err().expect("error");
+        assert!(error.to_string().contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn the_manuals_example_is_valid() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/kms-components.md");
     let page = fs::read_to_string(path).expect(path);

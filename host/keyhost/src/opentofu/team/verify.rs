@@ -23,14 +23,18 @@ impl TeamKey<'_> {
     pub fn verify(&self, base: Option<(&[u8], &str)>) -> Result<Vec<String>> {
         let base = base.map(|(bytes, name)| KeyFile::parse(bytes, name));
         let (base, file) = (base.transpose()?, KeyFile::read(self.path())?);
-        // Unlocking also proves that the file has the secret of each generation that it lists.
-        self.draft(&file)?;
+        // An unrelated file fails below. Trying to unlock it would only hide that cause.
+        let is_unrelated = (base.iter()).any(|base| !file.contents.is_related_to(&base.contents));
+        if !is_unrelated {
+            // Unlocking also proves that the file has the secret of each generation that it lists.
+            self.draft(&file)?;
+        }
         let Some(base) = base else {
             return Ok(Vec::new());
         };
         let mut causes = violations(&base.contents, &file.contents);
         let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
-        if !file.contents.is_related_to(&base.contents) {
+        if is_unrelated {
             help = "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose";
         } else if causes.is_empty() {
             causes = exposures(&base.contents, &file.contents);
@@ -101,7 +105,7 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
         causes.push(format!("it lacks {label}, whom no new generation removes"));
     }
-    if base.has(&file.current().reference) {
+    if base.has(&file.current().reference) && file.has(&base.current().reference) {
         for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
             let (id, mut members) = (old.holder.id(), file.members.iter());
             if members.any(|new| new.holder.id() == id && new.secret != old.secret) {

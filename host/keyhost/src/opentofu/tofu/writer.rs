@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hcl::Expression;
 use keyhost_config::target::TargetName;
 use keyhost_policy::descriptor::METADATA_ALIAS_ATTRIBUTE;
+use keyhost_secrets::message::message;
 
 use super::blocks::{self, Blocks, first_of};
 use super::callback::Callback;
@@ -231,9 +232,10 @@ impl Writer<'_> {
                     copies.push(self.blocks.aes_gcm(&name, keys, &method.aad)?);
                 }
                 if copies.is_empty() && target.name == TargetName::State {
-                    return Err(failure(format!(
+                    return Err(failure(message!(
                         "the state uses none of OpenTofu's key providers: {}",
-                        BUILT_IN.join(", ")
+                        BUILT_IN.join(", "),
+                        help = "instead of `opentofu`, name a method in the module's own `encryption` block, as `method.TYPE.NAME`"
                     )));
                 }
                 Ok(copies)
