@@ -233,7 +233,7 @@ fn the_error_for_a_key_id_check_says_which_part_is_wrong() {
     ] {
         let text = description(json!({ "key_id_field": field, "key_id": id })).to_string();
         let service = Service::from_description(&text).expect("description");
-        let error = check(&service, &Current, &Map::new()).err().expect("error");
+        let error = check(&service, &Current, &Map::new()).expect_err("error");
         assert!(error.to_string().contains(expected), "{error}");
     }
 }
