@@ -330,9 +330,7 @@ fn the_library_tests_a_component_by_its_path() {
 /// The example in `docs/compliance.md`.
 #[test]
 fn passes_compliance() -> Result<(), keyhost_compliance::HarnessError> {
-    keyhost_compliance::Harness::new()?
-        .test(guest("static"))
-        .assert_passed();
+    Harness::new()?.test(guest("static")).assert_passed();
     Ok(())
 }
 
