@@ -20,11 +20,7 @@ impl Verdict {
     /// Whether the component passes. With `strict`, warnings count as failures.
     pub fn passed(&self, strict: bool) -> bool {
         self.result.as_ref().is_ok_and(|judgements| {
-            let none_failed = judgements.iter().all(|judgement| match judgement.outcome {
-                Outcome::Failed(_) => false,
-                Outcome::Warned(_) => !strict,
-                _ => true,
-            });
+            let none_failed = self.failed_checks(strict).is_empty();
             // A component does not pass if a suite has skipped checks and none that ran.
             let is_tested = |suite| {
                 let [passed, failed, skipped, _] = self.counts(suite);
@@ -32,6 +28,18 @@ impl Verdict {
             };
             none_failed && !judgements.is_empty() && suites::names().into_iter().all(is_tested)
         })
+    }
+
+    /// The IDs of the checks that failed. With `strict`, warnings count as failures.
+    #[doc(hidden)]
+    pub fn failed_checks(&self, strict: bool) -> Vec<&'static str> {
+        let judgements = self.result.iter().flatten();
+        let failed = judgements.filter(|judgement| match judgement.outcome {
+            Outcome::Failed(_) => true,
+            Outcome::Warned(_) => strict,
+            _ => false,
+        });
+        failed.map(|judgement| judgement.check.id).collect()
     }
 
     /// The command that runs only this check.

@@ -4,7 +4,6 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use keyhost_compliance::Report;
-use keyhost_compliance::check::Outcome;
 use keyhost_compliance::report::{Details, Verdict, in_toto, json, junit, markdown, text};
 use serde_json::{Value, json};
 
@@ -47,13 +46,7 @@ pub(super) fn write(command: &Compliance, results: &[Report]) -> anyhow::Result<
 /// One line that names a component and the checks that it failed. It has none of the component's
 /// own text, which a CI service might read as a command.
 fn failure(verdict: &Verdict, strict: bool) -> String {
-    let judgements = verdict.result.iter().flatten();
-    let failed = judgements.filter(|judgement| match judgement.outcome {
-        Outcome::Failed(_) => true,
-        Outcome::Warned(_) => strict,
-        _ => false,
-    });
-    let checks: Vec<_> = failed.map(|judgement| judgement.check.id).collect();
+    let checks = verdict.failed_checks(strict);
     let reason = match checks.is_empty() {
         true => "could not be tested".to_owned(),
         false => checks.join(", "),
