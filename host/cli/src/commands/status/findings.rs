@@ -79,7 +79,8 @@ impl Findings {
         let advice = self.bypassed.iter().map(|keyhost| {
             format!("if the fallback is in keyhost's configuration, run `{keyhost} team retire --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
         });
-        let message = message!("a fallback accepts data from outside the team");
+        let message =
+            message!("a fallback or an `encryption` block accepts data from outside the team");
         (!self.bypassed.is_empty()).then(|| advice.fold(message, Message::help))
     }
 

@@ -59,7 +59,7 @@ impl Cause for Refusal {
             Self::UnlistedReader => &[UNLISTED],
             Self::StalePassphrase => &["cannot give the new secret to"],
             Self::UndecidedProvider => &["cannot tell which version has the current key of"],
-            Self::Diverged => &["is not a successor of"],
+            Self::Diverged => &["is not a valid update of the base key file"],
         }
     }
 }

@@ -45,7 +45,7 @@ impl TeamKey<'_> {
         }
         causes.truncate(MAXIMUM_CAUSES);
         Err(refused(message!(
-            "{} is not a successor of {}",
+            "{} is not a valid update of the base key file ({})",
             file.name,
             base.name,
             causes = causes,
@@ -103,7 +103,9 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
     let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
     for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
-        causes.push(format!("it lacks {label}, whom no new generation removes"));
+        causes.push(format!(
+            "it lacks {label}, but no new generation records the removal"
+        ));
     }
     if base.has(&file.current().reference) && file.has(&base.current().reference) {
         for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {
