@@ -5,25 +5,26 @@
 //! second signal as "stop at once" and may lose its state.
 
 use std::fs;
-use std::io;
-use std::os::unix::process::ExitStatusExt;
+use std::io::{self, Read, Write};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{self, Child, Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use keyhost_secrets::process_group;
-use rustix::process::{Pid, Signal};
+use rustix::process::{Pid, Signal, kill_process};
 
 use super::signals;
-use crate::background;
 
-/// How long to wait for a signal to reach the probe.
+/// How long to wait for a sender that signals keyhost before the rest of its group.
 const DELIVERY_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// A child process in keyhost's process group that exits on its first signal. If it receives the
-/// same signal as keyhost, that signal was sent to the whole group. It also removes the agent's
-/// socket if `keyhost exec` is killed.
+/// A child process in keyhost's process group that blocks the forwarded signals. If a signal that
+/// keyhost received is pending there, it was sent to the whole group. keyhost waits for the probe's
+/// answer, so the result does not depend on how soon a busy machine runs the probe.
+///
+/// The probe also removes the agent's socket if `keyhost exec` is killed.
 pub(super) struct SignalProbe {
     /// `None` if the probe failed to start, in which case every signal is forwarded.
     process: Option<Child>,
@@ -34,12 +35,14 @@ impl SignalProbe {
     pub(super) fn start(socket: Option<PathBuf>) -> Self {
         let program = std::env::current_exe();
         let started = program.and_then(|program| {
-            Command::new(program)
+            let mut command = Command::new(program);
+            block_signals(&mut command);
+            command
                 .args(["exec", "--witness"])
                 .arg("--")
                 .args(&socket)
                 .stdin(Stdio::piped())
-                .stdout(Stdio::null())
+                .stdout(Stdio::piped())
                 .stderr(Stdio::null())
                 .spawn()
         });
@@ -53,17 +56,21 @@ impl SignalProbe {
             return false;
         };
         let deadline = Instant::now() + DELIVERY_TIMEOUT;
-        let seen = loop {
-            match probe.try_wait() {
-                Ok(None) if Instant::now() < deadline => thread::sleep(Duration::from_millis(1)),
-                Ok(None) | Err(_) => return false,
-                Ok(Some(status)) => break status.signal().or(status.code()),
+        loop {
+            let is_last = Instant::now() >= deadline;
+            match ask(probe, signal) {
+                Some(true) => break,
+                Some(false) if is_last => return false,
+                Some(false) => thread::sleep(Duration::from_millis(1)),
+                None => {
+                    *self = Self::start(self.socket.take());
+                    return false;
+                }
             }
-        };
-        *self = Self::start(self.socket.take());
+        }
         // A signal to this process group reached the command only if the command is still in the
         // group. An interactive shell, for example, moves to a group of its own.
-        seen == Some(signal.as_raw()) && process_group::of(command) == process_group::current()
+        process_group::of(command) == process_group::current()
     }
 }
 
@@ -76,19 +83,66 @@ impl Drop for SignalProbe {
     }
 }
 
-/// The entry point of the probe process. It exits with the number of the first signal that it
-/// receives. If its standard input closes first, the parent has died, so it removes `socket` and
-/// exits with 0.
+/// Whether the probe has received `signal` since it was last asked, or `None` if it has died.
+fn ask(probe: &mut Child, signal: Signal) -> Option<bool> {
+    // A stopped probe would never answer.
+    kill_process(Pid::from_child(probe), Signal::CONT).ok()?;
+    let mut byte = [u8::try_from(signal.as_raw()).ok()?];
+    probe.stdin.as_mut()?.write_all(&byte).ok()?;
+    probe.stdout.as_mut()?.read_exact(&mut byte).ok()?;
+    Some(byte == [1])
+}
+
+/// The entry point of the probe process. It answers [`ask`] until its pipes close. The parent has
+/// then died, so it removes `socket`.
 pub(crate) fn run(socket: Option<PathBuf>) -> anyhow::Result<()> {
-    let mut signals = signals::intercept()?;
-    background::start(move || {
-        let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
-        if let Some(directory) = socket.as_deref().and_then(Path::parent) {
-            let _ = socket.as_ref().map(fs::remove_file);
-            let _ = fs::remove_file(directory.join(keyhost::tofu::terraform::NAME));
-            let _ = fs::remove_dir(directory);
+    let mut output = io::stdout().lock();
+    let _ = io::stdin().lock().bytes().try_for_each(|signal| {
+        output.write_all(&[take_pending(signal?.into()).into()])?;
+        output.flush()
+    });
+    if let Some(directory) = socket.as_deref().and_then(Path::parent) {
+        let _ = socket.as_ref().map(fs::remove_file);
+        let _ = fs::remove_file(directory.join(keyhost::tofu::terraform::NAME));
+        let _ = fs::remove_dir(directory);
+    }
+    Ok(())
+}
+
+/// Blocks the forwarded signals before the program starts, so that none can terminate it.
+#[allow(unsafe_code)]
+fn block_signals(command: &mut Command) {
+    let set = set_of(&signals::FORWARDED);
+    // SAFETY: `sigprocmask` is async-signal-safe, and only reads `set`.
+    unsafe {
+        command.pre_exec(move || {
+            libc::sigprocmask(libc::SIG_BLOCK, &raw const set, std::ptr::null_mut());
+            Ok(())
+        });
+    }
+}
+
+/// Clears a blocked signal, and returns whether it was pending.
+#[allow(unsafe_code)]
+fn take_pending(signal: i32) -> bool {
+    let (wanted, mut pending, mut taken) = (set_of(&[signal]), set_of(&[]), 0);
+    // SAFETY: every pointer refers to an initialized local variable.
+    unsafe {
+        libc::sigpending(&raw mut pending) == 0
+            && libc::sigismember(&raw const pending, signal) == 1
+            && libc::sigwait(&raw const wanted, &raw mut taken) == 0
+    }
+}
+
+#[allow(unsafe_code)]
+fn set_of(signals: &[i32]) -> libc::sigset_t {
+    // SAFETY: all zeroes is a valid `sigset_t`, and the calls only write to it.
+    unsafe {
+        let mut set = std::mem::zeroed();
+        libc::sigemptyset(&raw mut set);
+        for signal in signals {
+            libc::sigaddset(&raw mut set, *signal);
         }
-        process::exit(0);
-    })?;
-    process::exit(signals.forever().next().unwrap_or(0))
+        set
+    }
 }

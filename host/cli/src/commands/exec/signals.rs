@@ -10,11 +10,12 @@ use signal_hook::iterator::Signals;
 use super::Event;
 use crate::background;
 
-const FORWARDED: [i32; 7] = [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+pub(super) const FORWARDED: [i32; 7] =
+    [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
 /// Intercepts the [`FORWARDED`] signals, replacing their default actions. A signal that is already
 /// ignored is left alone, so that the command also ignores it, as `nohup` requires.
-pub(super) fn intercept() -> anyhow::Result<Signals> {
+fn intercept() -> anyhow::Result<Signals> {
     let handled = FORWARDED.into_iter().filter(|signal| !is_ignored(*signal));
     Signals::new(handled).context("failed to install signal handlers")
 }
