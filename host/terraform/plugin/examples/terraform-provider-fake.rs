@@ -9,6 +9,7 @@
 use std::env;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
+use std::path::Path;
 use std::process::{self, ExitCode};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -28,8 +29,9 @@ fn main() -> ExitCode {
         return fail("This program is a plugin: terraform starts it.");
     }
     record(&format!("start {}", process::id()));
+    let seconds = env::var("FAKE_CLOSE_SECONDS").map_or(120, |it| it.parse().expect("a number"));
     let options = Options {
-        close_time_limit: Duration::from_secs(5),
+        close_time_limit: Duration::from_secs(seconds),
         log: Box::new(|line| record(&format!("log {line}"))),
         ..Options::new("fake")
     };
@@ -81,7 +83,11 @@ impl EphemeralResources for Fake {
         let number = self.opened.fetch_add(1, Ordering::Relaxed);
         let lease = format!("{}:{}:{number}", text(config, "name"), process::id());
         record(&format!("open {lease}"));
-        sleep(milliseconds(config, "open_takes"));
+        if let Some(file) = config.get("open_waits_on").and_then(Value::as_str) {
+            while Path::new(file).exists() {
+                sleep(Duration::from_millis(20));
+            }
+        }
         assert!(!fails(config, "panic"), "in open");
         if fails(config, "open") {
             return Err(vec![Diagnostic::error(SUMMARY, "In open.").about("fail")]);
@@ -143,7 +149,8 @@ fn attributes() -> Vec<Attribute> {
         optional("fail", String),
         optional("renew_after", Number),
         optional("ends_after", Number),
-        optional("open_takes", Number),
+        // A file. The call returns once it has been removed.
+        optional("open_waits_on", String),
         optional("close_takes", Number),
         optional("ratio", Number),
         optional("flag", Bool),

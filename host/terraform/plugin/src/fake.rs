@@ -1,9 +1,9 @@
 //! Fake resources for unit tests, which record their calls and have configurable outcomes.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
-use std::thread::sleep;
-use std::time::Duration;
 
+use keyhost_test_support::eventually;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -17,8 +17,8 @@ pub(crate) enum Outcome {
     Success,
     Failure,
     Panic,
-    /// Succeeds after this delay.
-    Delayed(Duration),
+    /// Succeeds after [`Fake::release`].
+    Held,
 }
 
 /// Provides one resource type, `session`, with the required attribute `name` and the computed
@@ -31,11 +31,16 @@ pub(crate) struct Fake {
     pub(crate) types: Outcome,
     pub(crate) token: Value,
     pub(crate) calls: Mutex<Vec<String>>,
+    pub(crate) is_released: AtomicBool,
 }
 
 impl Fake {
     pub(crate) fn calls(&self) -> Vec<String> {
         self.lock().clone()
+    }
+
+    pub(crate) fn release(&self) {
+        self.is_released.store(true, Ordering::SeqCst);
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Vec<String>> {
@@ -48,8 +53,8 @@ impl Fake {
             Outcome::Success => Ok(()),
             Outcome::Failure => Err(vec![Diagnostic::error("fake failure", "")]),
             Outcome::Panic => panic!("fake panic with a secret"),
-            Outcome::Delayed(delay) => {
-                sleep(delay);
+            Outcome::Held => {
+                assert!(eventually(|| self.is_released.load(Ordering::SeqCst)));
                 Ok(())
             }
         }

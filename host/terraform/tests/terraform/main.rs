@@ -6,7 +6,7 @@ mod fixture;
 
 use std::fs;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use keyhost_storage::Storage;
 use keyhost_test_support::{component, guest};
@@ -14,17 +14,17 @@ use rustix::process::Signal;
 
 use fixture::{Fixture, KEY};
 
-/// A session that a provisioner uses for seven seconds.
+/// A session that a provisioner uses until the file `token` is removed.
 const SESSION: &str = r#"
 ephemeral "keyhost_session" "ci" {
   key      = "key_provider.static.main"
   subject  = "ci"
-  lifetime = 3
+  lifetime = 600
 }
 
 resource "terraform_data" "consumer" {
   provisioner "local-exec" {
-    command     = "printf %s \"$TOKEN\" > token; sleep 7"
+    command     = "printf %s \"$TOKEN\" > new; mv new token; while [ -e token ]; do sleep 0.1; done"
     environment = { TOKEN = ephemeral.keyhost_session.ci.token }
   }
 }
@@ -32,22 +32,30 @@ resource "terraform_data" "consumer" {
 
 #[test]
 fn a_session_is_renewed_during_the_apply_and_closed_afterwards() {
-    let client = Fixture::new(SESSION);
-    let mut apply = client.start(&["apply", "-auto-approve"]);
-    let lease = client.wait_for_lease();
-    let mut records = Vec::new();
-    while !apply.has_exited() {
-        records.extend(client.lease(&lease));
-        thread::sleep(Duration::from_millis(200));
+    // A stalled machine lets a short lease expire, so an expiry repeats the test with a longer one.
+    for lifetime in [4, 12, 48] {
+        let client = Fixture::new(&SESSION.replace("600", &lifetime.to_string()));
+        let apply = client.start(&["apply", "-auto-approve"]);
+        let lease = client.wait_for_lease();
+        let is_renewed_twice = (0..2).all(|_| {
+            let before = client.lease(&lease);
+            let expiry = Instant::now() + Duration::from_secs(lifetime);
+            while client.lease(&lease) == before && Instant::now() < expiry {
+                thread::sleep(Duration::from_millis(200));
+            }
+            Some(client.lease(&lease).expect("the lease is open")) != before
+        });
+        let token = client.read("token");
+        fs::remove_file(client.work().join("token")).expect("remove");
+        apply.finish().expect_success();
+        client.assert_nothing_open();
+        assert!(token.starts_with("ey"), "{token}");
+        client.assert_not_in_state(&token);
+        if is_renewed_twice {
+            return;
+        }
     }
-    apply.finish().expect_success();
-    records.dedup();
-    // The provisioner runs for 7 s and the lease lasts 3 s, so it is renewed at least twice.
-    assert!(records.len() >= 3, "renewed {} times", records.len() - 1);
-    client.assert_nothing_open();
-    let token = fs::read_to_string(client.work().join("token")).expect("token");
-    assert!(token.starts_with("ey"), "{token}");
-    client.assert_not_in_state(&token);
+    panic!("every lease expired");
 }
 
 #[test]
@@ -174,7 +182,7 @@ output "token" {
 fn invalid_attributes_are_reported() {
     for (from, to, expected) in [
         (
-            "lifetime = 3",
+            "lifetime = 600",
             "lifetime = 1",
             "lifetime must be at least 2 seconds",
         ),
@@ -243,8 +251,8 @@ fn configuration_errors_are_reported() {
 
 #[test]
 fn a_lease_that_expires_while_in_use_causes_a_warning() {
-    let short = SESSION.replace("lifetime = 3", "lifetime = 3\n  maximum_lifetime = 3");
-    let client = Fixture::new(&short);
+    let short = SESSION.replace("lifetime = 600", "lifetime = 2\n  maximum_lifetime = 2");
+    let client = Fixture::new(&short.replace("mv new token", "sleep 3"));
     let run = client.run(&["apply", "-auto-approve"]).expect_success();
     let expected = "The lease expired while its values were in use";
     assert!(run.output().contains(expected), "{run:?}");
@@ -252,7 +260,7 @@ fn a_lease_that_expires_while_in_use_causes_a_warning() {
 
 #[test]
 fn a_failing_consumer_leaves_no_lease() {
-    let client = Fixture::new(&SESSION.replace("sleep 7", "exit 1"));
+    let client = Fixture::new(&SESSION.replace("mv new token", "exit 1"));
     client.run(&["apply", "-auto-approve"]).expect_failure();
     client.assert_nothing_open();
 }
@@ -260,12 +268,11 @@ fn a_failing_consumer_leaves_no_lease() {
 #[test]
 fn an_interrupted_or_killed_terraform_leaves_no_lease() {
     for signal in [Signal::INT, Signal::KILL] {
-        let client = Fixture::new(&SESSION.replace("sleep 7", "sleep 3"));
+        let client = Fixture::new(SESSION);
         let apply = client.start(&["apply", "-auto-approve"]);
         client.wait_for_file("token");
         apply.signal(signal);
         apply.finish();
-        thread::sleep(Duration::from_millis(500));
         client.assert_nothing_open();
     }
 }

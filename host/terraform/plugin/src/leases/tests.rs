@@ -1,21 +1,43 @@
 //! Each lease is closed exactly once, in any order of events.
 
+use std::pin::{Pin, pin};
+use std::task::{Context, Waker};
+
+use keyhost_test_support::eventually;
 use serde_json::json;
 
 use super::*;
 use crate::fake::{Fake, Outcome};
 
-const TIMEOUT: Duration = Duration::from_millis(100);
-const OVER_TIMEOUT: Duration = Duration::from_millis(300);
+/// The time limit in tests with a call that hangs.
+const SHORT: Duration = Duration::from_millis(100);
+const LONG: Duration = Duration::from_secs(120);
 
 fn leases(fake: Fake) -> (Arc<Fake>, Arc<Leases>) {
+    leases_with_limit(LONG, fake)
+}
+
+fn leases_with_limit(close_time_limit: Duration, fake: Fake) -> (Arc<Fake>, Arc<Leases>) {
     let fake = Arc::new(fake);
     let options = Options {
-        close_time_limit: TIMEOUT,
+        close_time_limit,
         ..Options::new("fake")
     };
     let leases = Leases::new(Arc::clone(&fake) as _, Arc::new(options));
     (fake, Arc::new(leases))
+}
+
+/// Runs a future until it first has to wait, and returns whether it had to.
+fn waits(future: Pin<&mut impl Future>) -> bool {
+    future
+        .poll(&mut Context::from_waker(Waker::noop()))
+        .is_pending()
+}
+
+/// Calls run on their own threads, so one can begin after its caller has stopped waiting.
+#[track_caller]
+fn wait_for_calls(fake: &Fake, calls: &[&str]) {
+    assert!(eventually(|| fake.calls() == calls), "{:?}", fake.calls());
 }
 
 async fn open(leases: &Leases, name: &str) -> Vec<u8> {
@@ -61,13 +83,17 @@ async fn close_all_closes_the_newest_first() {
 #[tokio::test]
 async fn concurrent_callers_close_each_lease_once() {
     let (fake, leases) = leases(Fake {
-        close: Outcome::Delayed(TIMEOUT / 4),
+        close: Outcome::Held,
         ..Fake::default()
     });
     let token = open(&leases, "a").await;
     open(&leases, "a").await;
     let close = || leases.close("session", &token);
-    tokio::join!(leases.close_all(), close(), leases.close_all(), close());
+    let mut closing =
+        pin!(async { tokio::join!(leases.close_all(), close(), leases.close_all(), close()) });
+    assert!(waits(closing.as_mut()));
+    fake.release();
+    closing.await;
     assert_eq!(close().await, []);
     assert_eq!(fake.calls()[2..], ["close a", "close a"]);
 }
@@ -83,15 +109,16 @@ async fn open_fails_after_close_all() {
 #[tokio::test]
 async fn closes_a_lease_opened_during_close_all() {
     let (fake, leases) = leases(Fake {
-        open: Outcome::Delayed(TIMEOUT / 2),
+        open: Outcome::Held,
         ..Fake::default()
     });
-    let opening = leases.open("session", Map::new());
-    let close_all = async {
-        tokio::time::sleep(TIMEOUT / 4).await;
+    let mut opening = pin!(leases.open("session", Map::new()));
+    let mut close_all = pin!(async {
         leases.close_all().await;
         fake.calls()
-    };
+    });
+    assert!(waits(opening.as_mut()) && waits(close_all.as_mut()));
+    fake.release();
     let (opened, calls) = tokio::join!(opening, close_all);
     assert!(opened.is_err());
     assert_eq!(calls, ["open none", "close none"]);
@@ -118,40 +145,53 @@ async fn a_failed_renewal_keeps_the_lease_and_warns_at_its_close() {
 
 #[tokio::test]
 async fn a_failed_close_is_not_retried() {
-    for close in [
-        Outcome::Failure,
-        Outcome::Panic,
-        Outcome::Delayed(OVER_TIMEOUT),
+    for (close, limit) in [
+        (Outcome::Failure, LONG),
+        (Outcome::Panic, LONG),
+        (Outcome::Held, SHORT),
     ] {
-        let (fake, leases) = leases(Fake {
-            close,
-            ..Fake::default()
-        });
+        let (fake, leases) = leases_with_limit(
+            limit,
+            Fake {
+                close,
+                ..Fake::default()
+            },
+        );
         let token = open(&leases, "a").await;
         let diagnostics = leases.close("session", &token).await;
         assert_eq!(diagnostics.len(), 1);
         assert_eq!(diagnostics[0].severity, Severity::Error);
         assert!(!diagnostics[0].to_string().contains("secret"));
         leases.close_all().await;
-        assert_eq!(fake.calls(), ["open a", "close a"]);
+        wait_for_calls(&fake, &["open a", "close a"]);
+        fake.release();
     }
 }
 
 #[tokio::test]
 async fn closes_a_lease_while_its_renewal_hangs() {
-    let (fake, leases) = leases(Fake {
-        renew: Outcome::Delayed(OVER_TIMEOUT),
-        ..Fake::default()
-    });
-    let token = open(&leases, "a").await;
-    let close = async {
-        tokio::time::sleep(TIMEOUT / 4).await;
-        leases.close("session", &token).await
-    };
-    let (renewed, closed) = tokio::join!(leases.renew("session", &token), close);
-    assert_eq!(closed, []);
-    assert_eq!(renewed.renew_at, None);
-    assert_eq!(fake.calls(), ["open a", "renew a", "close a"]);
+    // The limit also applies to the close itself, which a stalled machine can make miss it.
+    for limit in [SHORT, 20 * SHORT, 200 * SHORT] {
+        let (fake, leases) = leases_with_limit(
+            limit,
+            Fake {
+                renew: Outcome::Held,
+                ..Fake::default()
+            },
+        );
+        let token = open(&leases, "a").await;
+        let mut renewing = pin!(leases.renew("session", &token));
+        assert!(waits(renewing.as_mut()));
+        wait_for_calls(&fake, &["open a", "renew a"]);
+        let closed = timeout(LONG, leases.close("session", &token)).await;
+        wait_for_calls(&fake, &["open a", "renew a", "close a"]);
+        fake.release();
+        assert_eq!(renewing.await.renew_at, None);
+        if closed == Ok(Vec::new()) {
+            return;
+        }
+    }
+    panic!("every close failed");
 }
 
 #[tokio::test]
@@ -169,26 +209,27 @@ async fn rejects_a_malformed_token() {
 
 #[tokio::test]
 async fn only_the_first_close_all_waits_for_a_hanging_open() {
-    let (fake, leases) = leases(Fake {
-        open: Outcome::Delayed(10 * TIMEOUT),
-        ..Fake::default()
-    });
-    let hanging = Arc::clone(&leases);
-    let opening = tokio::spawn(async move { hanging.open("session", Map::new()).await.is_err() });
-    tokio::time::sleep(TIMEOUT / 4).await;
-    leases.close_all().await;
-    let start = std::time::Instant::now();
-    leases.close_all().await;
-    assert!(start.elapsed() < TIMEOUT / 2);
-    assert_eq!(fake.calls(), ["open none"]);
+    let (fake, leases) = leases_with_limit(
+        SHORT,
+        Fake {
+            open: Outcome::Held,
+            ..Fake::default()
+        },
+    );
+    let mut opening = pin!(leases.open("session", Map::new()));
+    assert!(waits(opening.as_mut()));
+    timeout(LONG, leases.close_all()).await.expect("gives up");
+    assert!(!waits(pin!(leases.close_all())));
+    wait_for_calls(&fake, &["open none"]);
     // If the process is still running when the open finishes, it closes the lease.
-    assert!(opening.await.expect("the task finishes"));
-    assert_eq!(fake.calls(), ["open none", "close none"]);
+    fake.release();
+    assert!(opening.await.is_err());
+    wait_for_calls(&fake, &["open none", "close none"]);
 }
 
 #[test]
 fn renewal_time_is_never_immediate_or_out_of_range() {
-    let late = SystemTime::now() + Duration::from_secs(60);
+    let late = SystemTime::now() + Duration::from_secs(3600);
     assert_eq!(next_renewal(Some(late)), Some(late));
     assert_eq!(next_renewal(None), None);
     let soon = SystemTime::now() + MINIMUM_RENEWAL_DELAY;

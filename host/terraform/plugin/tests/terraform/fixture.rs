@@ -46,6 +46,12 @@ impl Fixture {
         Self(client)
     }
 
+    /// Sets how long the provider waits for a call when it closes its leases.
+    pub(crate) fn with_close_seconds(mut self, seconds: u32) -> Self {
+        self.0.set("FAKE_CLOSE_SECONDS", seconds.to_string());
+        self
+    }
+
     pub(crate) fn calls(&self) -> Calls {
         Calls::read(&self.home().join("calls"))
     }

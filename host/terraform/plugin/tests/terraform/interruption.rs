@@ -1,5 +1,10 @@
 //! Runs that are interrupted or killed.
 
+use std::time::Duration;
+use std::{fs, thread};
+
+use keyhost_test_support::Running;
+
 use crate::fixture::Fixture;
 
 /// The second resource opens slowly while the first is open.
@@ -9,9 +14,9 @@ ephemeral "fake_session" "first" {
 }
 
 ephemeral "fake_session" "second" {
-  name       = "second"
-  open_takes = 2000
-  depends_on = [ephemeral.fake_session.first]
+  name          = "second"
+  open_waits_on = "hold"
+  depends_on    = [ephemeral.fake_session.first]
 }
 "#;
 
@@ -27,7 +32,7 @@ ephemeral "fake_session" "second" {
 
 resource "terraform_data" "consumer" {
   provisioner "local-exec" {
-    command     = "echo > started; exec sleep 15"
+    command     = "echo > started; while [ -e started ]; do sleep 0.1; done"
     environment = {
       FIRST  = ephemeral.fake_session.first.token
       SECOND = ephemeral.fake_session.second.token
@@ -36,12 +41,26 @@ resource "terraform_data" "consumer" {
 }
 "#;
 
+/// Starts [`SLOW_PLAN`], and waits until it is opening the second resource.
+fn start_opening(client: &Fixture) -> Running {
+    client.write("hold", "");
+    let running = client.start(&["plan"]);
+    client.wait_for_call("open", 2);
+    running
+}
+
+fn finish_opening(client: &Fixture) {
+    // Lets the plugin begin its shutdown first. The result must be the same if it has not.
+    thread::sleep(Duration::from_secs(1));
+    fs::remove_file(client.work().join("hold")).expect("remove");
+}
+
 #[test]
 fn an_interrupted_plan_leaves_nothing_open() {
     let client = Fixture::new(SLOW_PLAN);
-    let running = client.start(&["plan"]);
-    client.wait_for_call("open", 2);
+    let running = start_opening(&client);
     running.interrupt();
+    finish_opening(&client);
     running.finish().expect_failure();
     client.assert_nothing_left();
     assert_eq!(client.calls().closed_names(), ["second", "first"]);
@@ -63,21 +82,8 @@ fn an_interrupted_apply_leaves_nothing_open() {
 /// The `open` call cannot be cancelled, but the plugin exits without waiting for it to finish.
 #[test]
 fn a_hanging_open_does_not_keep_the_plugin_running() {
-    let client = Fixture::new(
-        r#"
-ephemeral "fake_session" "first" {
-  name = "first"
-}
-
-ephemeral "fake_session" "second" {
-  name       = "second"
-  open_takes = 60000
-  depends_on = [ephemeral.fake_session.first]
-}
-"#,
-    );
-    let running = client.start(&["plan"]);
-    client.wait_for_call("open", 2);
+    let client = Fixture::new(SLOW_PLAN).with_close_seconds(5);
+    let running = start_opening(&client);
     running.kill();
     running.finish();
     client.assert_nothing_left();
@@ -87,9 +93,9 @@ ephemeral "fake_session" "second" {
 #[test]
 fn a_killed_plan_leaves_nothing_open() {
     let client = Fixture::new(SLOW_PLAN);
-    let running = client.start(&["plan"]);
-    client.wait_for_call("open", 2);
+    let running = start_opening(&client);
     running.kill();
+    finish_opening(&client);
     running.finish();
     client.assert_nothing_left();
     assert_eq!(client.calls().closed_names(), ["second", "first"]);

@@ -13,7 +13,7 @@ use crate::proto::tfplugin6::{ClientCapabilities, DynamicValue};
 fn provider(fake: Fake) -> (Arc<Fake>, Provider) {
     let fake = Arc::new(fake);
     let options = Arc::new(Options {
-        close_time_limit: Duration::from_millis(100),
+        close_time_limit: Duration::from_secs(120),
         ..Options::new("fake")
     });
     let resources: Arc<dyn EphemeralResources> = Arc::clone(&fake) as _;
