@@ -1,11 +1,11 @@
 //! `keyhost exec` passes ephemeral values to a command, and leaves no lease open.
 
-use std::fs;
+use std::fs::{self, File};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -19,6 +19,8 @@ use keyhost_secrets::crypto::HashFunction;
 use keyhost_secrets::crypto::mac::hmac;
 use keyhost_secrets::secret::Secret;
 use keyhost_storage::{EmbeddedStorage, Storage};
+use keyhost_test_support::eventually;
+use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
@@ -35,7 +37,12 @@ const BACKUP: &str = "ephemeral_resource.derived-key.backup";
 struct Fixture(tempfile::TempDir);
 
 impl Fixture {
+    /// A fixture whose session needs no renewal during a test.
     fn new() -> Self {
+        Self::with_session("lifetime = 600")
+    }
+
+    fn with_session(attributes: &str) -> Self {
         let directory = tempfile::tempdir().expect("directory");
         let storage = "grants {\n storage = true\n}";
         let text = format!(
@@ -58,7 +65,7 @@ encryption {{
 ephemeral_resource "session" "ci" {{
   key      = key_provider.static.main
   subject  = "ci"
-  lifetime = 4
+  {attributes}
 }}
 ephemeral_resource "session" "short" {{
   key              = key_provider.static.main
@@ -99,6 +106,36 @@ ephemeral_resource "derived-key" "backup" {{
         command.stderr(Stdio::null()).spawn().expect("starts")
     }
 
+    /// Starts `exec` in its own process group, and returns once its shell has run `setup`. The shell
+    /// runs for as long as the file `hold` exists.
+    fn hold(&self, setup: &str) -> Child {
+        let script = format!("{setup}\n: > hold; while [ -e hold ]; do sleep 0.05; done");
+        let _ = fs::remove_file(self.0.path().join("hold"));
+        let stderr = File::create(self.0.path().join("stderr")).expect("create");
+        let mut command = self.command(&[SESSION, ENV, "--", "sh", "-c", &script]);
+        command.stdin(Stdio::null()).stderr(stderr).process_group(0);
+        let child = command.spawn().expect("starts");
+        self.wait_until(|| self.0.path().join("hold").exists());
+        child
+    }
+
+    /// Ends the command of [`Self::hold`], and asserts that `exec` succeeds and closes its lease.
+    fn release(&self, mut child: Child) {
+        fs::remove_file(self.0.path().join("hold")).expect("remove");
+        assert!(child.wait().expect("ends").success(), "{}", self.stderr());
+        assert_eq!(self.leases(), [""; 0], "{}", self.stderr());
+    }
+
+    /// What the `exec` of [`Self::hold`] has printed so far.
+    fn stderr(&self) -> String {
+        fs::read_to_string(self.0.path().join("stderr")).unwrap_or_default()
+    }
+
+    #[track_caller]
+    fn wait_until(&self, condition: impl FnMut() -> bool) {
+        assert!(eventually(condition), "timed out: {}", self.stderr());
+    }
+
     fn storage(&self) -> EmbeddedStorage {
         EmbeddedStorage::new(self.0.path().join("leases.redb"))
     }
@@ -116,17 +153,33 @@ ephemeral_resource "derived-key" "backup" {{
     }
 
     /// Waits until exactly `count` leases are open.
-    fn wait_for(&self, count: usize) -> Vec<String> {
-        let deadline = Instant::now() + Duration::from_secs(20);
-        loop {
-            let leases = self.leases();
-            if leases.len() == count {
-                return leases;
-            }
-            assert!(Instant::now() < deadline, "{leases:?}, not {count}");
-            thread::sleep(Duration::from_millis(20));
+    #[track_caller]
+    fn wait_for(&self, count: usize) {
+        self.wait_until(|| self.leases().len() == count);
+    }
+}
+
+/// Asserts that a running `exec` renews its lease twice after `prepare`. A stalled machine lets a
+/// short lease expire, so an expiry repeats the test with a longer one.
+fn assert_renews(prepare: impl Fn(&Fixture, &Child)) {
+    for lifetime in [4, 12, 48] {
+        let fixture = Fixture::with_session(&format!("lifetime = {lifetime}"));
+        let child = fixture.hold("");
+        prepare(&fixture, &child);
+        let name = fixture.leases().remove(0);
+        let has_expired = || fixture.stderr().contains("expired");
+        for _ in 0..2 {
+            let before = fixture.lease(&name).expect("the lease is open");
+            fixture.wait_until(|| {
+                has_expired() || fixture.lease(&name).is_some_and(|now| now != before)
+            });
+        }
+        fixture.release(child);
+        if !has_expired() {
+            return;
         }
     }
+    panic!("every lease expired");
 }
 
 fn signal(child: &Child, signal: Signal) {
@@ -252,40 +305,21 @@ fn the_file_descriptor_option_passes_values_in_a_sealed_file_instead_of_the_envi
 
 #[test]
 fn a_lease_is_renewed_while_the_command_runs() {
-    let fixture = Fixture::new();
-    let mut child = fixture.start(&[SESSION, ENV, "--", "sleep", "8"]);
-    let name = fixture.wait_for(1).remove(0);
-    let mut records = Vec::new();
-    while child.try_wait().expect("child").is_none() {
-        records.extend(fixture.lease(&name));
-        thread::sleep(Duration::from_millis(200));
-    }
-    records.dedup();
-    assert!(records.len() >= 3, "renewed {} times", records.len() - 1);
-    assert_eq!(fixture.leases(), [""; 0]);
+    assert_renews(|_, _| {});
 }
 
 #[test]
 fn signals_reach_the_command_and_leave_no_lease_open() {
     let fixture = Fixture::new();
     for (sent, script, code) in [
-        (
-            Signal::TERM,
-            "trap 'exit 42' TERM; while :; do sleep 0.05; done",
-            42,
-        ),
+        (Signal::TERM, "trap 'exit 42' TERM", 42),
         // This case uses SIGUSR1 instead of SIGINT, because SIGINT is ignored if a shell started
         // the tests as a background job.
-        (
-            Signal::USR1,
-            "trap 'exit 43' USR1; while :; do sleep 0.05; done",
-            43,
-        ),
-        (Signal::TERM, "exec sleep 60", 128 + 15),
+        (Signal::USR1, "trap 'exit 43' USR1", 43),
+        (Signal::TERM, "", 128 + 15),
     ] {
-        let mut child = fixture.start(&[SESSION, ENV, "--", "sh", "-c", script]);
-        fixture.wait_for(1);
-        thread::sleep(Duration::from_millis(150));
+        let mut child = fixture.hold(script);
+        assert_eq!(fixture.leases().len(), 1);
         signal(&child, sent);
         let status = child.wait().expect("ends");
         assert_eq!(status.code(), Some(code), "{script}");
@@ -301,17 +335,22 @@ fn signals_reach_the_command_and_leave_no_lease_open() {
 /// second signal.
 #[test]
 fn a_signal_is_delivered_only_once() {
-    let script = "trap 'n=$((n+1))' TERM; i=0; while [ $i -lt 40 ]; do sleep 0.05; i=$((i+1)); done; exit $n";
     let fixture = Fixture::new();
+    let received = fixture.0.path().join("received");
     let to_group: fn(Pid, Signal) -> _ = kill_process_group;
-    for send in [to_group, kill_process] {
-        let mut command = fixture.command(&[SESSION, ENV, "--", "sh", "-c", script]);
-        let mut child = command.process_group(0).spawn().expect("starts");
-        fixture.wait_for(1);
-        thread::sleep(Duration::from_millis(500));
-        let pid = i32::try_from(child.id()).expect("pid");
-        send(Pid::from_raw(pid).expect("pid"), Signal::TERM).expect("sent");
-        assert_eq!(child.wait().expect("ends").code(), Some(1));
+    for (send, stalls) in [(to_group, false), (to_group, true), (kill_process, false)] {
+        let mut child = fixture.hold("trap 'echo TERM >> received' TERM; trap 'rm hold' USR1");
+        if stalls && cfg!(target_os = "linux") {
+            // A busy machine can take a long time to run the signal probe.
+            kill_process(helper(&child, "--witness"), Signal::STOP).expect("stop");
+        }
+        send(Pid::from_child(&child), Signal::TERM).expect("sent");
+        fixture.wait_until(|| received.exists());
+        // keyhost forwards signals in order, so a duplicate would arrive before this one.
+        signal(&child, Signal::USR1);
+        child.wait().expect("ends");
+        assert_eq!(fs::read_to_string(&received).expect("read"), "TERM\n");
+        fs::remove_file(&received).expect("remove");
     }
 }
 
@@ -415,7 +454,7 @@ const NOW: u64 = 1_800_000_000;
 
 #[test]
 fn leases_of_killed_processes_are_purged_some_time_after_expiry() {
-    let fixture = Fixture::new();
+    let fixture = Fixture::with_session("lifetime = 4");
     let clock = WallClock::standing(NOW);
     // Forgetting the leases skips closing them, as if the process had been killed.
     std::mem::forget(open_leases(&fixture, &clock));
@@ -436,7 +475,7 @@ fn a_clock_jump_renews_a_due_lease_but_not_an_expired_one() {
     let first = fixture.lease(&name);
     leases.renew_due();
     assert!(fixture.lease(&name) == first, "the renewal is not due yet");
-    clock.set(NOW + 2);
+    clock.set(NOW + 540);
     leases.renew_due();
     let renewed = fixture.lease(&name);
     assert!(renewed != first);
@@ -451,8 +490,9 @@ fn a_clock_jump_renews_a_due_lease_but_not_an_expired_one() {
     assert_eq!(fixture.leases(), [""; 0]);
 }
 
-#[test]
-fn a_lease_that_expires_again_after_a_late_renewal_is_reported_again() {
+/// Opens a lease that asks for its renewal after 60 s. It lasts 4 s at first, and 60 s after a
+/// renewal. Each step is a time since the opening, and the number of expiries to be reported then.
+fn assert_expiries(steps: &[(u64, usize)]) {
     let fixture = Fixture::new();
     let path = fixture.0.path().join("keyhost.hcl");
     let config = fs::read_to_string(&path).expect("configuration");
@@ -464,13 +504,22 @@ fn a_lease_that_expires_again_after_a_late_renewal_is_reported_again() {
     let report = move |error: &keyhost::Error| sender.send(error.to_string()).expect("sent");
     let mut leases = Leases::new(clock.clone(), Box::new(report));
     open(&fixture, "ephemeral_resource.late.it", &mut leases);
-    // The lease lasts 4 s at first, and 60 s after a renewal.
-    for (seconds, expiries) in [(10, 1), (11, 0), (100, 1)] {
+    for &(seconds, expiries) in steps {
         clock.set(NOW + seconds);
         leases.renew_due();
         let expired = reports.try_iter().filter(|it| it.contains("expired"));
         assert_eq!(expired.count(), expiries, "after {seconds} s");
     }
+}
+
+#[test]
+fn a_lease_that_asks_for_a_renewal_after_its_end_is_renewed_in_time() {
+    assert_expiries(&[(2, 0), (6, 0)]);
+}
+
+#[test]
+fn a_lease_that_expires_again_after_a_late_renewal_is_reported_again() {
+    assert_expiries(&[(10, 1), (11, 0), (100, 1)]);
 }
 
 #[test]
@@ -542,55 +591,28 @@ fn resources_of_different_types_derive_different_subkeys() {
     assert_ne!(subkey(BACKUP), subkey("ephemeral_resource.other.backup"));
 }
 
-/// Waits for the lease supervisor, a child of `exec`, and returns its process ID.
-fn supervisor_pid(parent: &Child) -> i32 {
+/// The child of a running `exec` that has this option.
+fn helper(parent: &Child, option: &str) -> Pid {
     let children = format!("/proc/{0}/task/{0}/children", parent.id());
-    let deadline = Instant::now() + Duration::from_secs(20);
-    loop {
-        let text = fs::read_to_string(&children).expect("children");
-        let mut children = text.split_whitespace();
-        let supervisor = children.find(|child| {
-            let cmdline = fs::read_to_string(format!("/proc/{child}/cmdline"));
-            cmdline.is_ok_and(|cmdline| cmdline.split('\0').any(|word| word == "--keep"))
-        });
-        if let Some(supervisor) = supervisor {
-            return supervisor.parse().expect("a number");
-        }
-        assert!(Instant::now() < deadline, "no lease supervisor was found");
-        thread::sleep(Duration::from_millis(10));
-    }
+    let children = fs::read_to_string(children).expect("children");
+    let found = children.split_whitespace().find(|child| {
+        let cmdline = fs::read_to_string(format!("/proc/{child}/cmdline"));
+        cmdline.is_ok_and(|cmdline| cmdline.split('\0').any(|word| word == option))
+    });
+    Pid::from_raw(found.expect(option).parse().expect("a number")).expect("pid")
+}
+
+fn supervisor(parent: &Child) -> Pid {
+    helper(parent, "--keep")
 }
 
 #[test]
 fn exec_takes_over_the_leases_of_a_killed_supervisor() {
-    let fixture = Fixture::new();
-    // The longer lifetime leaves a slow machine time to take over before the lease expires.
-    let path = fixture.0.path().join("keyhost.hcl");
-    let config = fs::read_to_string(&path).expect("configuration");
-    fs::write(&path, config.replace("lifetime = 4\n", "lifetime = 16\n")).expect("configuration");
-    let mut command = fixture.command(&[SESSION, ENV, "--", "cat"]);
-    command.stdin(Stdio::piped());
-    let child = command.stderr(Stdio::piped()).spawn().expect("starts");
-    let lease = fixture.wait_for(1).remove(0);
-    // Wait until the command runs. By then the supervisor has reported all leases to `exec`.
-    thread::sleep(Duration::from_millis(500));
-    let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
-    kill_process(supervisor, Signal::KILL).expect("kill");
-    let before = fixture.lease(&lease).expect("the lease is open");
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while fixture.lease(&lease).as_ref() == Some(&before) {
-        assert!(Instant::now() < deadline, "the lease was not renewed");
-        thread::sleep(Duration::from_millis(50));
-    }
-    // This closes the standard input of `cat`, which then exits.
-    let output = child.wait_with_output().expect("ends");
-    let stderr = String::from_utf8(output.stderr).expect("UTF-8");
-    assert_eq!(output.status.code(), Some(0), "{stderr}");
-    assert!(
-        stderr.contains("taking over the leases of ephemeral_resource.session.ci"),
-        "{stderr}"
-    );
-    assert_eq!(fixture.leases(), [""; 0], "{stderr}");
+    assert_renews(|fixture, child| {
+        kill_process(supervisor(child), Signal::KILL).expect("kill");
+        let expected_message = "taking over the leases of ephemeral_resource.session.ci";
+        fixture.wait_until(|| fixture.stderr().contains(expected_message));
+    });
 }
 
 /// Returns a process's resident memory in kibibytes, and its number of open files.
@@ -605,13 +627,13 @@ fn usage(process: i32) -> (u64, usize) {
 #[test]
 #[ignore = "takes an hour: `make endurance`"]
 fn an_hour_of_renewals_leaks_no_memory_or_files() {
-    let fixture = Fixture::new();
+    let fixture = Fixture::with_session("lifetime = 4");
     let mut child = fixture.start(&[SESSION, ENV, "--", "sleep", "3600"]);
     fixture.wait_for(1);
     thread::sleep(Duration::from_secs(60));
     let processes = [
         i32::try_from(child.id()).expect("pid"),
-        supervisor_pid(&child),
+        supervisor(&child).as_raw_nonzero().get(),
     ];
     let before = processes.map(usage);
     thread::sleep(Duration::from_secs(3500));
@@ -627,15 +649,9 @@ fn an_hour_of_renewals_leaks_no_memory_or_files() {
 #[test]
 fn a_hung_supervisor_does_not_block_exec() {
     let fixture = Fixture::new();
-    let mut command = fixture.command(&[SESSION, ENV, "--", "sleep", "2"]);
-    let child = command.stderr(Stdio::piped()).spawn().expect("starts");
-    fixture.wait_for(1);
-    thread::sleep(Duration::from_millis(500));
-    let supervisor = Pid::from_raw(supervisor_pid(&child)).expect("pid");
-    kill_process(supervisor, Signal::STOP).expect("stop");
-    let output = child.wait_with_output().expect("ends");
-    assert_eq!(output.status.code(), Some(0));
-    assert_eq!(fixture.leases(), [""; 0]);
+    let child = fixture.hold("");
+    kill_process(supervisor(&child), Signal::STOP).expect("stop");
+    fixture.release(child);
 }
 
 #[test]
@@ -679,10 +695,19 @@ fn a_signal_terminates_exec_while_it_reads_a_variable_file() {
     let pipe = fixture.0.path().join("values");
     let status = Command::new("mkfifo").arg(&pipe).status().expect("mkfifo");
     assert!(status.success());
-    // The FIFO has no writer, so reading it blocks.
     let file = format!("--var-file={}", pipe.display());
     let child = fixture.start(&[&file, SESSION, ENV, "--", "true"]);
-    thread::sleep(Duration::from_millis(300));
+    // This succeeds once keyhost has opened the FIFO. Nothing is written, so its read blocks.
+    let mut writer = None;
+    fixture.wait_until(|| {
+        writer = rustix::fs::open(
+            &pipe,
+            OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC,
+            Mode::empty(),
+        )
+        .ok();
+        writer.is_some()
+    });
     signal(&child, Signal::TERM);
     let output = child.wait_with_output().expect("ends");
     assert_eq!(output.status.signal(), Some(Signal::TERM.as_raw()));
@@ -690,22 +715,13 @@ fn a_signal_terminates_exec_while_it_reads_a_variable_file() {
 
 #[test]
 fn a_lease_that_expires_while_in_use_is_reported_once() {
-    let fixture = Fixture::new();
-    let path = fixture.0.path().join("keyhost.hcl");
-    let config = fs::read_to_string(&path).expect("configuration");
-    let expiring = config.replace(
-        "  lifetime = 4\n",
-        "  lifetime = 4\n  maximum_lifetime = 4\n",
-    );
-    assert_ne!(expiring, config);
-    fs::write(&path, expiring).expect("configuration");
-    let output = fixture.run(&[SESSION, ENV, "--", "sleep", "6"]);
+    let fixture = Fixture::with_session("lifetime = 2\nmaximum_lifetime = 2");
+    let child = fixture.hold("");
     let expected_message = "session.ci expired while its values were in use";
-    assert_eq!(
-        output.stderr.matches(expected_message).count(),
-        1,
-        "{}",
-        output.stderr
-    );
-    assert_eq!(output.code, Some(0));
+    fixture.wait_until(|| fixture.stderr().contains(expected_message));
+    // Leaves time for a second report.
+    thread::sleep(Duration::from_secs(1));
+    fixture.release(child);
+    let stderr = fixture.stderr();
+    assert_eq!(stderr.matches(expected_message).count(), 1, "{stderr}");
 }

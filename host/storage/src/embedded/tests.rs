@@ -13,6 +13,9 @@ use tempfile::TempDir;
 use super::EmbeddedStorage;
 use crate::{Storage, StorageError, suite};
 
+/// Outlasts any competing writer, even on a slow disk.
+const LONG_TIMEOUT: Duration = Duration::from_secs(120);
+
 struct Fixture {
     directory: TempDir,
 }
@@ -28,7 +31,7 @@ impl Fixture {
     }
 
     fn storage(&self) -> EmbeddedStorage {
-        EmbeddedStorage::new(self.path())
+        EmbeddedStorage::new(self.path()).with_lock_timeout(LONG_TIMEOUT)
     }
 
     /// Returns a store that contains one key.
@@ -133,10 +136,10 @@ fn waits_for_a_locked_file_until_the_timeout() {
         assert!(matches!(error, StorageError::Busy { .. }), "{error:?}");
         assert!(error.to_string().contains("for more than 0.2 s"), "{error}");
     }
-    assert!(start.elapsed() < Duration::from_secs(2));
+    assert!((Duration::from_millis(200)..LONG_TIMEOUT).contains(&start.elapsed()));
     thread::scope(|scope| {
-        let default_timeout = fixture.storage();
-        let reader = scope.spawn(move || default_timeout.get("b", "k"));
+        let patient = fixture.storage();
+        let reader = scope.spawn(move || patient.get("b", "k"));
         thread::sleep(Duration::from_millis(50));
         drop(holder);
         let value = reader.join().expect("the thread ends").expect("read");

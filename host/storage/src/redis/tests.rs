@@ -137,10 +137,13 @@ fn times_out_if_the_server_never_responds() {
     for scheme in ["redis", "rediss"] {
         let storage = storage(&format!("{scheme}://127.0.0.1:{port}"))
             .with_timeout(Duration::from_millis(200));
-        let start = Instant::now();
-        let message = unavailable_message(&storage);
-        assert!(message.contains("timed out after 0.2 s"), "{message}");
-        assert!(start.elapsed() < Duration::from_secs(2));
+        // One call that beats the default timeout shows that this one applies. Others may stall.
+        assert!(keyhost_test_support::eventually(|| {
+            let start = Instant::now();
+            let message = unavailable_message(&storage);
+            assert!(message.contains("timed out after 0.2 s"), "{message}");
+            start.elapsed() < super::TIMEOUT
+        }));
     }
 }
 

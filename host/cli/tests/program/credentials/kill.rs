@@ -13,6 +13,9 @@ const ROUNDS: u64 = 1;
 /// processes also leave locks behind for the other writers.
 const HOSTS: u64 = 4;
 const STORES: u64 = 25;
+/// A writer continues after [`STORES`] until this many writes were acknowledged and this many were
+/// killed, because the machine's speed can change.
+const OF_EACH: u64 = 2;
 
 /// The maximum delay before a kill, in seconds. It adapts so that about half of the processes exit
 /// on their own, and the kills hit every phase of a call.
@@ -55,12 +58,14 @@ fn store(fixture: &Fixture, host: &str, object: &str, delay: Duration) -> bool {
     }
 }
 
-/// Stores repeatedly for one host. Returns the objects that `get` may return afterwards, and the
-/// number of acknowledged writes.
-fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> (Vec<String>, u64) {
+/// Stores repeatedly for one host. Returns the objects that `get` may return afterwards.
+fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> Vec<String> {
     let mut possible = vec!["{}".to_owned()];
     let mut acknowledged = 0;
-    for number in 0..STORES {
+    for number in 0..10 * STORES {
+        if number >= STORES && acknowledged >= OF_EACH && number - acknowledged >= OF_EACH {
+            return possible;
+        }
         // Some objects span several database pages.
         let length = if number % 5 == 0 { 2_000 } else { 2 };
         let object = object(&format!("{host}-{number}-").repeat(length));
@@ -72,17 +77,20 @@ fn writer(fixture: &Fixture, host: &str, mut delay: KillDelay) -> (Vec<String>, 
         }
         possible.push(object);
     }
-    (possible, acknowledged)
+    panic!("{host}: too few of one outcome, with {acknowledged} acknowledged writes");
 }
 
 #[test]
 fn acknowledged_writes_survive_a_kill_at_any_time() {
     // The maximum kill delay is initially twice the duration of one `store`, because
     // concurrent writers slow each other down.
-    let start = Instant::now();
-    Fixture::with_storage().store_token("example.com");
-    let delay = 2.0 * start.elapsed().as_secs_f64();
-    let mut acknowledged = 0;
+    let measure = || {
+        let start = Instant::now();
+        Fixture::with_storage().store_token("example.com");
+        start.elapsed().as_secs_f64()
+    };
+    // The first call may have to compile the component.
+    let delay = 2.0 * measure().min(measure());
     for round in 0..ROUNDS {
         let fixture = Fixture::with_storage();
         let hosts: Vec<_> = (0..HOSTS)
@@ -98,8 +106,7 @@ fn acknowledged_writes_survive_a_kill_at_any_time() {
                 .map(|handle| handle.join().expect("writer"))
                 .collect()
         });
-        for (host, (possible, count)) in hosts.iter().zip(results) {
-            acknowledged += count;
+        for (host, possible) in hosts.iter().zip(results) {
             let output = fixture.get(host);
             assert_eq!(
                 (output.code, output.stderr.as_str()),
@@ -116,8 +123,4 @@ fn acknowledged_writes_survive_a_kill_at_any_time() {
         fixture.store_token("after.example");
         assert_success(&fixture.get("after.example"), &super::token_output());
     }
-    let all = ROUNDS * HOSTS * STORES;
-    eprintln!("{acknowledged} of {all} stores were acknowledged");
-    // Both acknowledged and killed writes must be common, so that both cases are tested.
-    assert!((all / 20..all * 19 / 20).contains(&acknowledged));
 }

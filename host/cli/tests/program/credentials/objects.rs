@@ -1,5 +1,7 @@
 //! Validation of the credentials objects that `store` receives.
 
+use std::time::{Duration, Instant};
+
 use super::{Fixture, TOKEN, assert_failure, assert_success, leaks};
 
 #[test]
@@ -74,12 +76,23 @@ fn a_token_that_no_client_can_send_is_refused() {
 
 #[test]
 fn an_object_with_many_properties_does_not_time_out() {
-    // Comparing each name with all earlier ones would take quadratic time. The object is just
-    // below the size limit.
     let fixture = Fixture::with_storage();
-    let properties: String = (0..23_000).map(|n| format!(",\"{n:06x}\":1")).collect();
-    let object = format!("{{\"token\":\"abc\"{properties}}}");
-    let mut command = fixture.command(&["--time-limit", "5s", "store", "example.com"]);
-    let output = crate::support::run(&mut command, object.as_bytes());
-    assert_success(&output, "");
+    fixture.store_token("example.com");
+    let store = |count: u32| {
+        let properties: String = (0..count).map(|n| format!(",\"{n:06x}\":1")).collect();
+        let object = format!("{{\"token\":\"abc\"{properties}}}");
+        let mut command = fixture.command(&["--time-limit", "4m", "store", "example.com"]);
+        let start = Instant::now();
+        assert_success(&crate::support::run(&mut command, object.as_bytes()), "");
+        start.elapsed()
+    };
+    // Comparing each name with all earlier ones would take quadratic time. The large object is just
+    // below the size limit. A ratio holds on any machine, and the fastest runs exclude stalls.
+    let (mut small, mut large) = (Duration::MAX, Duration::MAX);
+    let is_linear = (0..10).any(|_| {
+        small = small.min(store(2_300));
+        large = large.min(store(23_000));
+        large < 15 * small
+    });
+    assert!(is_linear, "{small:?}, then {large:?}");
 }

@@ -5,9 +5,8 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
-use keyhost_test_support::{Server, tool};
+use keyhost_test_support::{Server, eventually, tool};
 
 use super::{
     Fixture, TOKEN, assert_failure, assert_success, base_config, leaks, object, token_output,
@@ -40,13 +39,9 @@ fn server(options: &[&str]) -> Server {
             .env("BAO_CACERT", server.directory().join("vault-ca.pem")),
     };
     // Retry, because the server accepts connections before its secrets engine is ready.
-    for _ in 0..50 {
-        if put.output().expect("bao runs").status.success() {
-            return server;
-        }
-        thread::sleep(Duration::from_millis(100));
-    }
-    panic!("`bao kv put` keeps failing");
+    let is_stored = eventually(|| put.output().expect("bao runs").status.success());
+    assert!(is_stored, "`bao kv put` keeps failing");
+    server
 }
 
 /// A helper that sends requests to `address`, and has a network grant for `host`.

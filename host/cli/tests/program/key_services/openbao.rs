@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use keyhost_test_support::{Server, tool};
+use keyhost_test_support::{Server, eventually, tool};
 use serde_json::{Value, json};
 
 use super::{Fixture, assert_failure};
@@ -36,18 +35,9 @@ impl OpenBao {
         let address = format!("http://127.0.0.1:{}", server.port);
         let bao = Self { server, address };
         // Retry, because the server accepts connections before it is ready.
-        for _ in 0..50 {
-            if bao
-                .command(&["secrets", "enable", "transit"])
-                .output()
-                .expect("bao")
-                .status
-                .success()
-            {
-                break;
-            }
-            thread::sleep(Duration::from_millis(100));
-        }
+        let mut enable = bao.command(&["secrets", "enable", "transit"]);
+        let is_enabled = eventually(|| enable.output().expect("bao").status.success());
+        assert!(is_enabled, "`bao secrets enable` keeps failing");
         bao.run(&["write", "-f", "transit/keys/tofu"]);
         for (name, path) in [("writer", "datakey/plaintext"), ("reader", "decrypt")] {
             let rule = format!("path \"transit/{path}/tofu\" {{ capabilities = [\"update\"] }}");

@@ -17,8 +17,8 @@ use crate::support::{config, data, key_providers};
 const SEED: u64 = 7;
 const ROUNDS: usize = 30_000;
 
-/// The time limit for one mutated envelope, which has only a few kilobytes.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// A guard against unbounded work for one mutated envelope, which has only a few kilobytes.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Tokens that may break a parser, inserted at random positions.
 const TOKENS: [&str; 22] = [

@@ -29,7 +29,7 @@ fn writer() {
         let text = env::var(name).expect("the variable is set");
         text.parse().expect("a number")
     };
-    let storage = EmbeddedStorage::new(path.into());
+    let storage = EmbeddedStorage::new(path.into()).with_lock_timeout(super::LONG_TIMEOUT);
     let (first, count) = (number(FIRST), number(COUNT));
     for record in first..first + count {
         storage

@@ -1,5 +1,6 @@
 use std::fs;
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::time::Duration;
 
 use super::{Secret, TIMEOUT, run, run_with_timeout};
 
@@ -7,6 +8,11 @@ const HEADER: &str = r#"echo '{"magic":"OpenTofu-External-Encryption-Method","ve
 
 fn shell(script: &str) -> Vec<String> {
     ["sh", "-c", script].map(str::to_owned).to_vec()
+}
+
+/// A command that runs until `path` is removed, so that waiting for it ends in a timeout.
+fn while_exists(path: &Path) -> String {
+    format!("while [ -e {} ]; do sleep 0.1; done", path.display())
 }
 
 fn key() -> Secret {
@@ -135,59 +141,58 @@ fn a_missing_program_is_named_without_its_arguments() {
 
 #[test]
 fn a_program_with_endless_output_is_stopped_at_the_size_limit() {
-    let started = Instant::now();
     let message = error(&format!("{HEADER}; exec yes"));
     assert!(
         message.contains("the response of the program sh exceeds"),
         "{message}"
     );
-    assert!(started.elapsed() < TIMEOUT / 2);
 }
 
 #[test]
 fn a_background_child_does_not_delay_the_response() {
-    let started = Instant::now();
-    let script = format!("sleep 20 & {HEADER}; echo '{{\"payload\":\"YQ==\"}}'");
+    let directory = tempfile::tempdir().expect("directory");
+    let child = while_exists(directory.path());
+    let script = format!("{child} & {HEADER}; echo '{{\"payload\":\"YQ==\"}}'");
     assert_eq!(call(&script).expect("response"), "a");
-    assert!(started.elapsed() < Duration::from_secs(15));
 }
 
 #[test]
 fn a_child_that_floods_stderr_does_not_delay_the_response() {
-    let started = Instant::now();
+    // `yes` runs until its pipe is closed, so waiting for it ends in a timeout.
     for pipes in ["", ">/dev/null"] {
-        let script = format!(
-            "{{ timeout 20 yes >&2; }} {pipes} & {HEADER}; echo '{{\"payload\":\"YQ==\"}}'"
-        );
+        let script = format!("{{ yes >&2; }} {pipes} & {HEADER}; echo '{{\"payload\":\"YQ==\"}}'");
         assert_eq!(call(&script).expect("response"), "a");
     }
-    assert!(started.elapsed() < Duration::from_secs(15));
 }
 
 #[test]
 fn a_hanging_program_is_killed_and_reaped() {
     let directory = tempfile::tempdir().expect("directory");
     for (number, hang) in [
-        "exec sleep 100",
-        "exec >&- 2>&-; exec sleep 100",
-        "sleep 3 & wait",
+        "exec sleep 600",
+        "exec >&- 2>&-; exec sleep 600",
+        &format!("{} & wait", while_exists(directory.path())),
     ]
     .into_iter()
     .enumerate()
     {
         let file = directory.path().join(number.to_string());
         let script = format!("echo $$ >{}; echo waiting >&2; {hang}", file.display());
-        let timeout = Duration::from_millis(300);
-        let result = run_with_timeout(timeout, &shell(&script), None, b"x");
-        let stopped =
-            "the program sh timed out after 0 seconds\nhelp: check whether it is waiting for input";
-        assert_eq!(result.expect_err(hang), stopped, "{hang}");
-        let pid = fs::read_to_string(&file).expect("pid");
-        let pid = pid
-            .trim()
-            .parse()
-            .ok()
-            .and_then(rustix::process::Pid::from_raw);
+        let mut timeout = Duration::from_millis(300);
+        let pid = loop {
+            let result = run_with_timeout(timeout, &shell(&script), None, b"x");
+            let seconds = timeout.as_secs();
+            let stopped = format!(
+                "the program sh timed out after {seconds} seconds\nhelp: check whether it is waiting for input"
+            );
+            assert_eq!(result.expect_err(hang), stopped, "{hang}");
+            if let Ok(pid) = fs::read_to_string(&file).unwrap_or_default().trim().parse() {
+                break rustix::process::Pid::from_raw(pid);
+            }
+            // On a busy machine, the shell can be killed before its first command.
+            timeout *= 10;
+            assert!(timeout < TIMEOUT, "{hang}: it never started");
+        };
         assert!(
             rustix::process::test_kill_process(pid.expect("a process ID")).is_err(),
             "{hang}: it still runs"
