@@ -117,6 +117,15 @@ def named(version, verb, body):
     return {**response, "id": name}
 
 
+def free_names(version, verb, body):
+    """Like `named`, with the field names of the guest kms2_free_names."""
+    if verb == "encrypt":
+        body["plaintext"] = body.pop("msg")
+        return named(version, verb, body)
+    response = named(body.pop("version"), verb, body)
+    return {"result": {"clear": response["plaintext"], "id": response["id"]}}
+
+
 def azure(host, name, verb, body):
     algorithm = body.pop("alg")
     if not all(re.fullmatch(r"[\w-]+", value) for value in body.values()):
@@ -200,6 +209,8 @@ class Handler(BaseHTTPRequestHandler):
                 response = azure(self.headers["Host"], name, verb, json.loads(body))
             elif service == "google":
                 response = google(name, verb, json.loads(body))
+            elif service == "named" and json.loads(body).get("id") == "free-names":
+                response = free_names(name, verb, json.loads(body))
             elif service == "named":
                 response = named(name, verb, json.loads(body))
             else:
