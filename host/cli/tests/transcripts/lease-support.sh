@@ -3,6 +3,8 @@
 
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/support.sh"
+# shellcheck source=/dev/null
+. "$(dirname "${BASH_SOURCE[0]}")/clock-support.sh"
 
 # manual LABEL: prints the first example of an OpenBao lease in docs/tokens-and-leases.md that contains this text.
 manual() {

@@ -1,10 +1,13 @@
 # shellcheck shell=bash
 # Helpers for lease-templates.md. Load them after ../../support.sh.
 
+# shellcheck source=/dev/null
+. "$TESTDIR/clock-support.sh"
+
 LEASES=$TESTDIR/data/leases
 PROJECTS=$PWD
 
-# start_servers: serves PostgreSQL roles that last 10 seconds at database/creds/app, and a secret
+# start_servers: serves PostgreSQL roles that last an hour at database/creds/app, and a secret
 # without a lease at plain/large. That one takes several reads of the response's stream.
 # leased/other has a lease, but no password.
 start_servers() {
@@ -14,12 +17,17 @@ start_servers() {
     quietly bao secrets enable database
     quietly bao write database/config/postgres plugin_name=postgresql-database-plugin \
         allowed_roles=app connection_url="$PG_CONN_STR"
-    quietly bao write database/roles/app db_name=postgres default_ttl=10s \
-        creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
+    set_ttl 1h
     quietly bao secrets enable -path=plain kv
     quietly bao write plain/large username=a password=b padding="$(printf 'é%.0s' {1..40000})"
     quietly bao secrets enable -path=leased -options=leased_passthrough=true kv
     quietly bao write leased/other username=a ttl=1h
+}
+
+# set_ttl DURATION: sets the lifetime of new leases.
+set_ttl() {
+    quietly bao write database/roles/app db_name=postgres default_ttl="$1" \
+        creation_statements="CREATE ROLE \"{{name}}\" LOGIN PASSWORD '{{password}}'"
 }
 
 # quietly COMMAND...: prints the command's output only if it fails.
@@ -51,11 +59,20 @@ is_renewed() {
     bao_request sys/leases/lookup --data "{\"lease_id\": \"database/creds/app/$id\"}" | grep '"last_renewal":"'
 }
 
-# use_lease: waits for a renewal, logs in, and then counts the roles that are left.
-use_lease() {
+# log_in_after_renewal: fails on any warning. The examples are renewed after a quarter of their
+# lifetime, hence the doubled TTL.
+log_in_after_renewal() {
+    set_ttl "$((2 * TTL))s"
     export -f eventually is_renewed bao_request
     # shellcheck disable=SC2016
-    with_lease bash -c 'eventually is_renewed && "$PSQL" -XAtc "SELECT '\''logged in'\''" "$DATABASE"'
+    with_lease bash -c 'eventually is_renewed && "$PSQL" -XAtc "SELECT '\''logged in'\''" "$DATABASE"' 2>"$SERVERS/warnings"
+    ! grep . "$SERVERS/warnings"
+}
+
+# use_lease: waits for a renewal, logs in, and then counts the roles that are left.
+use_lease() {
+    with_short_ttl log_in_after_renewal
+    set_ttl 1h
     pg_query <<<"SELECT count(*) || ' roles left' FROM pg_roles WHERE rolname LIKE 'v-%'"
 }
 
