@@ -9,4 +9,5 @@ mod write;
 
 pub(crate) use contents::is_plan;
 pub use contents::{Contents, Envelope, EnvelopeError, Identity, Kind, VERSION};
+pub(crate) use read::has_added_fields;
 pub use read::is_encrypted;

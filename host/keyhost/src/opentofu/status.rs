@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text::sanitize;
 use serde::Serialize;
 
@@ -143,6 +144,13 @@ impl Module<'_> {
                 false => "anyone with access to the backend can read it",
             };
             status.problems.push(problem.to_owned());
+        }
+        if status.method.is_some() && self.has_added_fields(workspace)? {
+            let problem = message!(
+                "it has unencrypted fields that OpenTofu does not write\n  Terragrunt may have taken forged outputs from them",
+                help = "review what the units that depend on it applied; `keyhost rekey` removes the fields"
+            );
+            status.problems.push(problem.to_string());
         }
         if let Some((method, false)) = &read.method {
             status

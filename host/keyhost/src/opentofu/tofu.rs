@@ -28,6 +28,7 @@ pub(crate) mod spare_copy;
 pub mod terraform;
 pub(crate) mod terragrunt;
 
+mod added_fields;
 mod blocks;
 mod callback;
 mod encryption;

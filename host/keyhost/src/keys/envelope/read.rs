@@ -33,6 +33,8 @@ struct Document<'a> {
     /// Whether the document has a field that only an unencrypted state has. Case is ignored,
     /// because OpenTofu matches field names case-insensitively.
     has_plain_fields: bool,
+    /// Whether the document has a field whose exact name is not one of an envelope's.
+    has_other_fields: bool,
 }
 
 impl<'a> Document<'a> {
@@ -104,6 +106,7 @@ impl<'de> Visitor<'de> for DocumentVisitor {
                 }
                 _ => {
                     fields.next_value::<IgnoredAny>()?;
+                    document.has_other_fields = true;
                 }
             }
             document.has_version |= name == "version";
@@ -306,6 +309,13 @@ pub fn is_encrypted(bytes: Zeroizing<Vec<u8>>) -> Result<bool, EnvelopeError> {
         Ok(Contents::Encrypted(envelope)) => Ok(!envelope.is_hollow()),
         Err(error) => Err(error),
     }
+}
+
+/// Whether an envelope that OpenTofu accepts has a field that OpenTofu does not write. That includes
+/// a duplicate, and another spelling of a name.
+pub(crate) fn has_added_fields(bytes: &[u8]) -> bool {
+    // A file ends early while `tofu` writes it.
+    Document::read(bytes).map_or_else(|error| !error.is_eof(), |it| it.has_other_fields)
 }
 
 fn parse(bytes: &[u8]) -> Result<Parsed, EnvelopeError> {

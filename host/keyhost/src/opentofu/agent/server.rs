@@ -65,9 +65,11 @@ impl Server {
         self.directory.path().join(SOCKET_NAME)
     }
 
-    /// Lets a command and its descendants find this server.
+    /// Lets a command and its descendants find this server. It also makes Terragrunt read a
+    /// dependency's outputs through `tofu`, because nothing else authenticates them.
     pub fn configure(&self, command: &mut Command) {
         command.env(SOCKET_VARIABLE, self.socket());
+        command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
         // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
         // client's JSON request could not contain such a path either.
         let inputs = serde_json::to_string(&self.agent.enclosing());

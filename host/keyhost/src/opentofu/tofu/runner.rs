@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use keyhost_config::inputs::TF_ENCRYPTION;
+use serde_json::Value;
 
 use super::encryption::Encryption;
 use super::program;
@@ -34,6 +35,8 @@ pub(crate) struct Launch {
     pub(crate) environment: Environment,
     /// For a Terragrunt unit, the arguments with which Terragrunt initializes it.
     pub(crate) init: Option<CommandLine>,
+    /// For a Terragrunt unit with a `remote_state` block for S3, that block's `config`.
+    pub(super) bucket: Option<Value>,
 }
 
 impl Launch {
@@ -43,6 +46,7 @@ impl Launch {
             program: runner.tofu(),
             environment: runner.agent().environment().clone(),
             init: None,
+            bucket: None,
         }
     }
 }

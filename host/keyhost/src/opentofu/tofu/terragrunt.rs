@@ -4,7 +4,7 @@
 //! providers, read the unit's dependencies each time, and select the unit's workspace in those
 //! dependencies too.
 
-mod report;
+pub(super) mod report;
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -64,6 +64,7 @@ pub(crate) struct Rendered {
     /// The unit's `source`, if that is a local directory.
     pub(crate) source: Option<PathBuf>,
     program: OsString,
+    bucket: Option<Value>,
 }
 
 /// How Terragrunt is run when a stand-in for `tofu` relays its calls to keyhost.
@@ -160,7 +161,13 @@ impl<'a> Terragrunt<'a> {
             true => canonical(&self.directory).join(program).into(),
             false => program,
         };
-        Ok(Some(Rendered { source, program }))
+        let state = &config["remote_state"];
+        let bucket = (state["backend"] == "s3").then(|| state["config"].clone());
+        Ok(Some(Rendered {
+            source,
+            program,
+            bucket,
+        }))
     }
 
     /// Whether one of these files refers to `values`, and no stack has supplied them.
@@ -192,7 +199,10 @@ impl<'a> Terragrunt<'a> {
             result = run(mode)?;
         }
         match (result.prepared, result.cause) {
-            (Some(prepared), _) => Ok(prepared),
+            (Some((working, launch)), _) => {
+                let bucket = rendered.bucket.clone();
+                Ok((working, Launch { bucket, ..launch }))
+            }
             (None, Some(cause)) => Err(cause),
             (None, None) => {
                 Err(self.error(&result.finished, "Terragrunt failed to prepare the unit"))
@@ -242,6 +252,7 @@ impl<'a> Terragrunt<'a> {
                 program: program.to_owned(),
                 environment: call.environment.clone(),
                 init: inits.get(&call.directory).cloned(),
+                bucket: None,
             };
             if call.is_final {
                 prepared = Some((call.directory, launch));
@@ -295,7 +306,6 @@ impl<'a> Terragrunt<'a> {
             .current_dir(&self.directory)
             .env("PWD", &self.directory);
         command.env("TG_NO_FILTERS_FILE", "true");
-        command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
         command
             .args(subcommand)
             .args(["--non-interactive", "--no-color"]);

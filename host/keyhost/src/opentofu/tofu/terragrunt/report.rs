@@ -7,7 +7,7 @@ use crate::opentofu::tofu::process::Finished;
 const MAXIMUM_LINES: usize = 4;
 
 /// Parses the JSON value that ends the output. `run_cmd` and hooks can print lines before it.
-pub(super) fn json(finished: &Finished) -> Option<Value> {
+pub(crate) fn json(finished: &Finished) -> Option<Value> {
     let text = str::from_utf8(&finished.stdout)
         .ok()
         .filter(|_| finished.succeeded)?;

@@ -1,0 +1,77 @@
+//! Detects fields that someone added to a state's envelope, which takes no key.
+//!
+//! `tofu` ignores such fields, and neither `state pull` nor its log shows them. But Terragrunt
+//! accepts an `outputs` field if it reads a dependency straight from the bucket. So keyhost reads a
+//! local state itself, and asks Terragrunt what it finds in a bucket.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use keyhost_config::{template, workspace};
+use keyhost_secrets::file;
+use serde_json::{Value, json};
+use zeroize::Zeroizing;
+
+use super::error::TofuError;
+use super::module::Module;
+use super::process;
+use super::scratch::private_directory;
+use super::terragrunt::report;
+use crate::error::Result;
+use crate::keys::envelope;
+use crate::opentofu::agent::protocol::MAXIMUM_SIZE;
+use crate::opentofu::unit::UnitError;
+
+/// A Terragrunt unit that counts the outputs of the unit in its subdirectory.
+const READER: &str = r#"
+dependency "unit" { config_path = "unit" }
+inputs = { count = length(keys(dependency.unit.outputs)) }
+"#;
+
+impl Module<'_> {
+    /// Whether an encrypted state is known to have fields that OpenTofu does not write.
+    pub(crate) fn has_added_fields(&self, workspace: &str) -> Result<bool> {
+        if let Some(path) = self.location.site.backend.state_path(workspace) {
+            let bytes = file::read(&path, MAXIMUM_SIZE);
+            let bytes = bytes.map_err(|error| UnitError::unreadable(&path, &error))?;
+            return Ok(envelope::has_added_fields(&bytes));
+        }
+        match &self.launch.bucket {
+            Some(bucket) if workspace == workspace::DEFAULT => self.has_plain_outputs(bucket),
+            _ => Ok(false),
+        }
+    }
+
+    /// Whether Terragrunt finds outputs without `tofu`. It gets a copy of the unit's
+    /// `remote_state`, so that none of the unit's hooks run.
+    fn has_plain_outputs(&self, bucket: &Value) -> Result<bool> {
+        let config = template::escape_value(bucket);
+        let unit = json!({ "remote_state": { "backend": "s3", "config": config } });
+        let unit = Zeroizing::new(unit.to_string());
+        let directory = private_directory().map_err(TofuError::temporary)?;
+        let path = directory.path();
+        fs::create_dir(path.join("unit"))
+            .and_then(|()| fs::write(path.join("unit/terragrunt.hcl.json"), unit.as_bytes()))
+            .and_then(|()| fs::write(path.join("terragrunt.hcl"), READER))
+            .map_err(TofuError::temporary)?;
+        // This environment already has the credentials that Terragrunt's settings select.
+        let environment = self.launch.environment.iter().filter(|(name, _)| {
+            let mut prefixes = ["TF_", "TG_", "TERRAGRUNT_"].iter();
+            !prefixes.any(|it| name.as_encoded_bytes().starts_with(it.as_bytes()))
+        });
+        let mut command = Command::new("terragrunt");
+        command
+            // Start in the real unit, where a version manager looks for its settings.
+            .current_dir(self.location.site.source())
+            .env_clear()
+            .envs(environment)
+            .env("TG_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true")
+            .args(["render", "--json", "--non-interactive", "--no-color"])
+            .args(["--tf-path=false", "--working-dir"])
+            .arg(path);
+        let finished = process::run(&mut command, Stdio::piped())?;
+        let count = report::json(&finished).and_then(|it| it["inputs"]["count"].as_u64());
+        let failed = || finished.quoted_error("Terragrunt failed to look for unencrypted outputs");
+        Ok(count.ok_or_else(failed)? > 0)
+    }
+}
