@@ -1,6 +1,8 @@
 //! Runs a program that a configuration names. The program may read its input late, write output
 //! early, never exit, or leave children that keep its pipes open.
 
+mod stderr;
+
 use std::env;
 use std::ffi::OsStr;
 use std::fs::File;
@@ -98,7 +100,8 @@ impl Drop for KillOnDrop {
 }
 
 /// Runs a program, and writes `input` to its standard input if that is piped. `output` and `errors`
-/// receive chunks of its standard output and standard error. The program is killed after `limit`.
+/// receive chunks of its standard output and standard error, the latter without secrets from the
+/// command line. The program is killed after `limit`.
 pub fn run<E>(
     command: &mut Command,
     limit: Duration,
@@ -107,6 +110,7 @@ pub fn run<E>(
     mut errors: impl FnMut(&[u8]),
 ) -> Result<ExitStatus, Failure<E>> {
     let deadline = Instant::now() + limit;
+    let mut filter = stderr::Filter::new(command);
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut running = KillOnDrop(
         child
@@ -130,7 +134,7 @@ pub fn run<E>(
             stdin = None;
         }
         if let Some(length) = read(&mut stderr, &mut buffer).map_err(Failure::Pipe)? {
-            errors(&buffer[..length]);
+            filter.forward(&buffer[..length], &mut errors);
         }
         let output_length = read(&mut stdout, &mut buffer).map_err(Failure::Pipe)?;
         if let Some(length) = output_length {

@@ -31,6 +31,9 @@ const READABLE_BY_OTHERS: u32 = 0o077;
 /// How much of the end of standard error is kept for messages, in bytes.
 const STDERR_TAIL_SIZE: usize = 600;
 
+/// The exit code of a POSIX shell that cannot find a command.
+const NOT_FOUND: i32 = 127;
+
 /// The secret of a variable that has a `command` or `file`.
 pub struct KeySecret {
     /// The variable's name.
@@ -61,7 +64,9 @@ impl SecretSource {
             Self::File(path, is_relative) => {
                 (shown_text::path(path), read_file(path, *is_relative))
             }
-            Self::Command(words, directory) => (words[0].clone(), run(words, directory)),
+            Self::Command(words, directory) => {
+                (program_name(&words[0], directory), run(words, directory))
+            }
         };
         let text = read.and_then(|bytes| self.decode(&bytes));
         text.map_err(|problem| message!("{name} ", then = problem))
@@ -115,6 +120,14 @@ pub fn run_secret_command(line: &str) -> Result<Secret, Message> {
     Ok(text.into())
 }
 
+/// Names a program only if it exists. Otherwise the word may be the secret itself.
+fn program_name(word: &str, directory: &Path) -> String {
+    match program::is_installed(word) || directory.join(word).is_file() {
+        true => shown_text::sanitize(word),
+        false => "the command".to_owned(),
+    }
+}
+
 fn read_file(path: &Path, is_relative: bool) -> Result<Zeroizing<Vec<u8>>, Message> {
     let failed = |error: io::Error| message!("cannot be read: {error}");
     let secret = file::read(path, MAXIMUM_SIZE).map_err(failed)?;
@@ -162,6 +175,9 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
         Ok(status) if status.success() => return Ok(bytes),
         // The output is too long, which the caller detects from its length.
         Err(Failure::Refused(())) => return Ok(bytes),
+        Ok(status) if status.code() == Some(NOT_FOUND) => {
+            format!("failed with {status} (command not found)")
+        }
         Ok(status) => format!("failed with {status}"),
         Err(Failure::Start(error)) => format!("cannot be run: {error}"),
         Err(Failure::TimeLimit) => {
@@ -179,7 +195,9 @@ fn run(words: &[String], directory: &Path) -> Result<Zeroizing<Vec<u8>>, Message
 /// Formats the last lines of standard error, with the secret redacted.
 fn stderr_summary(stderr: &[u8], secret: &[u8]) -> String {
     let mut redactions = Redactions::default();
-    redactions.remember(&Secret::from(secret.trim_ascii()));
+    for line in secret.split(|byte| *byte == b'\n') {
+        redactions.remember(&Secret::from(line.trim_ascii()));
+    }
     let text = String::from_utf8_lossy(stderr);
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines: Vec<_> = lines.map(|line| redactions.sanitize(line)).collect();

@@ -204,7 +204,7 @@ fn start(
     };
     let started = child.spawn().map_err(|cause| StartFailed {
         cause: not_started(program.as_ref(), cause),
-        program: program.to_string_lossy().into_owned(),
+        program: files::shown(program.as_ref()),
     });
     Ok(started?)
 }

@@ -13,7 +13,6 @@ use keyhost_secrets::crypto::encoding::{Encoding, encode};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
-use keyhost_secrets::shown_text;
 
 use super::attributes::{is_set, string};
 use super::error::Error;
@@ -147,11 +146,8 @@ impl Credentials {
         Some(match self {
             Self::None => return None,
             Self::Token(_) => "the `token` attribute".to_owned(),
-            Self::Renewable(Source::Command(words, _), _) => {
-                format!(
-                    "the token printed by {}",
-                    shown_text::sanitize(words.first()?)
-                )
+            Self::Renewable(Source::Command(..), _) => {
+                "the token printed by `token_command`".to_owned()
             }
             Self::Renewable(Source::Login(login), _) => {
                 format!("the login at {}", login.shown_url())
