@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-release=66edf12e
+release=1f902069
 baseline=$CARGO_BUILD_BUILD_DIR/api-$release-$(rustc --version | cut -d ' ' -f 2)
 work=$PWD/target/compat
 rm -rf "$work"
@@ -38,6 +38,7 @@ if [ ! -d "$baseline" ]; then
 fi
 document . "$work/current"
 
+# By default, a new 0.x version would be allowed to break anything.
 status=0
 for api in "$baseline"/*.json; do
     cargo semver-checks --release-type minor --baseline-rustdoc "$api" \
