@@ -23,9 +23,8 @@ impl Client {
         Self::new("tofu")
     }
 
-    /// Uses the program that `KEYHOST_TEST_CLIENT` names, or else `tofu`. If Terraform is
-    /// installed, `make test` sets that variable to run the test targets named `terraform` again
-    /// with it.
+    /// Uses the program that `KEYHOST_TEST_CLIENT` names, or else `tofu`. `make test-all` sets
+    /// that variable to run the test targets named `terraform` again with Terraform.
     pub fn from_env() -> Self {
         Self::new(env::var("KEYHOST_TEST_CLIENT").as_deref().unwrap_or("tofu"))
     }

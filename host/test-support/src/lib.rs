@@ -11,7 +11,7 @@ mod skip;
 pub mod strace;
 
 pub use client::Client;
-pub use paths::{component, example, guest, repository, tool};
+pub use paths::{built_guest, component, example, guest, repository, tool, tools};
 pub use process::{Run, Running, converse, eventually, run};
 pub use server::{Server, free_port};
 pub use skip::skipped;

@@ -11,10 +11,15 @@ pub fn repository() -> &'static Path {
     root.expect("the crate is in host/")
 }
 
+/// The directory into which `make` installs tools.
+pub fn tools() -> PathBuf {
+    repository().join(env::var_os("TOOLS").unwrap_or_else(|| "target/tools".into()))
+}
+
 /// A program that `make tools` installed, or one on `PATH`.
 pub fn tool(name: &str) -> PathBuf {
     let path = env::var_os("PATH").unwrap_or_default();
-    std::iter::once(repository().join("target/tools/bin"))
+    std::iter::once(tools().join("bin"))
         .chain(env::split_paths(&path))
         .map(|directory| directory.join(name))
         .find(|program| program.is_file())
@@ -30,8 +35,18 @@ pub fn example(name: &str) -> PathBuf {
     built(examples.join(name), "cargo build --workspace --examples")
 }
 
-/// A built guest, such as `static` or `faulty/trap`.
+/// A bundled component such as `static`, or a built guest such as `faulty/trap`.
 pub fn guest(name: &str) -> PathBuf {
+    let bundled = repository().join(format!("host/components/{name}.wasm"));
+    if bundled.exists() {
+        bundled
+    } else {
+        built_guest(name)
+    }
+}
+
+/// A component in `target/guests`, where each bundled one has its case file beside it.
+pub fn built_guest(name: &str) -> PathBuf {
     let path = repository().join(format!("target/guests/{name}.wasm"));
     built(path, "make guests")
 }

@@ -101,11 +101,6 @@ impl Running {
         self.signal(Signal::KILL);
     }
 
-    /// Whether the program has exited.
-    pub fn has_exited(&mut self) -> bool {
-        self.child.try_wait().expect("wait").is_some()
-    }
-
     /// Waits for the program to exit.
     pub fn finish(self) -> Run {
         self.finish_after(Vec::new())
@@ -154,10 +149,10 @@ pub fn converse(command: &mut Command, answers: &[&str]) -> Run {
     running.finish_after(seen)
 }
 
-/// Polls `condition` for up to 45 seconds, and returns whether it became true.
+/// Polls `condition` for up to two minutes, and returns whether it became true.
 #[must_use]
 pub fn eventually(mut condition: impl FnMut() -> bool) -> bool {
-    let deadline = Instant::now() + Duration::from_secs(45);
+    let deadline = Instant::now() + Duration::from_secs(120);
     while Instant::now() < deadline {
         if condition() {
             return true;

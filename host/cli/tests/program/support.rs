@@ -15,7 +15,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
-pub(crate) use keyhost_test_support::{Run, component, guest, run, skipped};
+pub(crate) use keyhost_test_support::{Run, built_guest, component, guest, run, skipped};
 
 /// The `component` blocks of the `static`, `pbkdf2` and `xor` guests.
 pub(crate) fn components() -> String {
@@ -112,12 +112,11 @@ pub(crate) fn peak_data(child: &Child) -> Option<usize> {
 }
 
 fn memory<const N: usize>(child: &Child, fields: [&str; N]) -> Option<[usize; N]> {
-    let running = fs::read_link(format!("/proc/{}/exe", child.id())).ok()?;
-    let program = fs::canonicalize(env!("CARGO_BIN_EXE_keyhost")).ok()?;
-    if running != program {
+    let status = fs::read_to_string(format!("/proc/{}/status", child.id())).ok()?;
+    // Only root can read `/proc/PID/exe`, because keyhost disables core dumps.
+    if !status.starts_with("Name:\tkeyhost\n") {
         return None;
     }
-    let status = fs::read_to_string(format!("/proc/{}/status", child.id())).ok()?;
     let mut sizes = [0; N];
     for (size, field) in sizes.iter_mut().zip(fields) {
         let line = status.lines().find(|line| line.starts_with(field))?;
