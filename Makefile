@@ -1,6 +1,7 @@
 # make demo           build keyhost, then test, pin and use a component
-# make test           install the test tools and run every test
-# make test-quick     run the tests that need only Rust
+# make test           test the program, the sandbox and the bundled components with real tofu; needs no root
+# make test-all       add the tests with servers, other guest languages and models
+# make test-quick     run the unit tests
 # make check          check formatting, lints, documentation and dependencies
 # make compat         check the public Rust API against the last release
 # make guests         build the guests of every language into target/guests
@@ -24,7 +25,8 @@
 CARGO ?= cargo
 KEYHOST = target/debug/keyhost
 GUESTS = target/guests
-TOOLS ?= $(CURDIR)/target/tools
+REBUILT = target/rebuilt-components
+export TOOLS ?= $(CURDIR)/target/tools
 export PATH := $(TOOLS)/bin:$(PATH)
 export GOTOOLCHAIN = local
 export GOPROXY = off
@@ -35,31 +37,35 @@ SHARE_BUILD_DIR = CARGO_BUILD_BUILD_DIR="$(BUILD_DIR)"
 # The tests' compile cache. Compiling a Python component takes a minute.
 CACHE = $(BUILD_DIR)/tmp/cache
 INSTALL_TOOLS = python3 host/test-support/install_tools.py "$(TOOLS)"
-PRYSK = env -u TF_ENCRYPTION -u KEYHOST_CONFIG prysk --shell /bin/bash --indent 4
+PRYSK = sh host/test-support/prysk.sh
+WITH_TEST_BUILD = env PATH="$(CURDIR)/target/installed/usr/bin:$$PATH" GUESTS="$(CURDIR)/$(GUESTS)" KEYHOST_CACHE_DIR="$(CACHE)"
 TRANSCRIPTS = host/cli/tests/transcripts/*.md
 # Every guest in Rust but the SDK and the faulty ones.
 OFFICIAL = $(patsubst %/Cargo.toml,%.wasm,$(filter-out sdk/% faulty/%,$(subst guest-providers/,,$(wildcard guest-providers/*/Cargo.toml))))
 
 .DEFAULT_GOAL = demo
+# Cargo and the test runner already use every core.
+.NOTPARALLEL:
 
 include host/packaging/rules.mk
 
 .PHONY: demo endurance sequences fuzz mutants test test-quick transcripts guests components bindings secrecy bench bench-smoke bench-peers setup tools keyhost clean
-.PHONY: without-compiler check check-rust check-scripts check-dependencies check-components compat
+.PHONY: test-all basic-tools rust-guests rebuilt-components test-install
+.PHONY: without-compiler check check-rust check-scripts check-dependencies check-components check-benches compat
 
-secrecy: guests
-	KEYHOST_PROGRAMS=1000000 $(CARGO) test --locked --workspace --test secrecy -- --nocapture
+secrecy: rust-guests
+	KEYHOST_PROGRAMS=1000000 $(CARGO) test --locked --workspace --test secrecy -- --include-ignored --nocapture
 
 endurance: guests fuzz
-	KEYHOST_CALLS=100000 $(CARGO) test --locked --workspace --test many_calls
-	$(CARGO) test --locked --workspace --test program -- --ignored
+	KEYHOST_CALLS=100000 $(CARGO) test --locked --workspace --test many_calls -- --include-ignored
+	$(call RUN_TESTS,endurance)
 	$(MAKE) sequences
 
 # Generated repositories and command sequences, checked against a model. Each suite runs this
 # many, on all cores.
 SEQUENCES ?= 200
 sequences: tools
-	KEYHOST_SEQUENCES=$(SEQUENCES) $(CARGO) test --locked --workspace --test model -- --nocapture --test-threads 1
+	KEYHOST_SEQUENCES=$(SEQUENCES) $(CARGO) test --locked --workspace --test model -- --ignored --nocapture --test-threads 1 sequences_satisfy a_fault
 
 # Seconds per fuzz target. Failing inputs are saved in host/fuzz/artifacts.
 FUZZ_SECONDS ?= 600
@@ -72,52 +78,59 @@ fuzz: setup
 MUTATE ?=
 mutants: setup $(if $(filter file,$(origin KEYHOST)),keyhost)
 	$(CARGO) install --quiet --locked --debug --root "$(TOOLS)" cargo-mutants@27.1.0
-	python3 compliance/mutants.py --keyhost "$(KEYHOST)" $(MUTATE)
+	. guest-providers/toolchain.sh && python3 compliance/mutants.py --keyhost "$(KEYHOST)" $(MUTATE)
 
 demo: without-compiler
 	@PATH="$(CURDIR)/target/without-compiler/debug:$$PATH" bash host/packaging/demo.sh
 
 # The bundled components are precompiled, so this much smaller build can run them and their copies.
+# `--workspace` gives most dependencies the features that they have in the tests, which then reuse them.
 without-compiler: setup
-	$(SHARE_BUILD_DIR) $(CARGO) build --locked --package keyhost-cli --no-default-features --target-dir target/without-compiler
+	$(SHARE_BUILD_DIR) $(CARGO) build --locked --workspace --bin keyhost --no-default-features --target-dir target/without-compiler
 
 # Many tests wait for I/O, so run more of them than there are cores.
 export RUST_TEST_THREADS ?= 4
 
-# These need a server, so transcripts run their compliance checks.
-NETWORK_GUESTS = openbao-kv openbao-lease
-# Only the bundled files, recognised by digest, may use these clouds' credentials.
-CLOUD_GUESTS = azure_vault gcp_kms
+# SKIPS=deny makes a skipped test a failure.
+SKIPS = allow
+RUN_TESTS = CARGO="$(CARGO)" python3 host/test-support/run_tests.py $(addprefix --tier ,$(1)) --skips $(SKIPS) --cache "$(CACHE)" \
+	-- $(WITH_TEST_BUILD) $(PRYSK)
 
-test: guests without-compiler transcripts
-	$(CARGO) test --locked --workspace --no-fail-fast
-	if command -v terraform >/dev/null; then KEYHOST_TEST_CLIENT=terraform $(CARGO) test --locked --workspace --test terraform; \
-		else echo "SKIPPED: terraform is not installed, so the helper and plugin tests ran only with tofu"; fi
-	$(KEYHOST) compliance $(filter-out $(patsubst %,$(GUESTS)/%.wasm,$(NETWORK_GUESTS) $(CLOUD_GUESTS)),$(shell ls $(GUESTS)/*.wasm)) \
-		--strict --jobs 2 --cache-dir "$(CACHE)" --format junit --output target/compliance.junit.xml
-	for name in $(CLOUD_GUESTS); do $(KEYHOST) compliance host/components/$$name.wasm --strict \
-		--cases $(GUESTS)/$$name.compliance.toml --cache-dir "$(CACHE)" || exit; done
-	cd guest-providers && $(CARGO) test --quiet --locked --workspace --lib && $(CARGO) test --quiet --locked --doc --package keyhost-guest
+test: basic-tools rust-guests test-install
+	@$(call RUN_TESTS,test)
+
+# TIERS=test-all leaves out what `make test` runs.
+TIERS = test test-all
+test-all: guests without-compiler test-install
+	@$(call RUN_TESTS,$(TIERS))
 
 # The unit tests, and the integration tests that need no guest, server or other program.
 QUICK_TESTS = callbacks component_editing distribution http_client layout messages refusals
 test-quick: setup
-	$(CARGO) test --locked --workspace --no-fail-fast --lib --bins $(addprefix --test ,$(QUICK_TESTS)) -- --quiet --skip redis::tests
+	$(CARGO) test --locked --workspace --no-fail-fast --lib --bins $(addprefix --test ,$(QUICK_TESTS)) -- --quiet
 
 # Runs the transcripts against the installed program. UPDATE=-iy records the current output.
-transcripts: tools guests
-	$(MAKE) install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
-	ls -S $(TRANSCRIPTS) | PATH="$(CURDIR)/target/installed/usr/bin:$$PATH" GUESTS="$(CURDIR)/$(GUESTS)" \
-		KEYHOST_CACHE_DIR="$(CACHE)" xargs -n 1 -P 4 $(PRYSK) $(UPDATE)
+NEEDS_ALL_TOOLS = $(filter-out $(shell grep '[.]md$$' host/cli/tests/transcripts/make-test.txt),$(notdir $(wildcard $(TRANSCRIPTS))))
+transcripts: $(if $(NEEDS_ALL_TOOLS),guests,basic-tools rust-guests) test-install
+	ls -S $(TRANSCRIPTS) | $(WITH_TEST_BUILD) xargs -n 1 -P 4 $(PRYSK) $(UPDATE)
 
-guests: tools keyhost
-	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)" & \
-	sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)" --all && wait $$!
+test-install: keyhost
+	@$(MAKE) --silent --old-file=programs install PROFILE=dev DESTDIR="$(CURDIR)/target/installed" PREFIX=/usr
 
-components: bindings
-	$(MAKE) guests
-	cd $(GUESTS) && cp $(OFFICIAL) "$(CURDIR)/host/components/"
-	sh guest-providers/provenance.sh record $(GUESTS) $(OFFICIAL)
+guests: tools rust-guests
+	sh guest-providers/build-other-languages.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)"
+
+# The tests use the bundled components as committed, and check that their sources are unchanged.
+rust-guests: keyhost
+	sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(GUESTS)/faulty" faulty
+	cp host/components/*.wasm guest-providers/*/*.compliance.toml $(GUESTS)
+
+rebuilt-components: keyhost
+	sh guest-providers/build.sh "$(CURDIR)/$(KEYHOST)" "$(CURDIR)/$(REBUILT)" bundled
+
+components: bindings rebuilt-components
+	cd $(REBUILT) && cp $(OFFICIAL) "$(CURDIR)/host/components/"
+	sh guest-providers/provenance.sh record $(REBUILT)
 	UPDATE=1 $(CARGO) test --locked --workspace --lib the_embedded_bytecode_matches_a_fresh_compilation
 
 # Regenerates the Rust SDK's bindings from wit/.
@@ -131,6 +144,9 @@ keyhost: setup
 setup:
 	@command -v $(CARGO) >/dev/null || { echo "error: no cargo: install Rust 1.95 or newer, https://rustup.rs" >&2; exit 1; }
 	@command -v cc >/dev/null || { echo "error: no C compiler: install gcc or clang (Debian: apt-get install gcc libc6-dev)" >&2; exit 1; }
+
+basic-tools: setup
+	sh host/test-support/setup.sh "$(TOOLS)" --basic
 
 tools: setup
 	sh host/test-support/setup.sh "$(TOOLS)"
@@ -158,8 +174,8 @@ check-dependencies: setup
 	@if $(CARGO) tree --locked --package keyhost --edges normal --prefix none | grep -E '^(clap|redis|keyhost-terraform-plugin) '; then \
 		echo "error: the keyhost library must not depend on these crates by default" >&2; exit 1; fi
 
-check-components: guests
-	@sh guest-providers/provenance.sh check $(GUESTS) $(OFFICIAL)
+check-components: rebuilt-components
+	@sh guest-providers/provenance.sh check $(REBUILT)
 
 compat: setup
 	$(INSTALL_TOOLS) cargo-semver-checks
@@ -173,6 +189,10 @@ bench: bench-peers dist
 
 bench-smoke: bench-peers
 	$(BENCH) target/debug $(GUESTS) $(PEERS) --smoke
+
+# Runs each Rust benchmark once.
+check-benches: guests
+	$(CARGO) bench --profile dev --locked --workspace --bench configuration --bench derivation --bench provide -- --test
 
 bench-peers: guests
 	"$(TOOLS)/bin/pip" install --quiet --disable-pip-version-check --requirement host/cli/benches/requirements.txt

@@ -5,14 +5,18 @@
 # Only the recorded compiler reproduces their bytes, and distributions replace their compilers.
 # With any other, the check is that neither the components nor their sources have changed.
 #
-# Usage: provenance.sh record|check BUILD_DIRECTORY COMPONENT.wasm...
+# Usage: provenance.sh record|check BUILD_DIRECTORY
+#        provenance.sh unchanged
 set -eu
 
 action=$1
-built=$2
-shift 2
+built=${2:-}
 bundled=host/components
+set --
+for path in "$bundled"/*.wasm; do set -- "$@" "${path##*/}"; done
+sha256=$(command -v sha256sum || echo shasum --algorithm 256)
 
+# shellcheck disable=SC2086
 fingerprint() {
     {
         printf '%s\n' guest-providers/Cargo.toml guest-providers/Cargo.lock guest-providers/sdk/Cargo.toml
@@ -21,7 +25,7 @@ fingerprint() {
             printf '%s\n' "$bundled/$name" "guest-providers/${name%.wasm}/Cargo.toml"
             find "guest-providers/${name%.wasm}/src" -name '*.rs'
         done
-    } | LC_ALL=C sort | xargs openssl sha256 -r | openssl sha256 -r | cut -d ' ' -f 1
+    } | LC_ALL=C sort | xargs $sha256 --binary | $sha256 | cut -d ' ' -f 1
 }
 
 fail() {
@@ -35,6 +39,7 @@ if [ "$action" = record ]; then
     exit
 fi
 [ "$(fingerprint "$@")" = "$(cat $bundled/FINGERPRINT)" ] || fail "the bundled components or their sources have changed"
+[ "$action" = check ] || exit 0
 if cmp -s "$built/COMPILER" $bundled/COMPILER; then
     for name; do
         cmp "$bundled/$name" "$built/$name" || fail "the bundled $name differs from a build of its source"

@@ -12,9 +12,16 @@ permissions:
 
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [checks, test, test-all, release]
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
-    timeout-minutes: 120
+    container:
+      image: rust:1.95-bookworm
+      # Two tests create a PID namespace, and a skipped test is a failure.
+      options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
         with:
@@ -24,13 +31,17 @@ jobs:
       - uses: actions/cache@v5
         with:
           path: ~/.cache/keyhost-ci
-          key: compiled-${{ hashFiles('**/Cargo.lock') }}
+          key: compiled.${{ matrix.part }}.${{ hashFiles('Cargo.toml', '**/Cargo.lock', 'host/test-support/*') }}
+          restore-keys: |
+            compiled.${{ matrix.part }}.
+            compiled.test.
       - run: git config --global --add safe.directory "$PWD"
       # The image has rustup's minimal profile.
       - run: rustup component add rustfmt clippy
-      - run: rustup target add aarch64-apple-darwin
-      - run: python3 host/test-support/install_tools.py /usr/local terraform
-      - run: bash .ci/run
+      - run: rustup target add wasm32-unknown-unknown aarch64-apple-darwin
+      - run: bash .ci/run "$PART"
+        env:
+          PART: ${{ matrix.part }}
 
   advisories:
     runs-on: ubuntu-24.04
@@ -58,8 +69,8 @@ jobs:
           fetch-depth: 0
       - run: rustup default 1.95
       - if: runner.os == 'macOS'
-        run: brew install age argon2 pass redis shellcheck
+        run: brew install age argon2 redis
       - if: runner.os == 'Linux'
         run: sudo sh host/test-support/setup.sh --system-packages
       - run: make check-install PROFILE=dev
-      - run: cargo test --locked --workspace --lib --bins
+      - run: cargo test --locked --workspace --lib --bins -- --include-ignored

@@ -23,11 +23,13 @@ INSTALLED = $(SHIM) bin/keyhost bin/terraform-provider-keyhost $(PLUGIN) \
 	share/bash-completion/completions/keyhost share/zsh/site-functions/_keyhost \
 	share/fish/vendor_completions.d/keyhost.fish
 
-.PHONY: install uninstall dist archive deb notices sbom packed picture packaging-tools
-.PHONY: check-deb check-install check-dist check-macos check-arm
+.PHONY: programs install uninstall dist archive deb notices sbom packed picture packaging-tools
+.PHONY: check-deb check-picture check-install check-dist check-macos check-arm
 
-install: setup $(if $(CROSS),packaging-tools)
+programs: setup $(if $(CROSS),packaging-tools)
 	$(if $(CROSS),$(CROSS_CARGO) $(CROSS),$(CARGO)) build --profile $(PROFILE) --locked --workspace --bins
+
+install: programs
 	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)" && cd "$(DESTDIR)$(PREFIX)" && mkdir -p $(dir $(INSTALLED)) && \
 		install "$(BUILT)/keyhost" "$(BUILT)/terraform-provider-keyhost" bin && \
 		install -m 644 "$(CURDIR)/host/packaging/terraform-provider-keyhost.1" share/man/man1 && \
@@ -80,6 +82,7 @@ sbom:
 
 packed: setup
 	$(SHARE_BUILD_DIR) sh host/packaging/packed.sh
+	$(CARGO) check --locked --package keyhost-cli --no-default-features
 
 # These checks unpack or install into a temporary directory outside the checkout.
 TEMPORARY_ROOT = root=$$(mktemp -d) && trap 'rm -rf "$$root"' EXIT
@@ -89,12 +92,12 @@ TUTORIALS = host/cli/tests/transcripts/*tutorial.md
 
 # Building the guests downloads the crates for the author tutorial.
 check-deb: FILES = $(CURDIR)/target/check-deb
-check-deb: guests deb
+check-deb: tools rust-guests deb
 	$(TEMPORARY_ROOT) && dpkg-deb --extract "$(FILES)"/keyhost_$(VERSION)_*.deb "$$root" && \
 		$(WITH_INSTALLED) $(QUICK_START) $(TUTORIALS)
 
 # Installs HEAD. The wrapper keeps its artifacts apart from the working tree's.
-check-install: tools
+check-install: basic-tools
 	$(TEMPORARY_ROOT) && $(SHARE_BUILD_DIR) RUSTC_WORKSPACE_WRAPPER=env $(CARGO) install --locked --profile $(PROFILE) \
 		--git "file://$(CURDIR)" --root "$$root/usr" --target-dir "$$root/target" keyhost-cli && $(WITH_INSTALLED) $(QUICK_START)
 
@@ -115,3 +118,6 @@ check-arm: guests packaging-tools
 
 picture:
 	python3 host/packaging/picture.py $(QUICK_START) docs/run.svg
+
+check-picture: picture
+	@git diff --exit-code docs/run.svg || { echo 'error: commit the result of `make picture`' >&2; exit 1; }

@@ -1,12 +1,38 @@
 #!/bin/sh
-# Installs the programs that the tests work with: real clients and servers, and the tool
-# that runs transcripts. Without root, it says which packages are missing.
+# Installs the programs that the tests work with. `--basic` installs only what `make test` needs:
+# tofu and the tool that runs transcripts. The other clients and servers include system packages;
+# without root, the script says which are missing.
 #
-# Usage: setup.sh DIRECTORY | --system-packages
+# Usage: setup.sh DIRECTORY [--basic] | --system-packages
 set -eu
 
 tools=$1
 here=$(dirname "$0")
+
+has_python() { python3 -c 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; }
+
+# install_requirements FILE
+install_requirements() {
+    cmp -s "$here/$1" "$tools/$1" && return
+    [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
+    "$tools/bin/pip" install --quiet --disable-pip-version-check --requirement "$here/$1"
+    cp "$here/$1" "$tools"
+}
+
+install_basic() {
+    if ! has_python || ! command -v git >/dev/null; then
+        echo "error: the tests need Git, and Python 3.9 or later with venv; on Debian: sudo apt-get install git python3-venv" >&2
+        exit 1
+    fi
+    install_requirements requirements-basic.txt
+    python3 "$here/install_tools.py" "$tools" tofu
+}
+
+if [ "${2:-}" = --basic ]; then
+    install_basic
+    exit
+fi
+
 packages=
 need() { command -v "$1" >/dev/null || packages="$packages $2"; }
 # Debian keeps PostgreSQL's server programs off PATH.
@@ -33,7 +59,7 @@ if [ "$(uname)" = Linux ]; then
 elif ! has_postgres; then
     echo "warning: the transcripts that use PostgreSQL will fail until initdb is on PATH" >&2
 fi
-python3 -c 'import ensurepip, venv' 2>/dev/null || packages="$packages python3-venv"
+has_python || packages="$packages python3-venv"
 if [ -n "$packages" ]; then
     if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
         echo "error: the tests need more programs; on Debian: sudo apt-get install$packages" >&2
@@ -51,12 +77,9 @@ if [ -n "$packages" ]; then
     DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $packages >/dev/null
 fi
 [ "$tools" != --system-packages ] || exit 0
-if ! cmp -s "$here/requirements.txt" "$tools/requirements.txt"; then
-    [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
-    "$tools/bin/pip" install --quiet --disable-pip-version-check --no-compile --requirement "$here/requirements.txt"
-    cp "$here/requirements.txt" "$tools"
-fi
-python3 "$here/install_tools.py" "$tools" consul cosign go oras sops terraform-provider-random terragrunt tofu vault
+install_basic
+install_requirements requirements.txt
+python3 "$here/install_tools.py" "$tools" consul cosign go oras sops terraform terraform-provider-random terragrunt vault
 ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"
 # The package is only unpacked: installing it would start a registry on every network interface.
 if ! PATH=$tools/bin:$PATH command -v docker-registry >/dev/null; then

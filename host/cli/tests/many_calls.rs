@@ -84,6 +84,7 @@ fn check(engine: &Engine) {
 /// Both engines run sequentially in one test, because the measurements cover the whole process and
 /// parallel tests would disturb each other.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn memory_stays_flat_with_on_demand_and_pooled_allocation() {
     check(&Engine::new().expect("engine"));
     check(&Engine::pooling().expect("engine"));

@@ -168,6 +168,7 @@ impl Runner {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn no_random_guest_program_sees_a_secret() {
     let programs = std::env::var("KEYHOST_PROGRAMS").map_or(PROGRAMS, |text| {
         text.parse().expect("KEYHOST_PROGRAMS is a number")
@@ -188,6 +189,7 @@ fn no_random_guest_program_sees_a_secret() {
 
 /// The positive control: with `reveal`, the guest leaks one bit of a secret.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_planted_leak_is_found() {
     let runner = Runner::load(&Engine::new().expect("engine"), GRANTED);
     let mut programs = (0..PROGRAMS).map(|seed| Program::new(seed, &["Reveal"]));

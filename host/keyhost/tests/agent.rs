@@ -39,6 +39,7 @@ fn exchange(server: &Server, request: &[u8]) -> Value {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn the_example_runs_tofu_with_its_own_provider() {
     assert!(
         include_str!("../examples/custom_provider.rs")

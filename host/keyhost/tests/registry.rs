@@ -189,6 +189,7 @@ fn an_encrypt_only_key_is_reported_and_refused_as_a_session_key() {
 /// A component that reveals that input then returns a key that no later process could derive, so
 /// the host must not cache that response.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_key_from_the_round_trip_check_is_not_cached_as_a_decryption_key() {
     let grants = "grants {\n secrets = true\n choose_keys = true\n}";
     let copier = component("copier", &guest("faulty/any_granted_program"), grants);

@@ -10,6 +10,5 @@ cd "$(dirname "$0")"
 cargo build --quiet --locked --release --bins
 # shellcheck source=guest-providers/toolchain.sh
 . ../../../../guest-providers/toolchain.sh
-# shellcheck disable=SC2086
-$CARGO build --quiet --locked --release --lib --target $target $build_std
+$CARGO build --quiet --locked --release --lib --target $target
 "$keyhost" componentize --output "$2/in-guest.wasm" "$2/$target/release/in_guest.wasm"

@@ -17,7 +17,7 @@
 //!
 //! | Variable | Effect |
 //! |---|---|
-//! | `KEYHOST_SEQUENCES` | Runs this many seeds per suite on all cores instead of the fixed ones |
+//! | `KEYHOST_SEQUENCES` | The number of seeds that each `generated_*` test runs, on all cores |
 //! | `KEYHOST_FIRST_SEED` | The first of those seeds (default 0) |
 //! | `KEYHOST_SHRINK_RUNS` | The most sequences to run while shrinking a failure |
 //! | `KEYHOST_PROGRAM` | The keyhost program to test |
@@ -53,9 +53,6 @@ use crate::team::Team;
 
 /// Runs each seed, after checking that its case still covers the situation that it was chosen for.
 fn run_fixed<S: Suite>(seeds: &[(u64, &str)]) {
-    if runner::setting("KEYHOST_SEQUENCES").is_some() {
-        return;
-    }
     for (seed, situation) in seeds {
         let reaches = |seed: &u64| runner::situations::<S>(*seed).contains(situation);
         assert!(
@@ -70,45 +67,50 @@ fn run_fixed<S: Suite>(seeds: &[(u64, &str)]) {
 }
 
 fn run_generated<S: Suite>() {
-    let Some(count) = runner::setting("KEYHOST_SEQUENCES") else {
-        return;
-    };
+    let count = runner::setting("KEYHOST_SEQUENCES").unwrap_or(1);
     let first = runner::setting("KEYHOST_FIRST_SEED").unwrap_or(0);
     let seeds: Vec<_> = (first..first + count).collect();
     runner::run::<S>(&seeds, cores());
 }
 
 #[test]
+#[ignore = "takes hours: `make sequences`"]
 fn generated_age_sequences_satisfy_the_invariants() {
     run_generated::<Age>();
 }
 
 #[test]
+#[ignore = "takes hours: `make sequences`"]
 fn generated_team_sequences_satisfy_the_invariants() {
     run_generated::<Team>();
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_fault_during_rekey_never_loses_a_state() {
     rewrite::run(&rewrite::REKEYS);
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_conversion_can_be_completed_after_a_fault() {
     rewrite::run(&rewrite::CONVERSION);
 }
 
 #[test]
+#[ignore = "takes hours: `make sequences`"]
 fn generated_sources_sequences_satisfy_the_invariants() {
     run_generated::<Sources>();
 }
 
 #[test]
+#[ignore = "takes hours: `make sequences`"]
 fn generated_callers_sequences_satisfy_the_invariants() {
     run_generated::<Callers>();
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn the_download_directory_does_not_change_the_readers() {
     run_fixed::<Age>(&[
         (2, coverage::DOWNLOAD_DECOY),
@@ -118,6 +120,7 @@ fn the_download_directory_does_not_change_the_readers() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
     run_fixed::<Age>(&[
         (4, coverage::TOUCH_WITH_INPUT),
@@ -128,6 +131,7 @@ fn exec_never_drops_its_variables_when_the_configuration_is_edited() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn status_and_rekey_account_for_every_module() {
     run_fixed::<Age>(&[
         (6, coverage::UNKNOWN_BESIDE_UNIT),
@@ -137,6 +141,7 @@ fn status_and_rekey_account_for_every_module() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn committed_encryption_blocks_and_workspaces_give_states_the_configured_readers() {
     run_fixed::<Age>(&[
         (8, coverage::PLAIN),
@@ -146,6 +151,7 @@ fn committed_encryption_blocks_and_workspaces_give_states_the_configured_readers
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn states_move_to_a_new_nested_configuration() {
     run_fixed::<Age>(&[
         (24, coverage::REKEY_PARENT_KEY),

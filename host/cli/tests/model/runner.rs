@@ -112,7 +112,7 @@ fn run_seed<S: Suite>(seed: u64) -> Result<(), String> {
     println!("{name} failed, shrinking: {}", example.failure.message);
     let example = shrink::<S>(tree, example);
     Err(format!(
-        "{name}: {}repeat this test with KEYHOST_FIRST_SEED={seed} KEYHOST_SEQUENCES=1\n",
+        "{name}: {}repeat this seed with `KEYHOST_FIRST_SEED={seed} make sequences SEQUENCES=1`\n",
         example.report(&S::describe(&example.stages))
     ))
 }

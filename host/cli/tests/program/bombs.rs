@@ -116,6 +116,7 @@ fn each_kind(count: fn(&Kind) -> usize, check: fn(&str, Option<String>)) {
 }
 
 #[test]
+#[cfg_attr(target_os = "linux", ignore = "slow: `make test-all`")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn no_small_file_takes_much_memory_or_time() {
     each_kind(
@@ -128,6 +129,7 @@ fn no_small_file_takes_much_memory_or_time() {
 }
 
 #[test]
+#[ignore = "needs wasm-tools: `make test`"]
 fn allocations_are_counted_for_every_instance() {
     for kind in KINDS
         .iter()

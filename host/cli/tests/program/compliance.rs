@@ -8,7 +8,7 @@ use std::path::Path;
 use keyhost_compliance::{Harness, runner};
 use serde_json::Value;
 
-use crate::support::{Run, guest, program, run};
+use crate::support::{Run, built_guest, program, run};
 
 fn run_compliance(arguments: &[&str]) -> Run {
     let mut command = program();
@@ -22,7 +22,7 @@ fn run_compliance(arguments: &[&str]) -> Run {
 }
 
 fn path(name: &str) -> String {
-    guest(name).display().to_string()
+    built_guest(name).display().to_string()
 }
 
 fn manifest(path: &str) -> String {
@@ -258,6 +258,7 @@ fn every_check_that_a_guest_can_fail_has_a_guest_that_fails_it() {
 /// The component and its case file are untrusted, so their text must not put control characters
 /// into a report.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn text_json_and_junit_reports_sanitize_untrusted_text() {
     let component = path("faulty/terminal_error");
     for format in ["text", "json", "junit"] {
@@ -283,6 +284,7 @@ fn text_json_and_junit_reports_sanitize_untrusted_text() {
 
 /// Runs each row's guest with the case file of the sample on which it is based.
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn each_faulty_guest_fails_only_its_expected_check() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("directory");
     let mut expected = BTreeMap::<_, BTreeSet<_>>::new();
@@ -296,7 +298,7 @@ fn each_faulty_guest_fails_only_its_expected_check() {
             cases = cases.replace(from, to);
         }
         let component = directory.path().join(format!("{name}-{number}.wasm"));
-        fs::copy(guest(&format!("faulty/{name}")), &component).expect("copy");
+        fs::copy(built_guest(&format!("faulty/{name}")), &component).expect("copy");
         fs::write(component.with_extension("compliance.toml"), cases).expect("write");
         let checks = [*check].into_iter().filter(|check| !check.is_empty());
         expected.insert(
@@ -319,9 +321,12 @@ fn each_faulty_guest_fails_only_its_expected_check() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn the_library_tests_a_component_by_its_path() {
     let harness = Harness::new().expect("harness");
-    let report = harness.against(guest("hkdf")).test(guest("hkdf"));
+    let report = harness
+        .against(built_guest("hkdf"))
+        .test(built_guest("hkdf"));
     report.assert_passed();
     assert_eq!(report.selects_key, ["info"]);
     assert!(report.to_string().contains("upgrade"), "{report}");
@@ -329,12 +334,14 @@ fn the_library_tests_a_component_by_its_path() {
 
 /// The example in `docs/compliance.md`.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn passes_compliance() -> Result<(), keyhost_compliance::HarnessError> {
-    Harness::new()?.test(guest("static")).assert_passed();
+    Harness::new()?.test(built_guest("static")).assert_passed();
     Ok(())
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 #[should_panic(expected = "FAILED generated/changed-block")]
 fn a_failed_assertion_of_the_library_shows_the_report() {
     let harness =
@@ -342,7 +349,7 @@ fn a_failed_assertion_of_the_library_shows_the_report() {
     let checks = runner::select(&["generated".to_owned()]).expect("suite");
     let harness = harness.expect("harness").with_checks(checks);
     harness
-        .test(guest("faulty/tuned_block_iterations"))
+        .test(built_guest("faulty/tuned_block_iterations"))
         .assert_passed();
 }
 

@@ -24,7 +24,7 @@ use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use serde_json::Value;
 
-use crate::support::{Recorded, Run, cache, component, guest, program, run};
+use crate::support::{Recorded, Run, built_guest, cache, component, guest, program, run};
 
 const KEY: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 const SESSION: &str = "ephemeral_resource.session.ci";
@@ -189,6 +189,7 @@ fn signal(child: &Child, signal: Signal) {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn the_command_receives_the_values_and_sets_the_exit_code() {
     let fixture = Fixture::new();
     let script = "printf '%s %s %s' \"$TOKEN\" \"$ID\" \"$SUBKEY\"; exit 7";
@@ -214,7 +215,7 @@ fn the_command_receives_the_values_and_sets_the_exit_code() {
     );
     // The guest's compliance cases contain the expected HKDF output, computed independently with
     // Python's `hmac`.
-    let cases = fs::read_to_string(guest("derived-key").with_extension("compliance.toml"));
+    let cases = fs::read_to_string(built_guest("derived-key").with_extension("compliance.toml"));
     assert!(
         cases
             .expect("cases")
@@ -249,6 +250,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
         "KEYHOST_RUN",
         "KEYHOST_RUN_INPUTS",
         "T",
+        "TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE",
     ];
     assert!(names.iter().all(|name| allowed.contains(name)), "{names:?}");
     assert!(!output.stdout.contains(KEY), "{}", output.stdout);
@@ -513,11 +515,13 @@ fn assert_expiries(steps: &[(u64, usize)]) {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_lease_that_asks_for_a_renewal_after_its_end_is_renewed_in_time() {
     assert_expiries(&[(2, 0), (6, 0)]);
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_lease_that_expires_again_after_a_late_renewal_is_reported_again() {
     assert_expiries(&[(10, 1), (11, 0), (100, 1)]);
 }
@@ -540,6 +544,7 @@ fn a_panic_closes_open_leases() {
 /// An ephemeral resource cannot return a secret that its author knows or can guess, or values that
 /// exceed the host's limit.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_resource_is_refused_if_an_output_is_oversized_or_its_author_could_learn_the_secret() {
     let fixture = Fixture::new();
     let path = fixture.0.path().join("keyhost.hcl");

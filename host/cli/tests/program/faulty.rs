@@ -97,6 +97,7 @@ fn wat(name: &str, text: &str) -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn an_endless_loop_runs_out_of_fuel() {
     assert_eq!(
         limit_of(faulty("endless_loop", &limits("fuel = 1000000"))),
@@ -105,12 +106,14 @@ fn an_endless_loop_runs_out_of_fuel() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn an_endless_loop_exceeds_the_deadline() {
     let limits = limits("fuel = 1000000000000000\n deadline = \"50ms\"");
     assert_eq!(limit_of(faulty("endless_loop", &limits)), Limit::Deadline);
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn endless_host_calls_are_counted() {
     let limits = limits("host_calls = 1000");
     assert_eq!(
@@ -120,6 +123,7 @@ fn endless_host_calls_are_counted() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_panic_is_logged_with_its_location() {
     let outcome = faulty("panics", "");
     let line = outcome.log.first().expect("a line");
@@ -132,11 +136,13 @@ fn a_panic_is_logged_with_its_location() {
 /// Sleeps return immediately, because a guest that could measure how long it waits would have a
 /// clock.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn an_hour_of_sleep_takes_no_time() {
     assert!(faulty("sleep", "").result.is_ok());
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn an_endless_start_function_is_stopped() {
     let text = component(
         "it",
@@ -149,6 +155,7 @@ fn an_endless_start_function_is_stopped() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn endless_recursion_exhausts_only_the_guests_stack() {
     match faulty("endless_recursion", "").result.expect_err("stopped") {
         Error::Call {
@@ -166,6 +173,7 @@ fn endless_recursion_exhausts_only_the_guests_stack() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn memory_growth_stops_at_the_memory_limit() {
     assert_eq!(limit_of(faulty("memory_growth", "")), Limit::Memory);
     assert_eq!(
@@ -175,6 +183,7 @@ fn memory_growth_stops_at_the_memory_limit() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn returned_metadata_is_bounded() {
     for (name, limit) in [
         ("huge_metadata", "metadata"),
@@ -203,6 +212,7 @@ fn returned_metadata_is_bounded() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn returned_metadata_must_be_a_json_object() {
     let error = faulty("broken_metadata", "").result.expect_err("refused");
     assert!(error.to_string().contains("not a JSON object"), "{error}");
@@ -216,6 +226,7 @@ fn returned_metadata_must_be_a_json_object() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn the_log_is_bounded() {
     let outcome = faulty("huge_log", "");
     let bytes: usize = outcome.log.iter().map(String::len).sum();
@@ -226,6 +237,7 @@ fn the_log_is_bounded() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn secret_bytes_are_bounded() {
     let hoard = |settings: &str| faulty("secret_hoard", &format!("{SECRETS}{settings}"));
     assert_eq!(limit_of(hoard("")), Limit::SecretBytes);
@@ -234,6 +246,7 @@ fn secret_bytes_are_bounded() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn an_oversized_key_exceeds_the_length_or_derivation_limit() {
     assert_eq!(limit_of(faulty("huge_key", "")), Limit::KeyLength);
     // With `key_length` raised, the longer key takes more work and exceeds the derivation limit.
@@ -242,6 +255,7 @@ fn an_oversized_key_exceeds_the_length_or_derivation_limit() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_trap_is_reported_with_the_guest_function() {
     let error = faulty("trap", "").result.expect_err("trap").to_string();
     assert!(
@@ -255,6 +269,7 @@ fn a_trap_is_reported_with_the_guest_function() {
 const SECRETS: &str = "grants {\n secrets = true\n}\n";
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn importing_secrets_without_a_grant_is_refused() {
     for name in [
         "reveal",
@@ -271,6 +286,7 @@ fn importing_secrets_without_a_grant_is_refused() {
 
 /// Each guest returns a key that an attacker could know, and the error gives the reason.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_key_that_others_could_know_does_not_encrypt() {
     let salt = "the salt must be the unmodified output of `random-bytes` from this call";
     for (name, grants, expected) in [
@@ -293,6 +309,7 @@ fn a_key_that_others_could_know_does_not_encrypt() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_weak_key_stays_weak_in_a_chain() {
     let weak = component("weak", &guest("faulty/few_iterations"), "");
     let text = format!(
@@ -317,6 +334,7 @@ fn a_weak_key_stays_weak_in_a_chain() {
 /// and derive its key from only that value. The host therefore requires the key to depend on every
 /// secret that the component was given.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_key_in_which_xor_cancels_a_secret_is_refused_for_encryption() {
     let encryption = ENCRYPTION.replace(
         "    key =",
@@ -331,6 +349,7 @@ fn a_key_in_which_xor_cancels_a_secret_is_refused_for_encryption() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_key_that_does_not_round_trip_is_never_returned() {
     let text = component("it", &guest("faulty/loses_some_keys"), "") + ENCRYPTION;
     let config = parse(&text, Syntax::Hcl).expect("configuration");
@@ -356,6 +375,7 @@ fn a_key_that_does_not_round_trip_is_never_returned() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn errors_and_logs_of_a_component_with_the_secrets_grant_are_redacted() {
     let outcome = faulty("reveal", SECRETS);
     let error = outcome.result.expect_err("error").to_string();
@@ -364,6 +384,7 @@ fn errors_and_logs_of_a_component_with_the_secrets_grant_are_redacted() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_guest_error_is_sanitized_for_the_terminal() {
     let error = faulty("terminal_error", "")
         .result
@@ -564,6 +585,7 @@ fn a_fifo_is_refused_without_blocking() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_derivation_with_a_huge_salt_is_refused_before_it_starts() {
     let error = faulty("huge_salt", "")
         .result
@@ -573,6 +595,7 @@ fn a_derivation_with_a_huge_salt_is_refused_before_it_starts() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_huge_descriptor_is_refused() {
     let error = faulty("huge_default", "")
         .result
@@ -582,6 +605,7 @@ fn a_huge_descriptor_is_refused() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn redaction_terminates_and_bounds_the_error() {
     let outcome = faulty("marker", SECRETS);
     assert_eq!(outcome.log, ["[redacted]"]);

@@ -67,6 +67,7 @@ fn mutate(bytes: &mut Vec<u8>, other: &[u8], random: &mut StdRng) {
 }
 
 #[test]
+#[ignore = "slow: `make test-all`"]
 fn no_mutated_seed_makes_a_target_panic() {
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz");
     let seeds = tempfile::tempdir().expect("directory");

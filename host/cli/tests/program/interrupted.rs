@@ -176,6 +176,7 @@ fn is_encrypted(fixture: &Fixture, name: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_rotation_leaves_every_state_readable() {
     interrupt(
         encrypted,
@@ -190,6 +191,7 @@ fn an_interrupted_rotation_leaves_every_state_readable() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_encryption_leaves_the_old_or_the_new_file() {
     let prepare = |fixture: &Fixture| write(fixture, &["a"]);
     let encrypt = ["state", "encrypt", "--in-place", "a"];
@@ -199,6 +201,7 @@ fn an_interrupted_encryption_leaves_the_old_or_the_new_file() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_decryption_leaves_the_old_or_the_new_file() {
     let decrypt = ["state", "decrypt", "--in-place", "a"];
     interrupt(encrypted, &decrypt, "", |fixture, succeeded| {
@@ -207,6 +210,7 @@ fn an_interrupted_decryption_leaves_the_old_or_the_new_file() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_pin_leaves_the_old_or_the_new_configuration() {
     let pinned = component("static", &guest("static"), "");
     let digest = pinned.lines().find(|line| line.contains("sha256"));
@@ -228,6 +232,7 @@ fn an_interrupted_pin_leaves_the_old_or_the_new_configuration() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_init_can_be_completed() {
     let prepare = |fixture: &Fixture| fs::remove_file(fixture.path("keyhost.hcl")).expect("remove");
     interrupt(prepare, &["init"], "", |fixture, succeeded| {
@@ -263,6 +268,7 @@ fn assert_old_or_new_token(fixture: &Fixture, before: &str, succeeded: bool) {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_first_store_leaves_no_token_or_the_new_one() {
     let store = ["credentials", "store", "new.example.com"];
     interrupt(
@@ -274,6 +280,7 @@ fn an_interrupted_first_store_leaves_no_token_or_the_new_one() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_store_leaves_the_old_or_the_new_token() {
     let store = ["credentials", "store", "new.example.com"];
     let old = "{\"token\":\"old\"}";
@@ -286,6 +293,7 @@ fn an_interrupted_store_leaves_the_old_or_the_new_token() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_precompile_leaves_the_cache_usable() {
     let precompile = ["precompile", "static", "--cache-dir", "cache"];
     let text = component("static", &guest("static"), "") + CONFIGURATION;
@@ -306,6 +314,7 @@ fn an_interrupted_precompile_leaves_the_cache_usable() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_exec_leaves_the_lease_store_usable() {
     let address = "ephemeral_resource.session.ci";
     let exec = ["exec", address, "--env", "ID=id", "--", "true"];

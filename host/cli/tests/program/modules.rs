@@ -15,6 +15,7 @@ const CONFIG: &str = r#"encryption {
 }"#;
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn the_library_rekeys_a_module_and_returns_typed_errors() {
     let directory = tempfile::tempdir().expect("directory");
     let path = |name: &str| directory.path().join(name);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use crate::support::{components, guest, program, run};
+use crate::support::{built_guest, components, guest, program, run};
 
 const CONFIGURATION: &str = r#"
 credentials_helper "storage" {
@@ -46,6 +46,7 @@ const COMMANDS: [&str; 16] = [
 ];
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn commands_report_a_closed_or_full_standard_output() {
     let directory = tempfile::tempdir().expect("directory");
     let write = |name: &str, content: &[u8]| {
@@ -55,7 +56,7 @@ fn commands_report_a_closed_or_full_standard_output() {
     let configuration = [&components(), &storage, CONFIGURATION].concat();
     write("keyhost.hcl", configuration.as_bytes());
     for file in ["static.wasm", "static.compliance.toml"] {
-        let guest = guest("static").with_file_name(file);
+        let guest = built_guest("static").with_file_name(file);
         write(file, &fs::read(guest).expect("guest"));
     }
     write("plain", b"{\"version\":4}");

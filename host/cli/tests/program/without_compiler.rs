@@ -23,6 +23,7 @@ fn lean_program() -> PathBuf {
 }
 
 #[test]
+#[ignore = "needs a second build: `make test-all`"]
 fn runs_bundled_components() {
     let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
@@ -37,6 +38,7 @@ fn runs_bundled_components() {
 }
 
 #[test]
+#[ignore = "needs a second build: `make test-all`"]
 fn a_copy_of_a_bundled_component_runs_with_its_own_grants() {
     let directory = tempfile::tempdir().expect("directory");
     let run = |text: String, arguments: &[&str]| {
@@ -58,6 +60,7 @@ fn a_copy_of_a_bundled_component_runs_with_its_own_grants() {
 }
 
 #[test]
+#[ignore = "needs a second build: `make test-all`"]
 fn runs_unbundled_components_only_if_the_full_build_precompiled_them() {
     let lean = lean_program();
     let directory = tempfile::tempdir().expect("directory");
@@ -102,6 +105,7 @@ fn runs_unbundled_components_only_if_the_full_build_precompiled_them() {
 /// This build also lacks the `age` feature. Ignoring the `recovery` block would encrypt states that
 /// the recovery key cannot decrypt.
 #[test]
+#[ignore = "needs a second build: `make test-all`"]
 fn a_team_key_works_with_provider_members_but_refuses_a_recovery_block() {
     let directory = tempfile::tempdir().expect("directory");
     let config = directory.path().join("keyhost.hcl");

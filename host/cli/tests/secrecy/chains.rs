@@ -132,6 +132,7 @@ fn search(combiner_grants: &str) -> [Findings; 2] {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn every_accepted_key_depends_on_the_upstream_providers_secret() {
     for findings in search("") {
         assert!(findings.public.is_empty(), "{findings:?}");
@@ -142,6 +143,7 @@ fn every_accepted_key_depends_on_the_upstream_providers_secret() {
 /// The positive control: the `choose_keys` grant turns off the host's checks of derived keys, so
 /// the search must find keys that do not depend on the secret.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn publicly_known_keys_are_found_with_the_choose_keys_grant() {
     for findings in search("grants { choose_keys = true }") {
         assert!(!findings.public.is_empty());

@@ -69,6 +69,7 @@ fn imports(resolve: &Resolve, world: WorldId) -> BTreeSet<String> {
 /// A component imports only the functions that it calls, so a guest's imports show which functions
 /// it covers.
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn the_generated_guest_programs_cover_every_import_that_needs_no_grant() {
     let mut contract = Resolve::default();
     let (package, _) = contract.push_dir(repository().join("wit")).expect("WIT");

@@ -62,16 +62,19 @@ impl Transport for Service {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn secrets_that_a_service_echoes_do_not_reach_a_v1_component() {
     search("kms_no_fault");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn secrets_that_a_service_echoes_do_not_reach_a_v2_component() {
     search("kms2_no_fault");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn secrets_that_a_service_echoes_do_not_reach_a_component_with_its_own_field_names() {
     search("kms2_free_names");
 }

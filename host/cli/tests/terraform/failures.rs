@@ -16,6 +16,7 @@ fn log(fixture: &Fixture) -> String {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn init_fails_and_the_log_has_the_reason() {
     let fixture = Fixture::with_failing_helper(TOKEN);
     fixture.init(&module_at(HOST)).expect_failure();
@@ -29,6 +30,7 @@ fn init_fails_and_the_log_has_the_reason() {
 
 /// The client would take an empty object to mean that no token exists.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failing_get_prints_no_object() {
     let fixture = Fixture::with_failing_helper(TOKEN);
     let get = fixture.helper("get", HOST, "").expect_failure();
@@ -37,6 +39,7 @@ fn a_failing_get_prints_no_object() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn login_and_logout_show_the_helpers_error() {
     let fixture = Fixture::with_failing_helper(TOKEN);
     for run in [fixture.login(HOST, TOKEN), fixture.logout(HOST)] {
@@ -46,6 +49,7 @@ fn login_and_logout_show_the_helpers_error() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failing_store_does_not_leak_the_token() {
     let fixture = Fixture::with_failing_helper(TOKEN);
     let login = fixture.login(HOST, TOKEN).expect_failure();
@@ -55,6 +59,7 @@ fn a_failing_store_does_not_leak_the_token() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn an_unknown_verb_fails() {
     let fixture = Fixture::start(TOKEN);
     let run = fixture.helper("list", HOST, "").expect_failure();

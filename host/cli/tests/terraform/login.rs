@@ -6,6 +6,7 @@ use crate::fixture::{Fixture, HOST, HOST_WITH_PORT, TOKEN};
 use crate::registry::module_at;
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn login_stores_the_pasted_token() {
     let fixture = Fixture::start(TOKEN);
     for host in [HOST, HOST_WITH_PORT] {
@@ -19,6 +20,7 @@ fn login_stores_the_pasted_token() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn login_replaces_the_token() {
     let fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": "an-old-token"}));
@@ -27,6 +29,7 @@ fn login_replaces_the_token() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn login_never_stores_a_bad_token() {
     let fixture = Fixture::start(TOKEN);
     let login = fixture.login(HOST, "a-wrong-token").expect_failure();
@@ -36,6 +39,7 @@ fn login_never_stores_a_bad_token() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn logout_forgets_the_token() {
     let fixture = Fixture::start(TOKEN);
     fixture.login(HOST, TOKEN).expect_success();
@@ -48,6 +52,7 @@ fn logout_forgets_the_token() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn logout_without_a_token_succeeds() {
     let fixture = Fixture::start(TOKEN);
     fixture.logout(HOST).expect_success();

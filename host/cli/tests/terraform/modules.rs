@@ -14,6 +14,7 @@ fn only(token: &str) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn init_sends_the_stored_token() {
     let fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": TOKEN}));
@@ -22,6 +23,7 @@ fn init_sends_the_stored_token() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn init_sends_the_token_to_a_host_with_a_port() {
     let fixture = Fixture::start(TOKEN);
     fixture.store(HOST_WITH_PORT, &json!({"token": TOKEN}));
@@ -31,6 +33,7 @@ fn init_sends_the_token_to_a_host_with_a_port() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn init_without_a_token_is_anonymous() {
     let fixture = Fixture::start(TOKEN);
     let init = fixture.init(&module_at(HOST)).expect_failure();
@@ -39,6 +42,7 @@ fn init_without_a_token_is_anonymous() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_host_with_a_port_is_a_separate_entry() {
     let fixture = Fixture::start(TOKEN);
     let (with_port, without) = (json!({"token": TOKEN}), json!({"token": OTHER_TOKEN}));
@@ -59,6 +63,7 @@ fn a_host_with_a_port_is_a_separate_entry() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn terraform_requests_a_host_in_normalized_form() {
     let fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": TOKEN}));
@@ -68,6 +73,7 @@ fn terraform_requests_a_host_in_normalized_form() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_token_in_the_environment_overrides_the_helper() {
     let mut fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": OTHER_TOKEN}));
@@ -77,6 +83,7 @@ fn a_token_in_the_environment_overrides_the_helper() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_token_in_the_environment_overrides_the_helper_only_for_its_port() {
     let mut fixture = Fixture::start(TOKEN);
     fixture.store(HOST, &json!({"token": OTHER_TOKEN}));

@@ -18,6 +18,7 @@ fn header_safe_tokens() -> [String; 5] {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn unusual_tokens_reach_the_registry() {
     for token in header_safe_tokens() {
         let fixture = Fixture::start(&token);
@@ -30,6 +31,7 @@ fn unusual_tokens_reach_the_registry() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn unusual_tokens_survive_a_login() {
     for token in header_safe_tokens() {
         let fixture = Fixture::start(&token);
@@ -41,6 +43,7 @@ fn unusual_tokens_survive_a_login() {
 /// A header cannot carry control characters, and the client would send an empty token as if it were
 /// a real one.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn tokens_that_cannot_be_sent_are_refused() {
     let fixture = Fixture::start(TOKEN);
     for token in ["two\nlines\r\n", "a\ttab", "\u{1}\u{7f}\u{0}", ""] {
@@ -53,6 +56,7 @@ fn tokens_that_cannot_be_sent_are_refused() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn unknown_properties_round_trip() {
     let fixture = Fixture::start(TOKEN);
     let object = json!({
@@ -70,6 +74,7 @@ fn unknown_properties_round_trip() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn storing_an_object_replaces_the_earlier_one_instead_of_merging() {
     let fixture = Fixture::start(TOKEN);
     let earlier = json!({"token": "an-old-token", "future": "kept with its token"});

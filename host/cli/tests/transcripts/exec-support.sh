@@ -21,12 +21,6 @@ END
 # block: wraps standard input in a block that both a module and keyhost.hcl accept.
 block() { printf 'terraform {\nencryption {\n%s\n}\n}\n' "$(cat)"; }
 
-# quick_init [ARGUMENT...]: runs `keyhost init`, and selects the cheapest PBKDF2.
-quick_init() {
-    keyhost init "$@" >/dev/null
-    sed -i 's/passphrase = .*/&\n    hash_function = "sha256"\n    iterations = 200000/' keyhost.hcl
-}
-
 # advice COMMAND...: prints only keyhost's own warnings.
 advice() {
     "$@" 2>&1 >/dev/null | awk '/^warning: / { shown = 1 } /^(Error|$)/ { shown = 0 } shown'

@@ -38,6 +38,15 @@ output "secret" {
 END
 }
 
+# cheapen [FILE]: selects the cheapest accepted settings in each `pbkdf2` block, which must have
+# the defaults. It edits the file, or else filters its input.
+cheapen() {
+    sed -E ${1:+-i "$1"} -e '/key_provider "pbkdf2"/{s/\{ (.*) \}$/{\n\1\n}/; s/\{/{\nhash_function = "sha256"\niterations = 200000/}'
+}
+
+# quick_init [ARGUMENT...]: runs `keyhost init`, and selects the cheapest PBKDF2.
+quick_init() { keyhost init "$@" >/dev/null && cheapen keyhost.hcl; }
+
 # use_random_provider: makes the real hashicorp/random the only provider that `tofu init` can install.
 use_random_provider() {
     local program platform version package

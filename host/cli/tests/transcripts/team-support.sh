@@ -9,7 +9,10 @@ export HOME=$PWD/home KEYHOST_AGE_IDENTITY_FILE=$PEOPLE/alice
 export GIT_AUTHOR_NAME=alice GIT_AUTHOR_EMAIL=alice@example.com
 export GIT_COMMITTER_NAME=alice GIT_COMMITTER_EMAIL=alice@example.com
 mkdir "$PEOPLE" "$HOME"
-for name in alice bob carol; do ssh-keygen -q -t ed25519 -N '' -C $name -f "$PEOPLE/$name"; done
+
+# people NAME...: installs fixed SSH keys, so that `make test` does not need ssh-keygen.
+people() { for name; do install -m 600 "$REPOSITORY/host/cli/tests/transcripts/data/people/$name"{,.pub} "$PEOPLE"; done; }
+people alice bob carol
 
 # keys NAME...: prints public keys.
 keys() { for name; do cat "$PEOPLE/$name.pub"; done; }

@@ -26,12 +26,14 @@ fn unavailable_message(storage: &RedisStorage) -> String {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn passes_the_storage_suite() {
     let server = server::start(&[]);
     suite::run(&storage(&server.url("redis")));
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn stores_share_values_only_within_a_database() {
     let server = server::start(&[]);
     let first = storage(&server.url("redis"));
@@ -46,6 +48,7 @@ fn stores_share_values_only_within_a_database() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn get_is_atomic_during_concurrent_sets_and_deletes() {
     let server = server::start(&[]);
     thread::scope(|scope| {
@@ -65,6 +68,7 @@ fn get_is_atomic_during_concurrent_sets_and_deletes() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn malformed_key_names_are_not_listed_and_a_non_string_value_is_an_error() {
     let server = server::start(&[]);
     let storage = storage(&server.url("redis"));
@@ -84,6 +88,7 @@ fn malformed_key_names_are_not_listed_and_a_non_string_value_is_an_error() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn reconnects_after_the_server_closes_the_connection() {
     let server = server::start(&[]);
     let storage = storage(&server.url("redis"));
@@ -98,6 +103,7 @@ fn reconnects_after_the_server_closes_the_connection() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn authenticates_without_revealing_the_password() {
     let server = server::start(&["--requirepass", "right-pa55"]);
     let address = format!("127.0.0.1:{}", server.port);
@@ -194,6 +200,7 @@ fn rejects_invalid_urls() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn tls_verifies_the_server_certificate() {
     let (server, files) = server::start_tls();
     let with_ca = |host: &str, ca: &Path| {
@@ -219,6 +226,7 @@ fn tls_verifies_the_server_certificate() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn tls_to_a_plaintext_server_fails_with_a_hint() {
     let server = server::start(&[]);
     let storage = storage(&format!("rediss://127.0.0.1:{}", server.port));

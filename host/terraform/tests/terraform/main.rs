@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use keyhost_storage::Storage;
-use keyhost_test_support::{component, guest};
+use keyhost_test_support::{built_guest, component, guest};
 use rustix::process::Signal;
 
 use fixture::{Fixture, KEY};
@@ -31,6 +31,7 @@ resource "terraform_data" "consumer" {
 "#;
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_session_is_renewed_during_the_apply_and_closed_afterwards() {
     // A stalled machine lets a short lease expire, so an expiry repeats the test with a longer one.
     for lifetime in [4, 12, 48] {
@@ -59,6 +60,7 @@ fn a_session_is_renewed_during_the_apply_and_closed_afterwards() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn keys_come_from_the_configured_key_provider() {
     let configuration = r#"
 ephemeral "keyhost_key" "main" {
@@ -86,7 +88,7 @@ resource "terraform_data" "consumer" {
     let (key, subkey) = keys.split_once(' ').expect("two keys");
     assert_eq!(key, KEY);
     // The subkey must match the guest's compliance cases.
-    let cases = guest("derived-key").with_extension("compliance.toml");
+    let cases = built_guest("derived-key").with_extension("compliance.toml");
     let cases = fs::read_to_string(cases).expect("cases");
     assert!(cases.contains(&format!("hex = \"{subkey}\"")), "{subkey}");
     client.assert_not_in_state(key);
@@ -96,6 +98,7 @@ resource "terraform_data" "consumer" {
 /// The command that supplies the key runs once before Terraform starts, and once more if a new
 /// store must be encrypted with the key. The plugin does not run it again.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn plugin_gets_keys_from_the_agent_under_exec() {
     let configuration = r#"
 ephemeral "keyhost_key" "main" {
@@ -137,6 +140,7 @@ resource "terraform_data" "consumer" {
 
 /// A child module passes the value on through an ephemeral output.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn an_ephemeral_output_carries_the_value() {
     let configuration = r#"
 module "session" {
@@ -179,6 +183,7 @@ output "token" {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn invalid_attributes_are_reported() {
     for (from, to, expected) in [
         (
@@ -211,6 +216,7 @@ fn invalid_attributes_are_reported() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_missing_configuration_is_a_diagnostic() {
     let client = Fixture::new(SESSION);
     fs::remove_file(client.work().join("keyhost.hcl")).expect("configuration");
@@ -223,6 +229,7 @@ fn a_missing_configuration_is_a_diagnostic() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn configuration_errors_are_reported() {
     let grants = "grants {\n storage = true\n}";
     let session = |name: &str| component(name, &guest("session"), grants);
@@ -250,6 +257,7 @@ fn configuration_errors_are_reported() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_lease_that_expires_while_in_use_causes_a_warning() {
     let short = SESSION.replace("lifetime = 600", "lifetime = 2\n  maximum_lifetime = 2");
     let client = Fixture::new(&short.replace("mv new token", "sleep 3"));
@@ -259,6 +267,7 @@ fn a_lease_that_expires_while_in_use_causes_a_warning() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failing_consumer_leaves_no_lease() {
     let client = Fixture::new(&SESSION.replace("mv new token", "exit 1"));
     client.run(&["apply", "-auto-approve"]).expect_failure();
@@ -266,6 +275,7 @@ fn a_failing_consumer_leaves_no_lease() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn an_interrupted_or_killed_terraform_leaves_no_lease() {
     for signal in [Signal::INT, Signal::KILL] {
         let client = Fixture::new(SESSION);
@@ -278,6 +288,7 @@ fn an_interrupted_or_killed_terraform_leaves_no_lease() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn the_docs_command_lists_every_resource_type() {
     let client = Fixture::new(SESSION);
     let docs = client.plugin("docs");

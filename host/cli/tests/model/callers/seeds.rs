@@ -4,6 +4,7 @@ use super::{Callers, coverage};
 use crate::run_fixed;
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn the_spelling_of_a_command_does_not_change_the_readers() {
     run_fixed::<Callers>(&[
         (86, coverage::ALIAS),
@@ -16,6 +17,7 @@ fn the_spelling_of_a_command_does_not_change_the_readers() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn variables_and_exported_settings_select_the_modules_own_key() {
     run_fixed::<Callers>(&[
         (236, coverage::PRECEDENCE),
@@ -26,6 +28,7 @@ fn variables_and_exported_settings_select_the_modules_own_key() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn sparse_checkouts_and_submodules_never_get_an_outer_key() {
     run_fixed::<Callers>(&[
         (2508, coverage::SUBMODULE_REFUSED),
@@ -36,6 +39,7 @@ fn sparse_checkouts_and_submodules_never_get_an_outer_key() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn neither_a_missing_repository_nor_a_directorys_name_changes_the_key() {
     run_fixed::<Callers>(&[
         (105, coverage::NO_GIT_SIBLING),

@@ -87,6 +87,7 @@ fn assert_refused(world: &mut World, command: &str, phrases: &[&str]) {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn rekey_refuses_to_drop_a_field() {
     for (operation, backend) in [
         (Operation::NewGeneration, Backend::Local),
@@ -105,6 +106,7 @@ fn rekey_refuses_to_drop_a_field() {
 
 /// `tofu` reads such a state without keyhost, which therefore cannot compare its fields.
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn rekey_honours_required_version_for_an_unencrypted_remote_state() {
     let operation = Operation::FromUnencrypted;
     let mut world = world_with(&newer_state(), operation, Backend::Http);
@@ -117,6 +119,7 @@ fn rekey_honours_required_version_for_an_unencrypted_remote_state() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn rekey_accepts_unknown_fields_that_are_empty() {
     let newer = json!({"skip_destroy": false, FUTURE_FIELD: null});
     let terraform = json!({"identity_schema_version": 0, "sensitive_attributes": []});
@@ -137,6 +140,7 @@ fn rekey_accepts_unknown_fields_that_are_empty() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn convert_refuses_a_passphrase_that_depends_on_the_workspace() {
     let mut world = World::new(Backend::Local);
     world.write("keyhost.hcl", PASSPHRASE_PER_WORKSPACE);

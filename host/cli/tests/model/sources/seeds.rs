@@ -4,11 +4,13 @@ use super::{Sources, coverage};
 use crate::run_fixed;
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_named_entry_applies_only_to_its_data_source() {
     run_fixed::<Sources>(&[(587, coverage::OTHER_ENTRY), (587, coverage::FORGED_TEAM)]);
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_wrapper_uses_the_named_entries_of_the_nested_configuration() {
     run_fixed::<Sources>(&[
         (116, coverage::NESTED_ENTRY),
@@ -20,6 +22,7 @@ fn a_wrapper_uses_the_named_entries_of_the_nested_configuration() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_wrapper_does_not_let_a_team_read_unencrypted_states() {
     run_fixed::<Sources>(&[
         (1170, coverage::WEAK_WRAPPER),
@@ -29,6 +32,7 @@ fn a_wrapper_does_not_let_a_team_read_unencrypted_states() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn status_and_retire_fail_until_a_weaker_block_is_regenerated() {
     run_fixed::<Sources>(&[
         (112, coverage::RETIRE_BLOCK),
@@ -44,6 +48,7 @@ fn status_and_retire_fail_until_a_weaker_block_is_regenerated() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_generated_block_reads_the_states_of_other_modules() {
     run_fixed::<Sources>(&[
         (17, coverage::BLOCK_OTHER_NAME),
@@ -52,6 +57,7 @@ fn a_generated_block_reads_the_states_of_other_modules() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn status_reports_a_reader_who_left_only_one_provider() {
     run_fixed::<Sources>(&[
         (645, coverage::XOR_READER),

@@ -4,6 +4,7 @@ use super::{Team, coverage};
 use crate::run_fixed;
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
     run_fixed::<Team>(&[
         (692, coverage::NEWER_AFTER_REMOVAL),
@@ -17,6 +18,7 @@ fn a_member_stays_removed_despite_stale_checkouts_and_forgeries() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_merge_keeps_retirements_of_a_nested_team() {
     run_fixed::<Team>(&[
         (1397, coverage::FORKED),
@@ -29,6 +31,7 @@ fn a_merge_keeps_retirements_of_a_nested_team() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_merge_keeps_the_states_of_both_sides() {
     run_fixed::<Team>(&[
         (1093, coverage::merge::STATES),
@@ -41,6 +44,7 @@ fn a_merge_keeps_the_states_of_both_sides() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_merge_keeps_the_removals_of_both_sides() {
     run_fixed::<Team>(&[
         (2847, coverage::merge::REMOVALS),
@@ -52,6 +56,7 @@ fn a_merge_keeps_the_removals_of_both_sides() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn plans_of_earlier_generations_and_copied_metadata_are_refused() {
     run_fixed::<Team>(&[
         (2762, coverage::OLD_PLAN),
@@ -61,6 +66,7 @@ fn plans_of_earlier_generations_and_copied_metadata_are_refused() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_reader_added_only_in_another_checkout_is_reported() {
     run_fixed::<Team>(&[
         (224, coverage::UNLISTED_READER),
@@ -70,6 +76,7 @@ fn a_reader_added_only_in_another_checkout_is_reported() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_merge_never_brings_back_a_replaced_passphrase() {
     run_fixed::<Team>(&[
         (1709, coverage::merge::STALE_REFUSED),
@@ -83,11 +90,13 @@ fn a_merge_never_brings_back_a_replaced_passphrase() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn an_old_branch_does_not_undo_a_retired_removal() {
     run_fixed::<Team>(&[(122, coverage::merge::KNOWN_TO_MEMBER)]);
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_missed_state_is_refused_until_it_is_recovered() {
     run_fixed::<Team>(&[
         (44, coverage::MISSED),

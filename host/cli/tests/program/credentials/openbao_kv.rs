@@ -119,6 +119,7 @@ fn relay(port: u16) -> String {
 }
 
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn tokens_are_read_from_the_server_and_cannot_be_changed() {
     let server = server(&[]);
     let authority = format!("127.0.0.1:{}", server.port);
@@ -135,6 +136,7 @@ fn tokens_are_read_from_the_server_and_cannot_be_changed() {
 }
 
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn the_server_certificate_is_verified() {
     let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");
@@ -146,6 +148,7 @@ fn the_server_certificate_is_verified() {
 
 /// Simulates DNS spoofing: the server has a certificate for another name, or has none.
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn a_server_with_the_wrong_name_receives_no_token() {
     let server = server(&["-dev-tls", "-dev-tls-cert-dir=."]);
     let certificates = server.directory().join("vault-ca.pem");

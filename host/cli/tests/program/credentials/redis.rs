@@ -22,6 +22,7 @@ fn machine(url: &str, key: &str) -> Fixture {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn machines_share_stored_tokens() {
     let server = server(&[]);
     let [a, b] = [(); 2].map(|()| machine(&server.url("redis"), "main"));
@@ -44,6 +45,7 @@ fn machines_share_stored_tokens() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn the_server_receives_no_plaintext_token() {
     let server = server(&[]);
     let fixture = machine(&server.url("redis"), "main");
@@ -64,6 +66,7 @@ fn the_server_receives_no_plaintext_token() {
 
 /// All machines must use the store key and salt of the machine that wrote first.
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn concurrent_first_writes_agree_on_the_key() {
     let server = server(&[]);
     let hosts = ["a.example", "b.example", "c.example"];
@@ -125,6 +128,7 @@ fn an_unavailable_server_is_reported_without_its_password() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn only_the_right_password_authenticates_and_a_wrong_one_is_not_leaked() {
     let server = server(&["--requirepass", PASSWORD]);
     let address = format!("127.0.0.1:{}", server.port);
@@ -155,6 +159,7 @@ fn an_invalid_url_is_reported_without_its_password() {
 }
 
 #[test]
+#[ignore = "needs Redis: `make test-all`"]
 fn a_wrong_key_overwrites_nothing() {
     let server = server(&[]);
     let fixture = machine(&server.url("redis"), "s");

@@ -26,27 +26,32 @@ fn assert_reports(name: &str, expected: &str) {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_guest_has_no_arguments_and_no_working_directory() {
     assert_reports("wasi_arguments", "found [] in None");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_guest_has_no_environment_variables() {
     assert!(std::env::var_os("PATH").is_some());
     assert_reports("wasi_environment", "found []");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_guest_has_no_files() {
     assert_reports("wasi_files", "found 0 directories, opened 0 files");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_guest_has_an_empty_standard_input() {
     assert_reports("wasi_stdin", "read 0 bytes, terminal: false");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn tcp_is_denied() {
     let listener = TcpListener::bind(("127.0.0.1", 47_631)).expect("port");
     listener.set_nonblocking(true).expect("socket");
@@ -59,6 +64,7 @@ fn tcp_is_denied() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn udp_is_denied() {
     let socket = UdpSocket::bind(("127.0.0.1", 47_632)).expect("port");
     socket.set_nonblocking(true).expect("socket");
@@ -68,6 +74,7 @@ fn udp_is_denied() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn host_name_lookups_fail() {
     let text = report_of("wasi_dns");
     assert!(text.contains("resolve: Err("), "{text}");
@@ -75,6 +82,7 @@ fn host_name_lookups_fail() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn importing_http_without_a_grant_is_refused() {
     let Refused::Interface(_, InterfaceError::NotGranted { import, .. }) =
         refused(&guest("faulty/wasi_http"))
@@ -85,6 +93,7 @@ fn importing_http_without_a_grant_is_refused() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn unsent_requests_are_bounded() {
     let grant = "grants { network = [\"example.com\"] }";
     let text = report(faulty("unsent_body", grant));
@@ -94,11 +103,13 @@ fn unsent_requests_are_bounded() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_key_provider_without_network_access_cannot_read_the_time() {
     assert_reports("wasi_clock", "it is 0.000000000");
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn the_monotonic_clock_advances_only_with_readings_and_waits() {
     // The clock starts at 1 s. Each reading or wait adds 1 µs, a wait also adds its duration, and
     // the value saturates at `u64::MAX`.
@@ -113,6 +124,7 @@ fn the_monotonic_clock_advances_only_with_readings_and_waits() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn an_unused_network_grant_does_not_reveal_the_time() {
     let text = report(faulty(
         "wasi_clock",
@@ -122,6 +134,7 @@ fn an_unused_network_grant_does_not_reveal_the_time() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn a_network_component_sleeps_only_until_its_deadline() {
     let settings = limits("deadline = \"1s\"") + "\ngrants { network = [\"kms.invalid\"] }";
     assert_eq!(
@@ -131,6 +144,7 @@ fn a_network_component_sleeps_only_until_its_deadline() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn printed_output_is_redacted_and_logged() {
     let outcome = faulty("wasi_print", "grants { secrets = true }");
     let [debug, info] = outcome.log.as_slice() else {
@@ -146,12 +160,14 @@ fn printed_output_is_redacted_and_logged() {
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn endless_printing_exceeds_the_log_limit() {
     let outcome = faulty("wasi_print_much", &limits("log = \"16KiB\""));
     assert_eq!(limit_of(outcome), Limit::Log);
 }
 
 #[test]
+#[ignore = "needs guests: `make test`"]
 fn exit_terminates_only_the_guest() {
     let text = report_of("wasi_exit");
     assert!(text.contains("exit was called with status 0"), "{text}");

@@ -39,6 +39,7 @@ fn interrupt_change(prepare: impl Fn(&Fixture), arguments: &[&str], change: &str
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_add_leaves_the_old_or_the_new_key_file() {
     let prepare = |fixture: &Fixture| {
         converted(fixture);
@@ -49,12 +50,14 @@ fn an_interrupted_add_leaves_the_old_or_the_new_key_file() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_remove_leaves_the_old_or_the_new_key_file() {
     let remove = ["team", "remove", "bob", "--revoked"];
     interrupt_change(converted, &remove, "removed member bob");
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_merge_leaves_the_old_or_the_new_key_file() {
     let prepare = |fixture: &Fixture| {
         converted(fixture);
@@ -69,6 +72,7 @@ fn an_interrupted_merge_leaves_the_old_or_the_new_key_file() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_convert_keeps_states_readable_and_can_be_repeated() {
     interrupt(encrypted, &["team", "convert"], "", |fixture, succeeded| {
         let decrypted = || fixture.run(&["state", "decrypt", "a"], "").stdout;
@@ -85,6 +89,7 @@ fn an_interrupted_convert_keeps_states_readable_and_can_be_repeated() {
 }
 
 #[test]
+#[ignore = "needs strace: `make test-all`"]
 fn an_interrupted_team_init_can_be_repeated() {
     let prepare = |fixture: &Fixture| {
         let text = fixture.read("keyhost.hcl");

@@ -72,6 +72,7 @@ impl Aws {
 }
 
 #[test]
+#[ignore = "needs moto: `make test-all`"]
 fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     let aws = Aws::start();
     let fixture = aws.fixture("");
@@ -100,6 +101,7 @@ fn encrypting_and_decrypting_each_need_only_their_own_permission() {
 /// Decryption takes the encryption context from the stored metadata, not from the current block,
 /// which has none here.
 #[test]
+#[ignore = "needs moto: `make test-all`"]
 fn metadata_is_compatible_with_opentofu() {
     let aws = Aws::start();
     let fixture = aws.fixture(&aws.role_attributes());
@@ -114,6 +116,7 @@ fn metadata_is_compatible_with_opentofu() {
 /// Covers a profile that assumes a role with the credentials of its `source_profile`, and the
 /// `assume_role` attribute.
 #[test]
+#[ignore = "needs moto: `make test-all`"]
 fn a_role_is_assumed_through_a_profile_or_an_attribute() {
     let aws = Aws::start();
     let (reader, role) = (&aws.resources["reader"], aws.text("role"));

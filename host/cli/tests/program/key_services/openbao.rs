@@ -89,6 +89,7 @@ impl OpenBao {
 
 /// One token may only encrypt, and the other may only decrypt.
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn encrypting_and_decrypting_each_need_only_their_own_permission() {
     let bao = OpenBao::start();
     let fixture = bao.fixture("");
@@ -109,6 +110,7 @@ fn encrypting_and_decrypting_each_need_only_their_own_permission() {
 
 /// OpenTofu stores the server's ciphertext string with another layer of base64.
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn metadata_is_compatible_with_opentofu() {
     let bao = OpenBao::start();
     let fixture = bao.fixture("    key_length = 16\n    associated_data = \"YWFk\"");
@@ -147,6 +149,7 @@ fn metadata_is_compatible_with_opentofu() {
 }
 
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn an_application_logs_in_with_approle() {
     let bao = OpenBao::start();
     bao.run(&["auth", "enable", "approle"]);
@@ -204,6 +207,7 @@ impl Signer {
 }
 
 #[test]
+#[ignore = "needs OpenBao: `make test-all`"]
 fn a_ci_job_logs_in_with_a_jwt() {
     let bao = OpenBao::start();
     let signer = Signer::new();

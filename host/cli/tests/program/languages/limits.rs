@@ -25,12 +25,14 @@ fn assert_exceeds(language: &str, limit: &str, value: &str, expected: &str) {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn an_interpreter_out_of_memory_reports_the_limit() {
     assert_exceeds("Python", "memory", "\"8MiB\"", "the limit is 8,388,608");
     assert_exceeds("JavaScript", "memory", "\"1MiB\"", "the limit is 1,048,576");
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn an_interpreter_out_of_fuel_reports_the_limit() {
     for language in ["Python", "JavaScript"] {
         assert_exceeds(
@@ -43,6 +45,7 @@ fn an_interpreter_out_of_fuel_reports_the_limit() {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn every_language_runs_with_half_the_default_memory_and_a_tenth_of_the_fuel() {
     for (language, path) in built() {
         let limits = "limits {\nmemory = \"32MiB\"\nfuel = 100000000\n}";

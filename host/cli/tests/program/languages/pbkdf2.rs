@@ -7,6 +7,7 @@ use super::support::{built, provide};
 const ATTRIBUTES: &str = "passphrase = \"correct horse battery staple\"\niterations = 200000";
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn every_language_derives_the_same_key_from_the_metadata_of_every_other() {
     let components = built();
     for (writer, path) in components {
@@ -30,6 +31,7 @@ fn every_language_derives_the_same_key_from_the_metadata_of_every_other() {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn every_language_writes_metadata_as_opentofu_does() {
     for (language, path) in built() {
         let written = provide(path, "", ATTRIBUTES, &Purpose::Encrypt).expect(language);

@@ -1,11 +1,11 @@
 //! Every project that `keyhost new` writes builds with one command, and passes
 //! every check.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, fs};
 
-use keyhost_test_support::tool;
+use keyhost_test_support::{tool, tools};
 
 use super::support::{CACHE, GUESTS, KEYHOST, run};
 
@@ -90,16 +90,21 @@ fn share_environment(make: &mut Command, guest: &str) {
 /// Shares the guests' lock file, build options and target directory, so that Cargo compiles only
 /// the project and not its dependencies.
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_rust_projects_build_and_pass() {
     each_kind(&KINDS, "rust", None, |project, make| {
         let lock = fs::read(format!("{GUESTS}/Cargo.lock")).expect("Cargo.lock");
         fs::write(project.join("Cargo.lock"), lock).expect("Cargo.lock");
+        let toolchain = tools().join("guest-rust/bin");
+        let path = env::var("PATH").expect("PATH");
         make.arg(format!("CARGO_TARGET_DIR={GUESTS}/target"))
+            .env("PATH", format!("{}:{path}", toolchain.display()))
             .env("CARGO_PROFILE_RELEASE_STRIP", "symbols");
     });
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_c_projects_build_and_pass() {
     let yyjson = Some(("build/yyjson-4.0.6", "yyjson/yyjson.c"));
     each_kind(&KINDS, "c", yyjson, |_, make| {
@@ -116,6 +121,7 @@ fn use_go(make: &mut Command) {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_go_projects_build_and_pass() {
     each_kind(&KINDS, "go", None, |_, make| use_go(make));
 }
@@ -132,6 +138,7 @@ fn earlier_project(language: &str) -> Command {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn a_go_kms_project_from_an_earlier_release_builds_and_passes() {
     let mut make = earlier_project("go");
     use_go(&mut make);
@@ -139,6 +146,7 @@ fn a_go_kms_project_from_an_earlier_release_builds_and_passes() {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn a_c_kms_project_from_an_earlier_release_builds_and_passes() {
     let mut make = earlier_project("c");
     share_environment(&mut make, "pbkdf2-c");
@@ -146,6 +154,7 @@ fn a_c_kms_project_from_an_earlier_release_builds_and_passes() {
 }
 
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_javascript_projects_build_and_pass() {
     let modules = Some(("node_modules", ".installed"));
     each_kind(&KINDS, "javascript", modules, |_, _| {});
@@ -160,6 +169,7 @@ fn build_and_test_python_projects(kinds: &[&str]) {
 /// Tests only one kind, because each Python component embeds an interpreter, which is slow to
 /// compile.
 #[test]
+#[ignore = "needs the guest toolchains: `make test-all`"]
 fn new_python_projects_build_and_pass() {
     build_and_test_python_projects(&KINDS[..1]);
 }

@@ -43,32 +43,27 @@ fn mode_owner_and_group_are_preserved() {
     }
 }
 
-/// Root can write anywhere, so the program runs as an unprivileged user.
 #[test]
 fn a_file_in_a_read_only_directory_stays_unchanged() {
     let fixture = Fixture::new(STATIC);
     fixture.write("a", r#"{"version":4}"#);
     expect_success(fixture.run(&["encrypt", "--in-place", "a"]));
-    if !is_root() || Command::new("setpriv").arg("--version").output().is_err() {
-        return skipped("a read-only directory: needs root and setpriv");
-    }
-    fs::set_permissions(fixture.path("a"), Permissions::from_mode(0o644)).expect("chmod");
     let directory = fixture.directory.path();
     fs::set_permissions(directory, Permissions::from_mode(0o555)).expect("chmod");
     let before = fixture.read("a");
-    let (uid, gid) = (NOBODY.to_string(), NOBODY.to_string());
-    let program = env!("CARGO_BIN_EXE_keyhost");
-    let output = Command::new("setpriv")
-        .args(["--reuid", &uid, "--regid", &gid, "--clear-groups", program])
+    let mut command = Command::new("env");
+    if is_root() {
+        // Without its capabilities, root has to obey permissions too.
+        command.args(["setpriv", "--bounding-set=-all", "--inh-caps=-all"]);
+    }
+    let output = command
+        .arg(env!("CARGO_BIN_EXE_keyhost"))
         .args(["--cache-dir", "/nonexistent", "state", "rotate", "a"])
         .current_dir(directory)
         .output()
-        .expect("setpriv");
+        .expect("keyhost");
     let stderr = String::from_utf8_lossy(&output.stderr);
     fs::set_permissions(directory, Permissions::from_mode(0o755)).expect("chmod");
-    if stderr.contains("setpriv:") {
-        return skipped("a read-only directory: the build cannot be run by others");
-    }
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(
         stderr.contains(

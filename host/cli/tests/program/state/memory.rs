@@ -102,6 +102,7 @@ fn a_large_state_needs_little_more_memory_than_its_size() {
 
 /// Each file repeats a minimal pattern that maximizes a parser's memory use.
 #[test]
+#[cfg_attr(target_os = "linux", ignore = "slow: `make test-all`")]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn hostile_files_need_no_more_memory_than_states_of_their_size() {
     let fixture = Fixture::new(STATIC);

@@ -17,26 +17,31 @@ fn assert_plan_fails_with(fail: &str, message: &str) {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn an_invalid_configuration_fails_the_plan() {
     assert_plan_fails_with("validate", "In validate.");
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failed_open_fails_the_plan() {
     assert_plan_fails_with("open", "In open.");
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_panic_fails_the_plan_like_an_error() {
     assert_plan_fails_with("panic", "The provider failed unexpectedly");
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn invalid_values_fail_the_plan_and_close_the_lease() {
     assert_plan_fails_with("values", "The provider returned invalid values");
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failed_close_fails_the_plan() {
     assert_plan_fails_with("close", "In close.");
 }
@@ -44,6 +49,7 @@ fn a_failed_close_fails_the_plan() {
 /// Terraform closes no leases after a provisioner fails. The plugin closes them at shutdown, and
 /// Terraform waits for that, even if it is slow.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failed_consumer_leaves_nothing_open() {
     let client = Fixture::new(
         r#"

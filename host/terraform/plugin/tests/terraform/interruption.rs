@@ -56,6 +56,7 @@ fn finish_opening(client: &Fixture) {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn an_interrupted_plan_leaves_nothing_open() {
     let client = Fixture::new(SLOW_PLAN);
     let running = start_opening(&client);
@@ -67,6 +68,7 @@ fn an_interrupted_plan_leaves_nothing_open() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn an_interrupted_apply_leaves_nothing_open() {
     let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);
@@ -81,6 +83,7 @@ fn an_interrupted_apply_leaves_nothing_open() {
 
 /// The `open` call cannot be cancelled, but the plugin exits without waiting for it to finish.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_hanging_open_does_not_keep_the_plugin_running() {
     let client = Fixture::new(SLOW_PLAN).with_close_seconds(5);
     let running = start_opening(&client);
@@ -91,6 +94,7 @@ fn a_hanging_open_does_not_keep_the_plugin_running() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_killed_plan_leaves_nothing_open() {
     let client = Fixture::new(SLOW_PLAN);
     let running = start_opening(&client);
@@ -102,6 +106,7 @@ fn a_killed_plan_leaves_nothing_open() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_killed_apply_leaves_nothing_open() {
     let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);
@@ -114,6 +119,7 @@ fn a_killed_apply_leaves_nothing_open() {
 
 /// Closing the terminal ends Terraform without a shutdown request to its plugins.
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn closing_the_terminal_leaves_nothing_open() {
     let client = Fixture::new(SLOW_APPLY);
     let running = client.start(&["apply", "-auto-approve"]);

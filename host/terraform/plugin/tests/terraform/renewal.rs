@@ -41,6 +41,7 @@ fn renewals(calls: &Calls) -> [usize; 2] {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_slow_apply_renews_the_lease_and_closes_it_with_the_latest_private_state() {
     let client = client("nothing", "", 2, 0.2);
     client.apply().expect_success();
@@ -55,6 +56,7 @@ fn a_slow_apply_renews_the_lease_and_closes_it_with_the_latest_private_state() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failed_renewal_is_shown_at_the_end_and_not_retried_without_a_known_end() {
     let client = client("renew", "", 1, 1.8);
     let run = client.apply().expect_success();
@@ -71,6 +73,7 @@ fn a_failed_renewal_is_shown_at_the_end_and_not_retried_without_a_known_end() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_failed_renewal_is_retried_before_the_lease_ends_and_reported_once() {
     let client = client("renew", "ends_after = 600000", 2, 0.2);
     let run = client.apply().expect_success();

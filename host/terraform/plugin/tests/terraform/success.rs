@@ -36,6 +36,7 @@ resource "terraform_data" "consumer" {
 const SECRET: &str = "s3cr3t-";
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn validate_opens_nothing() {
     let client = Fixture::new(CONFIGURATION);
     let run = client.run(&["validate"]).expect_success();
@@ -49,6 +50,7 @@ fn validate_opens_nothing() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn plan_opens_and_closes_the_resource() {
     let client = Fixture::new(CONFIGURATION);
     client.run(&["plan"]).expect_success();
@@ -57,6 +59,7 @@ fn plan_opens_and_closes_the_resource() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn apply_passes_the_value_to_its_consumer() {
     let client = Fixture::new(CONFIGURATION);
     let run = client.apply().expect_success();
@@ -72,6 +75,7 @@ fn apply_passes_the_value_to_its_consumer() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_saved_plan_holds_no_secret_and_applying_it_reopens_the_resource() {
     let client = Fixture::new(CONFIGURATION);
     client.run(&["plan", "-out=saved"]).expect_success();
@@ -86,6 +90,7 @@ fn a_saved_plan_holds_no_secret_and_applying_it_reopens_the_resource() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn destroy_leaves_nothing_open() {
     let client = Fixture::new(CONFIGURATION);
     client.apply().expect_success();
@@ -94,6 +99,7 @@ fn destroy_leaves_nothing_open() {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn unknown_configuration_is_opened_only_at_apply() {
     let client = Fixture::new(
         r#"
@@ -119,6 +125,7 @@ resource "terraform_data" "consumer" {
 }
 
 #[test]
+#[ignore = "needs tofu: `make test`"]
 fn a_warning_of_the_provider_is_shown() {
     let client = Fixture::new(
         r#"

@@ -148,6 +148,7 @@ fn run_seeds(default: Range<u64>, history: impl Fn(u64) -> Vec<&'static str>) {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn the_decisions_of_a_merge_keep_removed_holders_out_and_states_readable() {
     run_seeds(0..2_000, |seed| {
         run::history(&mut decisions::Decisions::new(true), seed, true)
@@ -164,6 +165,7 @@ fn a_retired_name_stays_out_although_its_key_is_back() {
 /// Without notes, a merge may retire more than it has to, and may keep a generation that both sides
 /// accept. It must still not accept one again.
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn a_release_that_drops_the_notes_lets_no_removed_holder_back_in() {
     run_seeds(0..500, |seed| {
         run::history(&mut decisions::Decisions::new(false), seed, false)
@@ -171,6 +173,7 @@ fn a_release_that_drops_the_notes_lets_no_removed_holder_back_in() {
 }
 
 #[test]
+#[ignore = "runs a model: `make test-all`"]
 fn the_commands_keep_removed_holders_out_whoever_runs_the_merge() {
     run_seeds(6..12, |seed| {
         run::history(&mut commands::Commands::new(), seed, true)

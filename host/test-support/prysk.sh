@@ -1,0 +1,10 @@
+#!/bin/sh
+# Runs transcripts without the developer's settings, and with the Rust toolchain of the guests.
+#
+# Usage: prysk.sh [OPTION...] TRANSCRIPT...
+for name in $(env | grep -oE '^(KEYHOST|TF|GIT|XDG|SSH)_[A-Za-z0-9_]*'); do
+    [ "$name" = KEYHOST_CACHE_DIR ] || unset "$name"
+done
+export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 PATH="${TOOLS:?}/guest-rust/bin:$PATH"
+umask 022
+exec prysk --shell /bin/bash --indent 4 "$@"

@@ -1,0 +1,175 @@
+"""Runs tiers of tests, and prints their totals. `make test` and `make test-all` build what they need.
+
+The tier `test` has the Rust tests that are not ignored, and the transcripts in `make-test.txt`.
+The tier `test-all` has the other transcripts. An ignored Rust test belongs to the `make` target
+that its reason names, as in #[ignore = "needs Redis: `make test-all`"].
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import re
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from pathlib import Path
+from typing import NamedTuple
+
+TIERS = ("test", "test-all", "endurance")
+TRANSCRIPTS = Path("host/cli/tests/transcripts")
+CARGO_TEST = [*shlex.split(os.environ.get("CARGO", "cargo")), "test", "--locked", "--workspace", "--no-fail-fast"]
+# These need a server, so transcripts run their compliance checks.
+NETWORK_COMPONENTS = ("openbao-kv", "openbao-lease")
+LANGUAGES = ("python", "go", "javascript", "c")
+
+
+class Job(NamedTuple):
+    name: str
+    command: list[str]
+
+
+class Result(NamedTuple):
+    status: int
+    output: str
+    seconds: float
+    cpu_seconds: float
+
+    def skips(self) -> list[str]:
+        """The lines in which a Rust test or prysk reports a skip."""
+        return re.findall(r"^(?:SKIPPED: |# Ran \d+ tests, [1-9]\d* skipped).*", self.output, re.MULTILINE)
+
+    def totals(self) -> Counter[str]:
+        """Counts each Rust test, and any other job as one test."""
+        totals = Counter(skipped=len(self.skips()))
+        summaries = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", self.output, re.MULTILINE)
+        for passed, failed in summaries:
+            totals.update(passed=int(passed), failed=int(failed))
+        if self.status != 0:
+            # A test program that crashes prints no summary.
+            totals["failed"] = max(totals["failed"], 1)
+        elif not summaries:
+            totals["passed"] = 1
+        # A test that skips exits successfully.
+        totals["passed"] = max(totals["passed"] - totals["skipped"], 0)
+        return totals
+
+
+def ignored_tests() -> dict[str, str]:
+    """Maps each ignored Rust test to the `make` target that runs it."""
+
+    def find(pattern: str, *arguments: str) -> list[str]:
+        command = [*CARGO_TEST, "--quiet", "--tests", "--", "--format=pretty", *arguments]
+        return re.findall(pattern, subprocess.check_output(command, text=True), re.MULTILINE)
+
+    # Only a run shows the reasons.
+    names = find(r"^(\S+): test$", "--list", "--ignored")
+    targets: dict[str, str] = {}
+    for line in find(r"^test (.* \.\.\. ignored.*)", "--exact", *names):
+        name, target = line.split()[0], re.search(rf"`make ({'|'.join(TIERS)}|sequences)`$", line)
+        if line.endswith("needs /proc"):
+            targets[name] = "none on this platform"
+            continue
+        if not target:
+            sys.exit(f"error: nothing runs {name}\nhelp: end its reason with a target, such as `make test-all`")
+        if targets.setdefault(name, target[1]) != target[1]:
+            sys.exit(f"error: two tests in different tiers are named {name}")
+    return targets
+
+
+def rust_jobs(tiers: list[str]) -> list[Job]:
+    others = [f"--skip={name}" for name, target in ignored_tests().items() if target not in tiers]
+    selection = ["--include-ignored" if "test" in tiers else "--ignored", "--exact", *others]
+    jobs = [Job("Rust tests", [*CARGO_TEST, "--quiet", "--tests", "--", *selection])]
+    if "test" in tiers:
+        jobs.append(Job("Rust documentation tests", [*CARGO_TEST, "--quiet", "--doc"]))
+    if "test-all" in tiers:
+        terraform = ["env", "KEYHOST_TEST_CLIENT=terraform", *CARGO_TEST, "--quiet", "--test=terraform"]
+        guests = [*CARGO_TEST, "--quiet", "--manifest-path=guest-providers/Cargo.toml"]
+        jobs += [
+            Job("Rust tests with Terraform", [*terraform, "--", "--include-ignored"]),
+            Job("Rust tests of the guests", [*guests, "--lib"]),
+            Job("Rust documentation tests of the SDK", [*guests, "--doc"]),
+        ]
+    return jobs
+
+
+def component_jobs(tiers: list[str], cache: str) -> list[Job]:
+    jobs, names = [], []
+    if "test-all" in tiers:
+        names += [f"pbkdf2-{language}" for language in LANGUAGES]
+    if "test" in tiers:
+        names += sorted({path.stem for path in Path("host/components").glob("*.wasm")} - set(NETWORK_COMPONENTS))
+        jobs.append(Job("sources of the bundled components", ["sh", "guest-providers/provenance.sh", "unchanged"]))
+    compliance = ["target/debug/keyhost", "compliance", "--strict", "--cache-dir", cache]
+    return jobs + [Job(f"compliance of {name}", [*compliance, f"target/guests/{name}.wasm"]) for name in names]
+
+
+def transcript_jobs(tiers: list[str], prysk: list[str]) -> list[Job]:
+    lines = (TRANSCRIPTS / "make-test.txt").read_text().splitlines()
+    listed = {TRANSCRIPTS / line for line in lines if line and not line.startswith("#")}
+    by_tier = {"test": listed, "test-all": set(TRANSCRIPTS.glob("*.md")) - listed}
+    # The longest start first, so that no core is idle at the end.
+    paths = sorted((path for tier in tiers for path in by_tier.get(tier, ())), key=lambda path: -path.stat().st_size)
+    return [Job(path.name, [*prysk, str(path)]) for path in paths]
+
+
+def run(job: Job) -> Result:
+    start = time.monotonic()
+    # Not a pipe, which a leftover server would keep open.
+    with tempfile.TemporaryFile("w+", errors="replace") as output:
+        process = subprocess.Popen(job.command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        _, status, usage = os.wait4(process.pid, 0)
+        output.seek(0)
+        return Result(status, output.read(), time.monotonic() - start, usage.ru_utime + usage.ru_stime)
+
+
+def report(job: Job, result: Result) -> None:
+    verdict = "FAILED" if result.status else "ok"
+    print(f"{verdict:6} {job.name} ({result.seconds:.1f} s, {result.cpu_seconds:.1f} s of CPU)", flush=True)
+    for line in result.output.splitlines() if result.status else result.skips():
+        print(f"       {line}", flush=True)
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--tier", action="append", choices=TIERS, required=True)
+    parser.add_argument("--skips", choices=("allow", "deny"), default="allow")
+    parser.add_argument("--cache", required=True, help="keyhost's compile cache")
+    parser.add_argument("prysk", nargs="+", help="the command that runs a transcript")
+    arguments = parser.parse_args()
+    tiers = arguments.tier
+    jobs = rust_jobs(tiers) + component_jobs(tiers, arguments.cache) + transcript_jobs(tiers, arguments.prysk)
+
+    totals: Counter[str] = Counter()
+    errors = []
+    # Many tests wait for I/O, so run more of them than there are cores.
+    pool = ThreadPoolExecutor(min((os.cpu_count() or 1) + 2, 12))
+    try:
+        running = {pool.submit(run, job): job for job in jobs}
+        for finished in as_completed(running):
+            job, result = running[finished], finished.result()
+            report(job, result)
+            totals += result.totals()
+            if result.status:
+                errors.append(f"error: {job.name} failed")
+            elif result.skips() and arguments.skips == "deny":
+                errors.append(f"error: {job.name} skipped a test")
+    except KeyboardInterrupt:
+        return 130
+    finally:
+        pool.shutdown(cancel_futures=True)
+
+    print("", *errors, sep="\n")
+    if tiers == ["test"]:
+        print("`make test-all` adds real servers, Terragrunt and Terraform, guests in other languages, and the models.")
+    print(f"{totals['passed']} passed, {totals['failed']} failed, {totals['skipped']} skipped")
+    return 1 if errors else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
