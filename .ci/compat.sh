@@ -12,6 +12,13 @@ work=$PWD/target/compat
 rm -rf "$work"
 mkdir -p "$work"
 
+version() { grep '^version = '; }
+git cat-file -e $release || { echo "help: run \`git fetch --unshallow\`" >&2; exit 1; }
+if [ "$(git show $release:Cargo.toml | version)" = "$(version <Cargo.toml)" ]; then
+    echo "error: Cargo.toml still has the version of the release $release" >&2
+    exit 1
+fi
+
 # JSON output is unstable. Setting RUSTC_BOOTSTRAP for Cargo itself would rebuild everything.
 export RUSTDOC=$work/rustdoc
 cat >"$RUSTDOC" <<'END'
@@ -29,7 +36,6 @@ document() {
 }
 
 if [ ! -d "$baseline" ]; then
-    git cat-file -e $release || { echo "help: run \`git fetch --unshallow\`" >&2; exit 1; }
     mkdir "$work/source"
     git archive $release | tar -C "$work/source" -xmf -
     # The wrapper keeps the release's artifacts apart from the working tree's.
