@@ -9,6 +9,8 @@ use std::process::{Command, Stdio};
 
 use keyhost_config::{template, workspace};
 use keyhost_secrets::file;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
@@ -43,7 +45,8 @@ impl Module<'_> {
     }
 
     /// Whether Terragrunt finds outputs without `tofu`. It gets a copy of the unit's
-    /// `remote_state`, so that none of the unit's hooks run.
+    /// `remote_state`, so that none of the unit's hooks run. A failure is only a warning, because
+    /// `tofu` has backend settings that Terragrunt does not understand.
     fn has_plain_outputs(&self, bucket: &Value) -> Result<bool> {
         let config = template::escape_value(bucket);
         let unit = json!({ "remote_state": { "backend": "s3", "config": config } });
@@ -54,10 +57,12 @@ impl Module<'_> {
             .and_then(|()| fs::write(path.join("unit/terragrunt.hcl.json"), unit.as_bytes()))
             .and_then(|()| fs::write(path.join("terragrunt.hcl"), READER))
             .map_err(TofuError::temporary)?;
-        // This environment already has the credentials that Terragrunt's settings select.
+        // This environment already has the credentials that Terragrunt's settings select. Variables
+        // such as `TG_DEFAULT_VERSION` belong to a version manager.
         let environment = self.launch.environment.iter().filter(|(name, _)| {
+            let name = name.to_string_lossy();
             let mut prefixes = ["TF_", "TG_", "TERRAGRUNT_"].iter();
-            !prefixes.any(|it| name.as_encoded_bytes().starts_with(it.as_bytes()))
+            name.ends_with("_VERSION") || !prefixes.any(|it| name.starts_with(it))
         });
         let mut command = Command::new("terragrunt");
         command
@@ -67,11 +72,20 @@ impl Module<'_> {
             .envs(environment)
             .env("TG_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true")
             .args(["render", "--json", "--non-interactive", "--no-color"])
-            .args(["--tf-path=false", "--working-dir"])
+            // A wrapper may set the variable that the manual recommends.
+            .arg("--no-dependency-fetch-output-from-state=false")
+            .args(["--log-level=warn", "--tf-path=false", "--working-dir"])
             .arg(path);
         let finished = process::run(&mut command, Stdio::piped())?;
         let count = report::json(&finished).and_then(|it| it["inputs"]["count"].as_u64());
-        let failed = || finished.quoted_error("Terragrunt failed to look for unencrypted outputs");
-        Ok(count.ok_or_else(failed)? > 0)
+        if count.is_none() || finished.printed("Failed to read outputs") {
+            let location = sanitize(&self.location(workspace::DEFAULT));
+            let warning = message!(
+                "cannot check {location} for forged outputs, because Terragrunt failed to read it from the bucket",
+                help = "wherever Terragrunt runs outside `keyhost exec`, set TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE=true"
+            );
+            self.runner.agent().warn_once(&warning.to_string());
+        }
+        Ok(count.is_some_and(|count| count > 0))
     }
 }

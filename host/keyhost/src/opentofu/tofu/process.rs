@@ -122,6 +122,11 @@ impl Running {
 }
 
 impl Finished {
+    /// Whether standard error has this phrase, even if the program succeeded.
+    pub(super) fn printed(&self, phrase: &str) -> bool {
+        self.stderr.contains(phrase)
+    }
+
     /// Whether the program failed with this phrase, regardless of line wrapping. The text
     /// after [`QUOTED_VERSION`] does not count.
     pub(crate) fn failed_with(&self, phrase: &str) -> bool {
