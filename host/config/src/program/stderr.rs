@@ -11,7 +11,8 @@ const SHELLS: [&str; 6] = ["ash", "bash", "dash", "ksh", "sh", "zsh"];
 
 /// Replaces a shell's own messages, such as "X: not found". A passphrase cannot be told from the
 /// name of a missing program.
-const SHELL_MESSAGE: &[u8] = b"[redacted: the shell's message may quote a secret]\n";
+const SHELL_MESSAGE: &[u8] =
+    b"[redacted: the shell's message may quote a secret; run the command yourself to see it]\n";
 
 /// Filters standard error without delaying it, because a prompt does not end its line.
 pub(super) struct Filter {
@@ -84,7 +85,7 @@ mod tests {
     fn a_shell_message_is_hidden_even_if_it_arrives_in_parts() {
         assert_eq!(
             shown("hunter2", &["sh: 1: ", "hunter2: not found", "\nlocked\n"]),
-            "[redacted: the shell's message may quote a secret]\nlocked\n"
+            "[redacted: the shell's message may quote a secret; run the command yourself to see it]\nlocked\n"
         );
     }
 
