@@ -26,7 +26,10 @@ CARGO ?= cargo
 KEYHOST = target/debug/keyhost
 GUESTS = target/guests
 REBUILT = target/rebuilt-components
-export TOOLS ?= $(CURDIR)/target/tools
+TOOLS ?= target/tools
+# Scripts and transcripts change their directory.
+override TOOLS := $(if $(filter /%,$(TOOLS)),,$(CURDIR)/)$(TOOLS)
+export TOOLS
 export PATH := $(TOOLS)/bin:$(PATH)
 export GOTOOLCHAIN = local
 export GOPROXY = off

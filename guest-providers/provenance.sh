@@ -3,7 +3,8 @@
 # `make check-components`.
 #
 # Only the recorded compiler reproduces their bytes, and distributions replace their compilers.
-# With any other, the check is that neither the components nor their sources have changed.
+# With any other, the check is that neither the components nor their sources have changed, and
+# that a fresh build passes the compliance suite.
 #
 # Usage: provenance.sh record|check BUILD_DIRECTORY
 #        provenance.sh unchanged
@@ -45,5 +46,10 @@ if cmp -s "$built/COMPILER" $bundled/COMPILER; then
         cmp "$bundled/$name" "$built/$name" || fail "the bundled $name differs from a build of its source"
     done
 else
-    echo "SKIPPED: rebuilding the unchanged bundled components, which needs $(cat $bundled/COMPILER)"
+    echo "warning: only $(cat $bundled/COMPILER) reproduces the bundled components; testing this build instead" >&2
+    for name; do
+        # These need a server, or cloud credentials that only the bundled files may use.
+        case $name in openbao-* | azure_vault.* | gcp_kms.*) continue ;; esac
+        target/debug/keyhost compliance --strict "$built/$name" --cases "guest-providers/${name%.wasm}/${name%.wasm}.compliance.toml"
+    done
 fi

@@ -69,8 +69,9 @@ jobs:
           fetch-depth: 0
       - run: rustup default 1.95
       - if: runner.os == 'macOS'
-        run: brew install age argon2 redis
+        run: brew install redis
       - if: runner.os == 'Linux'
         run: sudo sh host/test-support/setup.sh --system-packages
       - run: make check-install PROFILE=dev
-      - run: cargo test --locked --workspace --lib --bins -- --include-ignored
+      - run: cargo test --locked --workspace --lib --bins
+      - run: cargo test --locked --workspace --lib -- --ignored redis:: histories::

@@ -5,6 +5,7 @@
 for name in $(env | grep -oE '^(KEYHOST|TF|GIT|XDG|SSH)_[A-Za-z0-9_]*'); do
     [ "$name" = KEYHOST_CACHE_DIR ] || unset "$name"
 done
+unset CLICOLOR_FORCE FORCE_COLOR
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 PATH="${TOOLS:?}/guest-rust/bin:$PATH"
 umask 022
 exec prysk --shell /bin/bash --indent 4 "$@"

@@ -66,18 +66,20 @@ def ignored_tests() -> dict[str, str]:
         command = [*CARGO_TEST, "--quiet", "--tests", "--", "--format=pretty", *arguments]
         return re.findall(pattern, subprocess.check_output(command, text=True), re.MULTILINE)
 
-    # Only a run shows the reasons.
     names = find(r"^(\S+): test$", "--list", "--ignored")
+    if not names:
+        sys.exit("error: Cargo listed no tests")
     targets: dict[str, str] = {}
-    for line in find(r"^test (.* \.\.\. ignored.*)", "--exact", *names):
-        name, target = line.split()[0], re.search(rf"`make ({'|'.join(TIERS)}|sequences)`$", line)
-        if line.endswith("needs /proc"):
-            targets[name] = "none on this platform"
-            continue
-        if not target:
-            sys.exit(f"error: nothing runs {name}\nhelp: end its reason with a target, such as `make test-all`")
-        if targets.setdefault(name, target[1]) != target[1]:
-            sys.exit(f"error: two tests in different tiers are named {name}")
+    # Only a run shows the reasons. It also runs any test that has the same name as an ignored one.
+    for line in find(r"^test (.* \.\.\. .*)", "--exact", *names):
+        name = line.split()[0]
+        # A test that needs /proc is ignored only on systems that lack it.
+        match = re.search(rf"`make ({'|'.join(TIERS)}|sequences)`$|needs /proc$", line)
+        if not match or targets.setdefault(name, match[1]) != match[1]:
+            sys.exit(
+                f"error: cannot tell which tier runs {name}\n"
+                "help: give it a unique name, and end its reason with a target such as `make test-all`"
+            )
     return targets
 
 

@@ -78,6 +78,10 @@ if [ -n "$packages" ]; then
 fi
 [ "$tools" != --system-packages ] || exit 0
 install_basic
+if ! "$tools/bin/python3" -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
+    echo "error: these tests need Python 3.11 or later; put it on PATH as python3, and delete $tools" >&2
+    exit 1
+fi
 install_requirements requirements.txt
 python3 "$here/install_tools.py" "$tools" consul cosign go oras sops terraform terraform-provider-random terragrunt vault
 ln -sf "$("$tools/bin/go" env GOROOT)/bin/gofmt" "$tools/bin"

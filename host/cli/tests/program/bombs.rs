@@ -15,7 +15,7 @@ use wasm_encoder::{
     ComponentExportKind, ComponentInstanceSection, ComponentSection, ComponentSectionId, RawSection,
 };
 
-use crate::support::{guest, peak_memory, program};
+use crate::support::{guest, peak_memory, program, tool};
 use kinds::{KINDS, Kind};
 
 const MEBIBYTE: usize = 1 << 20;
@@ -35,8 +35,11 @@ const EXCESS: (usize, usize) = (3, 50_000);
 fn component(name: &str, text: &str) -> Vec<u8> {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("bomb {name}.wat"));
     fs::write(&path, text).expect("write");
-    let parsed = Command::new("wasm-tools").arg("parse").arg(&path).output();
-    let parsed = parsed.expect("wasm-tools, which `make tools` installs");
+    let parsed = Command::new(tool("wasm-tools"))
+        .arg("parse")
+        .arg(&path)
+        .output();
+    let parsed = parsed.expect("wasm-tools");
     assert!(parsed.status.success(), "{name}: {parsed:?}");
     fs::remove_file(path).expect("remove");
     parsed.stdout
@@ -129,7 +132,7 @@ fn no_small_file_takes_much_memory_or_time() {
 }
 
 #[test]
-#[ignore = "needs wasm-tools: `make test`"]
+#[ignore = "needs wasm-tools: `make test-all`"]
 fn allocations_are_counted_for_every_instance() {
     for kind in KINDS
         .iter()

@@ -15,7 +15,7 @@ use keyhost_sandbox::component::cache::Cache;
 use keyhost_secrets::secret::Secret;
 use keyhost_secrets::sha256::Digest;
 
-pub(crate) use keyhost_test_support::{Run, built_guest, component, guest, run, skipped};
+pub(crate) use keyhost_test_support::{Run, built_guest, component, guest, run, skipped, tool};
 
 /// The `component` blocks of the `static`, `pbkdf2` and `xor` guests.
 pub(crate) fn components() -> String {
