@@ -74,4 +74,4 @@ jobs:
         run: sudo sh host/test-support/setup.sh --system-packages
       - run: make check-install PROFILE=dev
       - run: cargo test --locked --workspace --lib --bins
-      - run: cargo test --locked --workspace --lib -- --ignored redis:: histories::
+      - run: cargo test --locked --workspace --lib -- --ignored redis histories

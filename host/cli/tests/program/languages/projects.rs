@@ -87,7 +87,7 @@ fn share_environment(make: &mut Command, guest: &str) {
         .arg(format!("--old-file={environment}/.installed"));
 }
 
-/// Shares the guests' lock file, build options and target directory, so that Cargo compiles only
+/// Shares the guests' lock file, build options and build directory, so that Cargo compiles only
 /// the project and not its dependencies.
 #[test]
 #[ignore = "needs the guest toolchains: `make test-all`"]
@@ -97,7 +97,9 @@ fn new_rust_projects_build_and_pass() {
         fs::write(project.join("Cargo.lock"), lock).expect("Cargo.lock");
         let toolchain = tools().join("guest-rust/bin");
         let path = env::var("PATH").expect("PATH");
-        make.arg(format!("CARGO_TARGET_DIR={GUESTS}/target"))
+        let build = env::var("CARGO_BUILD_BUILD_DIR").unwrap_or(format!("{GUESTS}/target"));
+        make.env("CARGO_BUILD_BUILD_DIR", build)
+            .env_remove("CARGO_TARGET_DIR")
             .env("PATH", format!("{}:{path}", toolchain.display()))
             .env("CARGO_PROFILE_RELEASE_STRIP", "symbols");
     });
