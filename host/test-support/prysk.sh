@@ -6,10 +6,13 @@ for name in $(env | grep -oE '^(KEYHOST|TF|GIT|XDG|SSH)_[A-Za-z0-9_]*'); do
     [ "$name" = KEYHOST_CACHE_DIR ] || unset "$name"
 done
 unset CLICOLOR_FORCE FORCE_COLOR
-export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1 PATH="${TOOLS:?}/guest-rust/bin:$PATH"
+# Not /dev/null: `git config --global` replaces the file, which root could do to the device.
+settings=$(mktemp -d) || exit
+trap 'rm -rf "$settings"' EXIT
+export GIT_CONFIG_GLOBAL="$settings/gitconfig" GIT_CONFIG_NOSYSTEM=1 PATH="${TOOLS:?}/guest-rust/bin:$PATH"
 # Rust projects reuse the guests' compiled dependencies. Each needs its own target directory, because
 # they all write plugin.wasm.
 export CARGO_BUILD_BUILD_DIR="${CARGO_BUILD_BUILD_DIR:-$PWD/guest-providers/target}"
 unset CARGO_TARGET_DIR
 umask 022
-exec prysk --shell /bin/bash --indent 4 "$@"
+prysk --shell /bin/bash --indent 4 "$@"

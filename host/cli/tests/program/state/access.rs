@@ -58,7 +58,7 @@ fn a_file_in_a_read_only_directory_stays_unchanged() {
     }
     let output = command
         .arg(env!("CARGO_BIN_EXE_keyhost"))
-        .args(["--cache-dir", "/nonexistent", "state", "rotate", "a"])
+        .args(["--cache-dir", "cache", "state", "rotate", "a"])
         .current_dir(directory)
         .output()
         .expect("keyhost");
