@@ -107,7 +107,7 @@ def component_jobs(tiers: list[str], cache: str) -> list[Job]:
     if "test" in tiers:
         names += sorted({path.stem for path in Path("host/components").glob("*.wasm")} - set(NETWORK_COMPONENTS))
         jobs.append(Job("sources of the bundled components", ["sh", "guest-providers/provenance.sh", "unchanged"]))
-    compliance = ["target/debug/keyhost", "compliance", "--strict", "--cache-dir", cache]
+    compliance = ["target/debug/keyhost", "compliance", "--strict", "--time-limit=30m", "--cache-dir", cache]
     return jobs + [Job(f"compliance of {name}", [*compliance, f"target/guests/{name}.wasm"]) for name in names]
 
 

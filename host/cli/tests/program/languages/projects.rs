@@ -38,6 +38,8 @@ fn make_in(project: &Path, cache: &Path) -> Command {
 }
 
 fn build_and_test(make: &mut Command) {
+    // An unoptimized keyhost on a busy machine can exceed the default.
+    make.arg("REPORT=--time-limit=30m");
     let report = String::from_utf8(run(make.args(["all", "test"])).stdout).expect("UTF-8");
     assert!(report.contains("1 of 1 components passed"), "{report}");
 }

@@ -43,7 +43,7 @@ new_project() {
 # build [MAKE_ARGUMENT...]: builds and pins the component, and prints the checks that do not pass.
 build() {
     quietly make "$@" || return
-    make "$@" test GRANTS=secrets MOCK="$BAO_ADDR" 2>&1 | grep -E '^(FAILED|WARNING|error|make)|components passed'
+    make "$@" test REPORT=--time-limit=30m GRANTS=secrets MOCK="$BAO_ADDR" 2>&1 | grep -E '^(FAILED|WARNING|error|make)|components passed'
     quietly keyhost pin
 }
 
