@@ -101,6 +101,11 @@ impl Running {
         self.signal(Signal::KILL);
     }
 
+    /// Whether the program has exited.
+    pub fn has_exited(&mut self) -> bool {
+        self.child.try_wait().expect("wait").is_some()
+    }
+
     /// Waits for the program to exit.
     pub fn finish(self) -> Run {
         self.finish_after(Vec::new())
