@@ -30,7 +30,7 @@ use_debian() {
     llvm=$(/usr/bin/rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/\1/p')
     if ! command -v "wasm-ld-$llvm" >/dev/null; then
         [ "$(id -u)" = 0 ] || return 1
-        DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "lld-$llvm" >&2
+        DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "lld-$llvm" >&2 || return 1
     fi
     CARGO=/usr/bin/cargo
     export RUSTC=/usr/bin/rustc RUSTC_BOOTSTRAP=1
