@@ -118,6 +118,12 @@ impl<T> Protocol<T> {
                 Err(ProgramError::FailedWithoutTerminal(name, status))
             }
             Ok(status) => Err(ProgramError::Failed(name, status)),
+            // A word that is neither a path nor a program may be the secret itself.
+            Err(Failure::Start(cause))
+                if !name.starts_with(['.', '/']) && !program::is_installed(&name) =>
+            {
+                Err(ProgramError::Start("that the block names".to_owned(), cause))
+            }
             Err(Failure::Start(cause)) => Err(ProgramError::Start(name, cause)),
             Err(Failure::Pipe(cause)) => Err(ProgramError::Pipe(name, cause)),
             Err(Failure::TimeLimit) => Err(ProgramError::Timeout(name, timeout.as_secs())),
