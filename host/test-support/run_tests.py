@@ -11,6 +11,7 @@ import argparse
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import tempfile
@@ -146,6 +147,12 @@ def main() -> int:
     arguments = parser.parse_args()
     tiers = arguments.tier
     jobs = rust_jobs(tiers) + component_jobs(tiers, arguments.cache) + transcript_jobs(tiers, arguments.prysk)
+
+    # The tests send these signals, which `nohup` and `&` make every descendant ignore. A handler is
+    # not inherited.
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT):
+        if signal.getsignal(number) == signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
 
     totals: Counter[str] = Counter()
     errors = []
