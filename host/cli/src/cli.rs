@@ -77,7 +77,7 @@ pub(crate) struct Global {
     /// Also decrypt data from a team key's retired generations, which former members can forge
     #[arg(long, global = true)]
     pub(crate) allow_retired: bool,
-    /// The lowest level of component messages to show
+    /// The lowest level of component messages to show; debug also explains the choice of key
     #[arg(long, global = true, value_name = "LEVEL", default_value = "warn")]
     pub(crate) log: LogLevel,
     /// The cache directory [default: ~/.cache/keyhost] [env: KEYHOST_CACHE_DIR]

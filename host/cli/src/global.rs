@@ -238,7 +238,8 @@ impl Global {
         Some(
             client
                 .filter(|_| self.can_use_enclosing_agent())?
-                .workspace(&self.workspace()),
+                .workspace(&self.workspace())
+                .comparing_inputs(true),
         )
     }
 

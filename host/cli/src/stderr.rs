@@ -136,6 +136,18 @@ impl LogSink for StderrLog {
         warning(&format!("{subject}: {message}"));
     }
 
+    fn shows_decisions(&self) -> bool {
+        self.minimum_level <= LogLevel::Debug
+    }
+
+    fn decision(&self, module: &str, message: &str) {
+        if self.shows_decisions() {
+            let text = shown_text::lines(&format!("debug: module \"{module}\": {message}"));
+            note(&text);
+            copy_to_terminal(&text);
+        }
+    }
+
     fn record(&self, component: &str, level: Level, message: &str) {
         let log_level = match level {
             Level::Debug => LogLevel::Debug,

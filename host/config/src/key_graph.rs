@@ -1,4 +1,4 @@
-//! Queries the references of key provider blocks, without evaluating them or reading a secret.
+//! Queries the attributes and references of key provider blocks, without decoding them.
 
 use std::collections::BTreeSet;
 
@@ -50,6 +50,25 @@ impl Config {
     /// Whether a block sets an attribute.
     pub fn has_attribute(&self, address: &Address, name: &str) -> bool {
         self.attributes(address).any(|it| it.name == name)
+    }
+
+    /// Whether an attribute evaluates to something other than null or the empty string.
+    pub fn has_value(&self, address: &Address, name: &str) -> bool {
+        let attribute = self.attributes(address).find(|it| it.name == name);
+        let value = attribute.and_then(|it| self.evaluator().evaluate(&it.value).ok());
+        value.is_some_and(|it| !it.is_null() && it.as_str() != Some(""))
+    }
+
+    /// The variables on which the selected attributes of a block depend, and those of the methods
+    /// that use its keys.
+    pub fn variables_of(&self, address: &Address, is_selected: impl Fn(&str) -> bool) -> Vec<&str> {
+        let users = self.users_of(address);
+        let methods = users.iter().filter_map(|name| self.encryption.get(name));
+        let own = self.attributes(address).filter(|it| is_selected(&it.name));
+        let all = Vec::from_iter(own.chain(methods.flat_map(|(it, _)| &it.body.attributes)));
+        let is_used =
+            |name: &&str| (all.iter()).any(|it| self.evaluator().has_variable(&it.value, name));
+        self.scope.variable_names().filter(is_used).collect()
     }
 
     /// The attributes of a block that depend on a variable or on the workspace.

@@ -11,6 +11,8 @@ pub mod inputs;
 pub mod lookup;
 pub mod method;
 pub mod module;
+#[doc(hidden)]
+pub mod origin;
 pub mod outline;
 pub mod pin;
 pub mod program;

@@ -3,15 +3,19 @@
 use hcl::Value;
 use keyhost_secrets::message::Message;
 
+use super::origin::Origin;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
 use super::variable_type::Type;
 
 /// A declared variable.
+#[derive(Clone)]
 pub(super) struct Variable {
     /// The declared type. Without one, a value from the environment or `-var` is a string.
     pub(super) kind: Option<Type>,
     pub(super) value: Option<Value>,
+    pub(super) origin: Origin,
+    pub(super) default: Option<Value>,
     /// Whether a null value overrides the default.
     pub(super) is_nullable: bool,
     /// The source that is read on first reference, unless an input set the value. The span is for
@@ -32,7 +36,8 @@ pub(super) struct Variable {
 impl Variable {
     /// Sets the value, converted to the declared type. Null is ignored unless the variable is
     /// nullable.
-    pub(super) fn set(&mut self, name: &str, value: Value) -> Result<(), String> {
+    pub(super) fn set(&mut self, name: &str, value: Value, origin: Origin) -> Result<(), String> {
+        self.origin = origin;
         if self.is_nullable || !value.is_null() {
             self.value = Some(coerce_to_type(self.kind.as_ref(), name, value)?);
         }

@@ -11,6 +11,7 @@ use super::functions::collections::set;
 use super::parser;
 
 /// A declared type.
+#[derive(Clone)]
 pub(super) enum Type {
     Any,
     /// `string`, `number` or `bool`.
@@ -23,6 +24,7 @@ pub(super) enum Type {
 }
 
 /// An attribute of an object.
+#[derive(Clone)]
 pub(super) struct Field {
     name: String,
     kind: Type,

@@ -15,6 +15,7 @@ use super::inputs::{Inputs, OWN_PREFIX, Rank};
 use super::layout::VARIABLES_FILE;
 use super::module::is_module_file;
 use super::nfc;
+use super::origin::Origin;
 use super::parser;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
@@ -71,7 +72,8 @@ pub(super) fn variables(
         let variable = variables.get_mut(name);
         let variable = variable.filter(|_| counts(name, Rank::ModuleEnvironment));
         if let Some(variable) = variable.filter(|variable| variable.source.is_none()) {
-            set_from_string(variable, name, text, &scope)?;
+            let origin = Origin::Named(format!("TF_VAR_{name}"));
+            set_from_string(variable, name, text, &scope, origin)?;
         }
     }
     for (name, text) in &inputs.environment {
@@ -84,22 +86,39 @@ pub(super) fn variables(
                 );
                 return Err(ConfigError::from(message));
             }
-            set_from_string(variable, name, text, &scope)?;
+            let origin = Origin::Given(format!("{OWN_PREFIX}{name}"));
+            set_from_string(variable, name, text, &scope, origin)?;
         }
     }
-    // The module's variables files cannot set a variable with a `command` or `file`, because their
-    // values may be meant for an unrelated module variable of the same name.
-    let without_source = |_: &str, variable: &Variable| variable.source.is_none();
     for path in files {
-        read_file(context, path, &scope, &mut variables, without_source)?;
+        let origin = Origin::File(path.clone());
+        read_file(
+            context,
+            path,
+            &scope,
+            without_source(&mut variables),
+            &origin,
+        )?;
     }
     for path in &inputs.files {
-        let is_settable = |name: &str, _: &Variable| counts(name, Rank::File);
-        read_file(context, path, &scope, &mut variables, is_settable)?;
+        let settable = variables.iter_mut().filter(|it| counts(it.0, Rank::File));
+        read_file(
+            context,
+            path,
+            &scope,
+            settable,
+            &given_file("--var-file", path),
+        )?;
     }
     for (name, text) in &inputs.values {
         match variables.get_mut(name) {
-            Some(variable) => set_from_string(variable, name, text, &scope)?,
+            Some(variable) => set_from_string(
+                variable,
+                name,
+                text,
+                &scope,
+                Origin::Given("--var".to_owned()),
+            )?,
             None if context.optional_values.contains(name) => {}
             None => {
                 return Err(ConfigError::new(format!(
@@ -110,9 +129,26 @@ pub(super) fn variables(
         }
     }
     for path in &context.state_files {
-        read_file(context, path, &scope, &mut variables, without_source)?;
+        let origin = given_file("var_files", path);
+        read_file(
+            context,
+            path,
+            &scope,
+            without_source(&mut variables),
+            &origin,
+        )?;
     }
     Ok(variables)
+}
+
+/// The module's variables files cannot set a variable with a `command` or `file`, because their
+/// values may be meant for an unrelated module variable of the same name.
+fn without_source(variables: &mut Variables) -> impl Iterator<Item = (&String, &mut Variable)> {
+    variables.iter_mut().filter(|(_, it)| it.source.is_none())
+}
+
+fn given_file(setting: &str, path: &Path) -> Origin {
+    Origin::Given(format!("{} ({setting})", shown_text::path(path)))
 }
 
 /// The variables that a file sets.
@@ -140,6 +176,11 @@ fn decode_declaration(
         kind: None,
         is_nullable: nullable.is_none_or(|it| it.value.expression.as_bool() != Some(false)),
         value: None,
+        origin: match source {
+            Some(_) => Origin::Given("its `command` or `file`".to_owned()),
+            None => Origin::Default,
+        },
+        default: None,
         is_sensitive: is_marked || source.is_some(),
         depends_on_workspace: (block.body.attributes.iter())
             .any(|it| Uses::of(&it.value.expression).workspace),
@@ -172,6 +213,7 @@ fn decode_type_and_default(
         let value = value.map_err(|message| evaluator.error(&default.span, message))?;
         // With a `command` or `file`, the default can only be null, and is dropped.
         variable.value = variable.source.is_none().then_some(value);
+        variable.default.clone_from(&variable.value);
     }
     Ok(())
 }
@@ -211,22 +253,23 @@ fn secret_source(
     Ok(Some((source, attribute.value.span.clone())))
 }
 
-fn read_file(
+/// Sets those of `variables` that a file has a value for.
+pub(super) fn read_file<'a>(
     context: &Context,
     path: &Path,
     scope: &Scope,
-    variables: &mut Variables,
-    is_settable: impl Fn(&str, &Variable) -> bool,
+    variables: impl IntoIterator<Item = (impl AsRef<str>, &'a mut Variable)>,
+    origin: &Origin,
 ) -> Result<(), ConfigError> {
     let mut sources = Sources::new(shown_text::path(path));
     let body = Syntax::of(path).parse(sources.add(context.read(path)?), &VARIABLES_FILE)?;
     let evaluator = Evaluator::new(&sources, scope);
-    for attribute in &body.attributes {
-        // Ignore undeclared variables, because a file may serve several configurations.
-        let variable = variables.get_mut(&attribute.name);
-        if let Some(variable) = variable.filter(|variable| is_settable(&attribute.name, variable)) {
+    // Ignore undeclared variables, because a file may serve several configurations.
+    let attributes = BTreeMap::from_iter(body.attributes.iter().map(|it| (it.name.as_str(), it)));
+    for (name, variable) in variables {
+        if let Some(attribute) = attributes.get(name.as_ref()) {
             let result = evaluator.evaluate(&attribute.value).and_then(|value| {
-                let set = variable.set(&attribute.name, value);
+                let set = variable.set(&attribute.name, value, origin.clone());
                 set.map_err(|message| evaluator.error(&attribute.span, message))
             });
             variable.defer(result)?;
@@ -236,13 +279,14 @@ fn read_file(
 }
 
 /// Sets a variable from the environment or the command line.
-fn set_from_string(
+pub(super) fn set_from_string(
     variable: &mut Variable,
     name: &str,
     text: &str,
     scope: &Scope,
+    origin: Origin,
 ) -> Result<(), ConfigError> {
-    let result = parse_and_set(variable, name, text, scope);
+    let result = parse_and_set(variable, name, text, scope, origin);
     variable.defer(result)
 }
 
@@ -251,6 +295,7 @@ fn parse_and_set(
     name: &str,
     text: &str,
     scope: &Scope,
+    origin: Origin,
 ) -> Result<(), ConfigError> {
     if variable
         .kind
@@ -258,7 +303,7 @@ fn parse_and_set(
         .is_none_or(Type::takes_literal_string)
     {
         let value = nfc::text(text.to_owned()).into();
-        return variable.set(name, value).map_err(ConfigError::new);
+        return variable.set(name, value, origin).map_err(ConfigError::new);
     }
     let sources = Sources::new(format!("the value of variable {name}"));
     let span = 0..0;
@@ -273,5 +318,5 @@ fn parse_and_set(
         from_json: false,
     };
     let value = Evaluator::new(&sources, scope).evaluate(&value)?;
-    variable.set(name, value).map_err(ConfigError::new)
+    variable.set(name, value, origin).map_err(ConfigError::new)
 }

@@ -45,6 +45,11 @@ fn attributes() -> Vec<Attribute> {
         },
         Attribute::optional("address", String, "The server's URL. Defaults to BAO_ADDR."),
         Attribute::optional(
+            "namespace",
+            String,
+            "The key's namespace, or \"\" for the root. Defaults to BAO_NAMESPACE.",
+        ),
+        Attribute::optional(
             "token",
             Passphrase,
             "Defaults to BAO_TOKEN, then the token from `bao login`.",

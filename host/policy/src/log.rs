@@ -35,6 +35,16 @@ pub trait LogSink: Send + Sync {
     fn warn(&self, subject: &str, message: &str) {
         self.record(subject, Level::Warn, message);
     }
+
+    /// Whether [`LogSink::decision`] records anything.
+    #[doc(hidden)]
+    fn shows_decisions(&self) -> bool {
+        false
+    }
+
+    /// Records how the host chose the key of a module.
+    #[doc(hidden)]
+    fn decision(&self, _module: &str, _message: &str) {}
 }
 
 /// Drops every message.

@@ -78,13 +78,22 @@ fn provide(
         let config = global.load_config_for_tofu()?;
         global.key_providers(&config).check_plan(address, stored)?;
     }
+    let is_first = data == Data::State && purpose.stored().is_none();
     if let Some(agent) = global.agent_client()
-        && let Some(output) = agent.started_by_tofu().provide(address, purpose)?
+        && let Some(output) = agent
+            .started_by_tofu()
+            .comparing_inputs(is_first)
+            .provide(address, purpose)?
     {
         return Ok(output);
     }
     let config = global.load_config_for_tofu()?;
     let providers = global.key_providers(&config);
+    if is_first {
+        let inputs = global.inputs()?;
+        providers
+            .check_inputs_for_tofu(address, || global.agent_options_with("".as_ref(), inputs))?;
+    }
     let output = providers.confirmed(address, |address| {
         providers.provide_recoverable(address, purpose)
     })?;

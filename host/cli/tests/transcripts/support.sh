@@ -311,3 +311,6 @@ terraform {
 }
 END
 }
+
+# refused_key COMMAND...: prints the error of keyhost that tofu quotes, without tofu's wrapping.
+refused_key() { "$@" 2>&1 | sed -n '/^error: /,/^$/p' | paste -sd ' ' | sed -E 's/ +$//; s/   | (help: )/\n\1/g'; }

@@ -81,7 +81,7 @@ pub(crate) fn decide(
             (_, true) => {
                 unit.is_dependency && !relative.is_own && self::has_team(relative.providers)
             }
-            (_, false) => !decision.enforced || unit.is_dependency || relative.is_own,
+            (_, false) => !decision.enforced || unit.is_dependency,
         };
         if !is_admitted {
             decision.excluded.push(position);

@@ -18,6 +18,7 @@ pub(crate) mod resolve;
 pub(crate) mod round_trip;
 pub(crate) mod secret_attribute;
 pub(crate) mod secret_strings;
+pub(crate) mod selection;
 pub(crate) mod team;
 pub(crate) mod weakness;
 

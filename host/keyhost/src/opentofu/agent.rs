@@ -6,6 +6,7 @@
 
 pub(crate) mod checks;
 pub(crate) mod client;
+pub(crate) mod difference;
 pub(crate) mod dispatch;
 pub(crate) mod outdated;
 pub(crate) mod protocol;
@@ -37,3 +38,5 @@ pub use session::Session;
 pub use sessions::Agent;
 
 pub use crate::opentofu::unit::enclosing::SOCKET_VARIABLE;
+#[doc(hidden)]
+pub use crate::opentofu::unit::environment::set_leased;

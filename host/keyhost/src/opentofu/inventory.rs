@@ -162,7 +162,7 @@ impl<'a> Inventory<'a> {
 
     fn runner(&self, server: usize) -> Runner<'_> {
         Runner {
-            server: &self.servers[server],
+            agent: self.servers[server].agent(),
             encryption: self.encryption.clone(),
             migration: self.migration.clone(),
             program: self.program.clone(),

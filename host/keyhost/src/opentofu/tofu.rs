@@ -39,6 +39,7 @@ mod module;
 mod plaintext;
 mod prefetch;
 mod relay;
+mod same_key;
 mod scratch;
 mod shared;
 mod standalone;

@@ -81,7 +81,11 @@ impl Server {
             client: client.build()?,
             address: without_userinfo(address),
             base_url: base_url.to_owned(),
-            namespace: variable("NAMESPACE"),
+            namespace: match settings.attributes.get("namespace").and_then(Value::as_str) {
+                Some("") => None,
+                Some(name) => Some(name.to_owned()),
+                None => variable("NAMESPACE"),
+            },
             login: Login::new(settings, &mut warnings)?,
             issued: Mutex::default(),
             warnings,

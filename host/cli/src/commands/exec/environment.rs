@@ -5,6 +5,7 @@ use std::fs::File;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
+use keyhost::agent::set_leased;
 use keyhost::ephemeral::EphemeralResource;
 use keyhost::ephemeral::lease::OpenResource;
 use keyhost_secrets::message::message;
@@ -90,7 +91,7 @@ impl Values {
                     "the output {path} is empty, so {variable} is set to an empty string"
                 ));
             }
-            child.env(variable, text.as_str());
+            set_leased(child, variable, &text);
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ const TABLE: [[&str; 5]; 27] = [
     ["State", "`state: team`", "`--migrate-from unencrypted`", "team", "team, plain"],
     ["State", "`state: team`", "`--migrate-from opentofu`", "team", "team, opentofu"],
     ["State", "`state: team`", "`--migrate-to opentofu`", "opentofu", "opentofu, team"],
-    ["State", "`state: new` (enforced)", "This run also evaluated the configuration for another workspace", "new", "new, earlier"],
+    ["State", "`state: new` (enforced)", "This run also evaluated the configuration for another workspace", "new", "new"],
     ["State", "`state: team`", "This run also evaluated the configuration for another workspace", "team", "team"],
     ["State", "`state: new` (enforced)", "Terragrunt reads a dependency that keyhost cannot identify", "new", "new, parent"],
     ["State", "`state: team`", "Terragrunt reads a dependency that keyhost cannot identify", "team", "team"],

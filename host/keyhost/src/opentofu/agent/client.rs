@@ -77,6 +77,16 @@ impl Client {
         self.calling_as(Caller::started_by_tofu(&Environment::current()))
     }
 
+    /// Sends this process's environment, so that the agent can tell whether it selects another key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn comparing_inputs(mut self, enabled: bool) -> Self {
+        if enabled {
+            self.caller = self.caller.with_environment(&Environment::current());
+        }
+        self
+    }
+
     pub(super) fn calling_as(self, caller: Caller) -> Self {
         Self { caller, ..self }
     }

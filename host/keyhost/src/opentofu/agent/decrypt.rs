@@ -26,6 +26,7 @@ use crate::keys::decision::Decision;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::DecryptionKey;
 use crate::keys::method;
+use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::lookup::Origin;
 use crate::opentofu::unit::resolver::Unit;
 
@@ -69,6 +70,12 @@ impl Agent {
         }
         let candidates = self.record(caller, |activity| activity.candidates(&call.target));
         let report = |source: &Session, named: &NamedMethod, is_current: bool| {
+            let (target, method) = (&call.target, &named.address);
+            let text = format!(
+                "{method} of {} decrypted the {target}",
+                shown(source.path())
+            );
+            (source.providers().blocks.components.log).decision(&shown(unit.site.source()), &text);
             let event = EventKind::Decrypted {
                 method: named.address.clone(),
                 config: source.path().to_owned(),

@@ -1,5 +1,6 @@
 //! Routes each request to the agent's handler for its operation.
 
+use std::slice;
 use std::sync::atomic::Ordering;
 
 use keyhost_config::inputs::Inputs;
@@ -111,7 +112,17 @@ impl Agent {
                 return Ok(Response::Text(reasons.join("\n").into()));
             }
             Operation::SharedKey(address, _) => {
-                new(self.encryption_key(&session, &parse(address)?)?)
+                let address = parse(address)?;
+                if caller.is_tofu && caller.environment.is_some() {
+                    let site = self.resolver.site(&self.resolver.lookup, caller)?;
+                    let unit = Unit {
+                        workspace: site.workspace(caller).to_owned(),
+                        site,
+                        loaded,
+                    };
+                    self.check_inputs(&unit, caller, slice::from_ref(&address), false)?;
+                }
+                new(self.encryption_key(&session, &address)?)
             }
             Operation::NewKey(address) => {
                 let address = parse(address)?;
@@ -159,7 +170,8 @@ impl Agent {
         if is_overridden && matches!(call.role, Role::Write { .. }) {
             return Err(UnitError::LostEncryption.into());
         }
-        let caller = Caller::started_by_tofu(self.environment());
+        let caller =
+            Caller::started_by_tofu(self.environment()).with_environment(self.environment());
         let resolved = Resolved {
             call,
             caller: &caller,
@@ -189,6 +201,9 @@ impl Agent {
             self.check_plaintext(unit, resolved.caller, call)?;
         }
         self.check_dependency(unit)?;
+        if call.is_first(stored.as_ref()) {
+            self.check_first_call(unit, resolved.caller, call)?;
+        }
         match call.role {
             Role::Encrypt => {
                 self.record(resolved.caller, |activity| activity.refusals.write = true);
@@ -218,7 +233,9 @@ impl Agent {
         // `Credentials` takes ownership of its key providers, so it cannot borrow the session's. It
         // reaches the session's cached keys through the socket instead.
         let client = self.socket.get().map(|socket| {
-            Client::new(socket.clone(), session.identity()).calling_as(caller.clone())
+            let mut caller = caller.clone();
+            caller.environment = None;
+            Client::new(socket.clone(), session.identity()).calling_as(caller)
         });
         let providers = self.options.key_providers(config).with_agent(client);
         let helper = Credentials::new(&address, providers, storage::configured(config)?)?;

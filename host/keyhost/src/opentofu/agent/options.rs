@@ -14,6 +14,7 @@ use crate::keys::key_provider::KeyProviders;
 type Factory = dyn Fn(&Config) -> KeyProviders<'_> + Send + Sync;
 
 /// The settings of an [`Agent`](super::Agent).
+#[derive(Clone)]
 pub struct Options {
     pub(crate) path: PathBuf,
     pub(crate) inputs: Inputs,
@@ -23,7 +24,7 @@ pub struct Options {
     pub(super) context: Context,
     pub(super) uses_enclosing_agent: bool,
     pub(super) releases_terminal: bool,
-    factory: Box<Factory>,
+    factory: Arc<Factory>,
 }
 
 impl Options {
@@ -39,7 +40,7 @@ impl Options {
             shares_environment: true,
             uses_enclosing_agent: false,
             releases_terminal: false,
-            factory: Box::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
+            factory: Arc::new(|config| KeyProviders::new(config, Cache::none(), Arc::new(NoLog))),
         }
     }
 
@@ -49,7 +50,7 @@ impl Options {
         mut self,
         factory: impl Fn(&Config) -> KeyProviders<'_> + Send + Sync + 'static,
     ) -> Self {
-        self.factory = Box::new(factory);
+        self.factory = Arc::new(factory);
         self
     }
 

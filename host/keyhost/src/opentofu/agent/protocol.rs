@@ -93,6 +93,13 @@ pub(crate) struct Call {
     pub(crate) needs_backup: bool,
 }
 
+impl Call {
+    /// Whether `tofu` makes this call, with the `stored` metadata, when it starts.
+    pub(crate) fn is_first(&self, stored: Option<&StoredMetadata>) -> bool {
+        stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Probe)
+    }
+}
+
 /// The keys that [`Role::Decrypt`] tries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keys {

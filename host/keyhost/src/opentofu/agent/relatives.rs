@@ -19,7 +19,7 @@ use crate::opentofu::unit::resolver::Unit;
 pub(crate) struct Relatives {
     /// Each configuration with those of its methods that may read the data.
     pub(crate) admitted: Vec<(Arc<Session>, Vec<NamedMethod>)>,
-    /// Whether `--migrate-from parent` would admit another file's keys.
+    /// Whether `--migrate-from parent` would admit the keys of another file or workspace.
     pub(super) excludes_parent: bool,
 }
 
@@ -75,11 +75,17 @@ impl Agent {
         let all = others.iter().enumerate();
         let admitted = all.map(|(position, other)| (Arc::clone(other), methods_of(position)));
         let mut excluded = decision.excluded.iter().map(|position| &others[*position]);
+        let is_other_workspace = |other: &Session| {
+            other.config().depends_on_workspace()
+                && self.environment().workspace(other.config().directory()) != unit.workspace
+        };
         Relatives {
             admitted: admitted
                 .filter(|(_, methods)| !methods.is_empty())
                 .collect(),
-            excludes_parent: excluded.any(|it| it.has_targets() && it.identity() != own.identity),
+            excludes_parent: excluded.any(|it| {
+                it.has_targets() && (it.identity() != own.identity || is_other_workspace(it))
+            }),
         }
     }
 }

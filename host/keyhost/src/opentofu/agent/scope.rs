@@ -3,11 +3,16 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use keyhost_policy::kind::PluginKind;
+
+use super::difference::Comparison;
 use super::protocol::{Operation, Request};
 use super::sessions::Agent;
 use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_check::check_command;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::loader::Loaded;
 use crate::opentofu::unit::site::StateVariables;
 
@@ -48,6 +53,7 @@ impl Agent {
             return Ok(None);
         };
         if self.is_overridden(&loaded, caller)
+            || !is_helper && self.selects_other_keys(&loaded, caller)
             || !(is_root || self.needs_agent_inputs(&loaded, is_helper))
         {
             return Ok(None);
@@ -56,6 +62,35 @@ impl Agent {
             check_command(&loaded.config, site, caller)?;
         }
         Ok(Some(loaded))
+    }
+
+    /// Whether the caller is a keyhost command whose own environment selects other keys.
+    fn selects_other_keys(&self, loaded: &Arc<Loaded>, caller: &Caller) -> bool {
+        let environment = caller.environment.as_ref().filter(|_| !caller.is_tofu);
+        environment.is_some_and(|environment| {
+            let session = self.session(loaded);
+            let all = loaded.config.addresses(PluginKind::KeyProvider);
+            let used = all.filter(|it| !session.providers().is_only_member(it));
+            let comparison = self.comparison(session.providers(), environment);
+            !comparison
+                .differences(&Vec::from_iter(used.cloned()))
+                .is_empty()
+        })
+    }
+
+    /// Compares this agent with a client that has the environment `theirs`.
+    pub(crate) fn comparison<'a>(
+        &'a self,
+        providers: &'a KeyProviders<'a>,
+        theirs: &'a Environment,
+    ) -> Comparison<'a> {
+        Comparison {
+            providers,
+            own: self.environment(),
+            theirs,
+            hidden: self.secret_variables(),
+            tofu: None,
+        }
     }
 
     fn is_in_repository(&self, config: &Path) -> bool {

@@ -54,9 +54,14 @@ impl Agent {
 
     /// The variables whose `TF_VAR_…` value is set, but hidden from the command.
     pub(crate) fn hidden_variables(&self) -> Vec<String> {
-        if self.options.shares_environment {
-            return Vec::new();
+        match self.options.shares_environment {
+            true => Vec::new(),
+            false => self.secret_variables(),
         }
+    }
+
+    /// The variables whose `TF_VAR_…` value [`Agent::remove_secrets`] removes.
+    pub(super) fn secret_variables(&self) -> Vec<String> {
         let loaded = self.resolver.loader.loaded();
         let configs: Vec<_> = loaded.iter().map(|loaded| &loaded.config).collect();
         (self.environment().iter())

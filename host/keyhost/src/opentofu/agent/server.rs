@@ -68,11 +68,18 @@ impl Server {
     /// Lets a command and its descendants find this server. It also makes Terragrunt read a
     /// dependency's outputs through `tofu`, because nothing else authenticates them.
     pub fn configure(&self, command: &mut Command) {
-        command.env(SOCKET_VARIABLE, self.socket());
+        self.agent.configure(command);
+    }
+}
+
+impl Agent {
+    /// See [`Server::configure`].
+    pub(crate) fn configure(&self, command: &mut Command) {
+        command.envs(self.socket.get().map(|path| (SOCKET_VARIABLE, path)));
         command.env("TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE", "true");
         // Serializing fails only for a path that is not UTF-8. The error is ignored, because a
         // client's JSON request could not contain such a path either.
-        let inputs = serde_json::to_string(&self.agent.enclosing());
+        let inputs = serde_json::to_string(&self.enclosing());
         command.env(INPUTS_VARIABLE, inputs.unwrap_or_default());
     }
 }

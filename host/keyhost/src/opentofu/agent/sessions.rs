@@ -35,7 +35,9 @@ pub struct Agent {
     root: Arc<Session>,
     sessions: Mutex<BTreeMap<Variant, Arc<Session>>>,
     /// The path of the socket. It is set when a server starts.
-    pub(super) socket: OnceLock<PathBuf>,
+    pub(crate) socket: OnceLock<PathBuf>,
+    /// The command with which `tofu` calls this agent.
+    pub(crate) callback_program: OnceLock<Vec<String>>,
     /// The configuration of the module that the user's command names. The variables given to the
     /// command are meant for this configuration.
     pub(crate) named: Mutex<Option<PathBuf>>,
@@ -114,6 +116,7 @@ impl Agent {
             resolver,
             root,
             socket: OnceLock::new(),
+            callback_program: OnceLock::new(),
             named: Mutex::default(),
             activity: Mutex::default(),
             watches: Mutex::default(),
@@ -241,7 +244,9 @@ fn new_session(
         .map(|client| {
             let mut caller = Caller::new(&resolver.lookup.environment, loaded.config.directory());
             caller.workspace = workspace.clone().or(caller.workspace);
-            client.calling_as(caller.without_module())
+            client
+                .calling_as(caller.without_module())
+                .comparing_inputs(true)
         });
     Session::new(Arc::clone(loaded), |config| {
         let mut providers = options.key_providers(config);

@@ -99,7 +99,7 @@ impl<'a> Module<'a> {
         directory: &Path,
     ) -> Result<Self> {
         let runner = Runner {
-            server,
+            agent: server.agent(),
             encryption,
             migration,
             program: None,

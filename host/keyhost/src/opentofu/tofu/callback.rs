@@ -138,7 +138,9 @@ impl Callback {
             (stored, Payload::default())
         };
         let operation = Operation::Tofu(self.call.clone(), stored.clone());
-        let client = Client::from_environment(&self.config).map(Client::started_by_tofu);
+        let is_first = self.call.is_first(stored.as_ref());
+        let client = Client::from_environment(&self.config)
+            .map(|client| client.started_by_tofu().comparing_inputs(is_first));
         let response = client.map(|client| client.send_with(operation, &mut payload));
         let response = response.transpose()?.flatten();
         let call_directly =

@@ -228,6 +228,7 @@ impl Encryption {
                 "states can be migrated only from a parent's key, not to it",
             ));
         }
+        agent.callback_program.get_or_init(|| self.program.clone());
         let session = agent.session(&unit.loaded);
         let targets = targets(session.providers(), survey, &self.migration)?;
         let other_sources = other_sources(agent, invocation, survey, &targets);
@@ -266,6 +267,11 @@ impl Encryption {
         // that must be encrypted.
         if invocation.mode == Mode::Wrapper && writes_states {
             probe(self, agent, &mut writer.blocks)?;
+        } else if self.migration == Migration::To(OtherMethod::OpenTofu)
+            && self.access != Access::ReadOnly
+        {
+            // The exported blocks have keyhost's values, which the agent has to compare too.
+            writer.probe()?;
         }
         for target in targets {
             check_enforced(&target)?;

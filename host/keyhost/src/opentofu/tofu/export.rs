@@ -29,6 +29,10 @@ const TRANSPORT: [&str; 7] = [
 
 /// Removes the attributes that OpenTofu does not know, and adds those that it requires.
 pub(super) fn adapt(address: &Address, attributes: &mut Map<String, Value>) -> Result<()> {
+    if address.kind() == "openbao" {
+        // `same_key` checks that `tofu` has this namespace in its environment.
+        attributes.remove("namespace");
+    }
     if !matches!(address.kind(), "azure_vault" | "gcp_kms") {
         return Ok(());
     }

@@ -12,7 +12,7 @@ use super::program;
 use crate::error::Result;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::migration::Migration;
-use crate::opentofu::agent::{Agent, Server};
+use crate::opentofu::agent::Agent;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::resolver::Unit;
@@ -20,7 +20,8 @@ use crate::opentofu::unit::resolver::Unit;
 /// The settings shared by all `tofu` and Terragrunt commands of one operation, such as `rekey`.
 #[derive(Clone)]
 pub(crate) struct Runner<'a> {
-    pub(crate) server: &'a Server,
+    /// It must have a server.
+    pub(crate) agent: &'a Agent,
     pub(crate) encryption: Encryption,
     pub(crate) migration: Migration,
     /// The `tofu` program, if the caller chose one.
@@ -53,7 +54,7 @@ impl Launch {
 
 impl Runner<'_> {
     pub(crate) fn agent(&self) -> &Agent {
-        self.server.agent()
+        self.agent
     }
 
     /// The `tofu` program to run, unless the Terragrunt settings name another.
@@ -91,7 +92,7 @@ impl Runner<'_> {
             command.env_remove("TF_LOG").env_remove("TF_LOG_CORE");
         }
         command.env(TF_ENCRYPTION, &*text).env("TF_INPUT", "0");
-        self.server.configure(&mut command);
+        agent.configure(&mut command);
         Ok(command)
     }
 }

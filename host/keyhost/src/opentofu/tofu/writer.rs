@@ -22,6 +22,8 @@ use crate::opentofu::agent::protocol::{
 use crate::opentofu::agent::sessions::Agent;
 use crate::opentofu::unit::loader::Loaded;
 
+const PROBE: &str = "keyhost_probe";
+
 pub(super) struct Writer<'a> {
     pub(super) encryption: &'a Encryption,
     pub(super) access: Access,
@@ -158,6 +160,12 @@ impl Writer<'_> {
         Ok(())
     }
 
+    /// Like [`probe`], with the settings of this command.
+    pub(super) fn probe(&mut self) -> Result<()> {
+        let command = self.command(&TargetName::Remote(PROBE.to_owned()), Role::Probe)?;
+        add_probe(command, &mut self.blocks)
+    }
+
     fn aes_gcm(
         &mut self,
         target: &TargetName,
@@ -284,10 +292,9 @@ fn command(encryption: &Encryption, agent: &Agent, call: Call) -> Result<Express
 /// Adds a target for a remote state data source that no module has. `tofu` requests its key at
 /// startup anyway, which gives the agent a chance to refuse the module.
 pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks) -> Result<()> {
-    let name = "keyhost_probe";
     let call = Call {
         lookup: agent.options.lookup,
-        target: TargetName::Remote(name.to_owned()),
+        target: TargetName::Remote(PROBE.to_owned()),
         role: Role::Probe,
         plaintext: Plaintext {
             states: true,
@@ -302,9 +309,13 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
         is_rekey: false,
         needs_backup: false,
     };
-    let attributes = vec![("command", command(encryption, agent, call.clone())?)];
-    let keys = blocks.declare(["key_provider", "external", name], attributes)?;
-    let method = blocks.aes_gcm(name, keys, &[])?;
-    blocks.target(&call.target, false, vec![method]);
+    add_probe(command(encryption, agent, call)?, blocks)
+}
+
+fn add_probe(command: Expression, blocks: &mut Blocks) -> Result<()> {
+    let attributes = vec![("command", command)];
+    let keys = blocks.declare(["key_provider", "external", PROBE], attributes)?;
+    let method = blocks.aes_gcm(PROBE, keys, &[])?;
+    blocks.target(&TargetName::Remote(PROBE.to_owned()), false, vec![method]);
     Ok(())
 }

@@ -2,8 +2,10 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 
+use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::workspace;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -11,6 +13,7 @@ use zeroize::Zeroizing;
 use super::command_line::CommandLine;
 use super::download::is_in_shared_download;
 use super::environment::Environment;
+use crate::opentofu::tofu::program;
 
 /// A process that needs a key. The default value represents a process that works on no module.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -31,6 +34,12 @@ pub(crate) struct Caller {
     /// See [`is_in_shared_download`].
     #[serde(default)]
     pub(super) is_in_shared_download: bool,
+    /// Whether `tofu` started the process.
+    #[serde(default)]
+    pub(crate) is_tofu: bool,
+    /// The process's environment, if its inputs are to be compared with the agent's.
+    #[serde(default)]
+    pub(crate) environment: Option<Environment>,
 }
 
 impl Caller {
@@ -58,7 +67,22 @@ impl Caller {
             let variables = environment.inputs().module_environment.into_iter();
             caller.init_variables = Some(variables.map(|(name, it)| (name, it.into())).collect());
         }
-        caller
+        Self {
+            is_tofu: true,
+            ..caller
+        }
+    }
+
+    /// Adds this process's environment. It names the `tofu` that started the process, which may not
+    /// be in `PATH`.
+    #[must_use]
+    pub(crate) fn with_environment(mut self, environment: &Environment) -> Self {
+        let parent = fs::read_link(format!("/proc/{}/exe", parent_id())).ok();
+        let tofu = parent.filter(|it| program::is_named_tofu(it));
+        let tofu = tofu.map(|path| (program::VARIABLE.into(), path.into()));
+        let others = environment.iter().filter(|it| it.0 != TF_ENCRYPTION);
+        self.environment = Some(tofu.into_iter().chain(others).collect());
+        self
     }
 
     #[must_use]

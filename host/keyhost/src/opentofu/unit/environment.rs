@@ -3,10 +3,31 @@
 use std::env;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::workspace;
+use keyhost_secrets::sha256::Digest;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// The prefix of the variable that marks another as set by `exec --env`.
+const LEASED_PREFIX: &str = "KEYHOST_RUN_SET_";
+
+/// Gives a command an ephemeral value, and marks it as one that does not select a key.
+pub fn set_leased(command: &mut Command, name: &str, value: &str) {
+    command.env(name, value);
+    command.env(format!("{LEASED_PREFIX}{name}"), mark(name, value));
+}
+
+/// A wrapper may replace a leased identity with another, so its mark identifies the value. Other
+/// values may be secrets that a digest would help to guess.
+fn mark(name: &str, value: &str) -> String {
+    match name {
+        "AWS_ACCESS_KEY_ID" => Digest::of(value.as_bytes()).to_string(),
+        _ => String::new(),
+    }
+}
 
 /// Environment variables. Clones are cheap.
 #[derive(Clone, Default)]
@@ -15,6 +36,23 @@ pub(crate) struct Environment(Arc<[(OsString, OsString)]>);
 impl FromIterator<(OsString, OsString)> for Environment {
     fn from_iter<T: IntoIterator<Item = (OsString, OsString)>>(variables: T) -> Self {
         Self(variables.into_iter().collect())
+    }
+}
+
+/// Omits the variables that are not UTF-8.
+impl Serialize for Environment {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let variables = self.0.iter();
+        serializer.collect_seq(variables.filter_map(|(name, it)| name.to_str().zip(it.to_str())))
+    }
+}
+
+impl<'de> Deserialize<'de> for Environment {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let variables = Vec::<(String, String)>::deserialize(deserializer)?.into_iter();
+        Ok(variables
+            .map(|(name, it)| (name.into(), it.into()))
+            .collect())
     }
 }
 
@@ -35,6 +73,19 @@ impl Environment {
 
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         self.get(name)?.to_str()
+    }
+
+    /// Like [`Environment::text`], but an empty value counts.
+    pub(crate) fn value(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(other, _)| other == name)?.1.to_str()
+    }
+
+    /// Whether a variable has the value that [`set_leased`] gave it.
+    pub(crate) fn is_leased(&self, name: &str) -> bool {
+        let both = self
+            .value(&format!("{LEASED_PREFIX}{name}"))
+            .zip(self.value(name));
+        both.is_some_and(|(found, value)| found == mark(name, value))
     }
 
     /// The configuration inputs in these variables. Errors are ignored, because values that are not

@@ -5,7 +5,7 @@ mod explain;
 use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
-use keyhost_secrets::message::Explain;
+use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text;
 
 use crate::error::Blame;
@@ -193,6 +193,8 @@ pub enum UnitError {
     UnknownDependency,
     /// A write would change the state's readers, and `refuse_reader_changes` is set.
     ReaderChange(Vec<String>),
+    /// OpenTofu would select another key than keyhost, because their inputs differ.
+    DifferentInputs(Message),
 }
 
 impl UnitError {
@@ -216,6 +218,7 @@ impl UnitError {
             | Self::ExportedElsewhere { .. }
             | Self::AmbiguousProvider { .. }
             | Self::UnprintableValue(_)
+            | Self::DifferentInputs(_)
             | Self::UnknownUnit(_)
             | Self::JsonConfiguration(_)
             | Self::CopiedConfiguration(_)

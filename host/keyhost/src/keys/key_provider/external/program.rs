@@ -122,7 +122,10 @@ impl<T> Protocol<T> {
             Err(Failure::Start(cause))
                 if !name.starts_with(['.', '/']) && !program::is_installed(&name) =>
             {
-                Err(ProgramError::Start("that the block names".to_owned(), cause))
+                Err(ProgramError::Start(
+                    "that the block names".to_owned(),
+                    cause,
+                ))
             }
             Err(Failure::Start(cause)) => Err(ProgramError::Start(name, cause)),
             Err(Failure::Pipe(cause)) => Err(ProgramError::Pipe(name, cause)),

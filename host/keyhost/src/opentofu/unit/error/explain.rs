@@ -171,6 +171,7 @@ impl Explain for UnitError {
                 },
                 help = "move the state to another backend"
             ),
+            Self::DifferentInputs(message) => message.clone(),
             Self::LostEncryption => message!(
                 "the key came from the TF_ENCRYPTION that `keyhost exec` inherited, which is no longer available",
                 help = "run `keyhost exec` again"
