@@ -120,7 +120,7 @@ impl Agent {
                         site,
                         loaded,
                     };
-                    self.check_inputs(&unit, caller, slice::from_ref(&address), false)?;
+                    self.check_inputs(&unit, caller, slice::from_ref(&address), None)?;
                 }
                 new(self.encryption_key(&session, &address)?)
             }

@@ -18,6 +18,7 @@ use crate::error::{Blame, Error, Result, failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::loader::Variant;
 
 /// The protocol version. Requests from keyhost 0.1.0 have no version field and count as version 0,
 /// which is a subset of this version.
@@ -96,7 +97,7 @@ pub(crate) struct Call {
 impl Call {
     /// Whether `tofu` makes this call, with the `stored` metadata, when it starts.
     pub(crate) fn is_first(&self, stored: Option<&StoredMetadata>) -> bool {
-        stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Probe)
+        stored.is_none() && matches!(self.role, Role::Write { .. } | Role::Export(_))
     }
 }
 
@@ -194,6 +195,8 @@ pub(crate) enum Role {
     /// A key provider whose key is never used. Its request gives the agent a chance to refuse a
     /// unit that must be encrypted.
     Probe,
+    /// Like `Probe`, when `tofu` encrypts with copies of this configuration's blocks.
+    Export(Variant),
     /// The program that Terragrunt runs in place of `tofu`. Its call goes to this socket instead of
     /// the agent.
     Relay(PathBuf),

@@ -26,6 +26,7 @@ use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::{module_name, shown};
+use crate::opentofu::unit::loader::Variant;
 use crate::opentofu::unit::location::Location;
 use crate::opentofu::unit::resolver::Unit;
 
@@ -39,25 +40,25 @@ impl Agent {
         };
         let state = writer(TargetName::State);
         let plan = writer(TargetName::Plan).filter(|_| caller.command.has("out"));
-        let is_leaving = match (&call.role, &call.target) {
-            (Role::Write { .. }, TargetName::State) => false,
-            (Role::Write { .. }, _) if state.is_none() => false,
-            (Role::Probe, _) if call.plaintext.is_migration => true,
+        let exported = match (&call.role, &call.target) {
+            (Role::Write { .. }, TargetName::State) => None,
+            (Role::Write { .. }, _) if state.is_none() => None,
+            (Role::Export(variant), _) => Some(variant),
             _ => return Ok(()),
         };
         let mut addresses = Vec::from_iter(state.into_iter().chain(plan));
         addresses.dedup();
-        self.check_inputs(unit, caller, &addresses, is_leaving)
+        self.check_inputs(unit, caller, &addresses, exported)
     }
 
     /// Refuses or warns if the calling `tofu` would select other keys from these providers.
-    /// `is_leaving` says that it encrypts with its own copies of their blocks.
+    /// `exported` is the configuration whose blocks it has copies of, if the state leaves keyhost.
     pub(crate) fn check_inputs(
         &self,
         unit: &Unit,
         caller: &Caller,
         addresses: &[Address],
-        is_leaving: bool,
+        exported: Option<&Variant>,
     ) -> Result<()> {
         let Some(theirs) = &caller.environment else {
             return Ok(());
@@ -70,7 +71,13 @@ impl Agent {
             ..self.comparison(providers, theirs)
         };
         let mut causes = comparison.differences(addresses);
-        if is_leaving {
+        if let Some(exported) = exported {
+            causes.extend((*exported != unit.loaded.variant).then(|| {
+                message!(
+                    "tofu has the key of the module and workspace in which `keyhost exec` started",
+                    help = "run `keyhost rekey --migrate-to opentofu` instead"
+                )
+            }));
             causes.extend(lost_namespace(providers, addresses, theirs));
         }
         if causes.is_empty() {
@@ -83,7 +90,9 @@ impl Agent {
         );
         let obstacle = match written_backend(unit, caller) {
             None => None,
-            Some(_) if is_leaving => Some(message!("the migration could use the wrong key")),
+            Some(_) if exported.is_some() => {
+                Some(message!("the migration could use the wrong key"))
+            }
             Some(backend) => match self.has_own_key(unit, backend, theirs) {
                 Ok(true) => None,
                 Ok(false) => Some(message!(
@@ -190,7 +199,7 @@ impl KeyProviders<'_> {
             return Ok(());
         }
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
-        agent.check_inputs(&agent.resolve(&caller)?, &caller, addresses, false)
+        agent.check_inputs(&agent.resolve(&caller)?, &caller, addresses, None)
     }
 }
 

@@ -162,7 +162,10 @@ impl Writer<'_> {
 
     /// Like [`probe`], with the settings of this command.
     pub(super) fn probe(&mut self) -> Result<()> {
-        let command = self.command(&TargetName::Remote(PROBE.to_owned()), Role::Probe)?;
+        let command = self.command(
+            &TargetName::Remote(PROBE.to_owned()),
+            Role::Export(self.loaded.variant.clone()),
+        )?;
         add_probe(command, &mut self.blocks)
     }
 

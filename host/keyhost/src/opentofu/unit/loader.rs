@@ -12,6 +12,7 @@ use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_config::{Config, Context};
 use keyhost_secrets::shown_text;
+use serde::{Deserialize, Serialize};
 
 use super::caller::identity;
 use super::enclosing::Enclosing;
@@ -28,7 +29,7 @@ pub(crate) struct Loaded {
 }
 
 /// Identifies a [`Loaded`].
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Variant {
     pub(crate) identity: PathBuf,
     /// `None` if the configuration does not depend on the workspace, or uses the workspace of its

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use keyhost_config::Context;
 use keyhost_config::states::Declaration;
 use keyhost_secrets::message::{Message, message};
+use serde::{Deserialize, Serialize};
 
 use super::backend::Backend;
 use super::caller::Caller;
@@ -39,7 +40,7 @@ pub(crate) struct Site {
 }
 
 /// The inputs that the `states` block adds to a configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct StateVariables {
     /// The `var_files` of this location.
     pub(crate) files: Vec<PathBuf>,
