@@ -78,7 +78,7 @@ struct External {
 
 impl KeyProvider for External {
     fn new_key(&self) -> Result<NewKey> {
-        let response = self.request("null")?;
+        let response = self.request("null", |it| it.encryption_key.is_some())?;
         Ok(NewKey {
             key: response
                 .encryption_key
@@ -88,8 +88,10 @@ impl KeyProvider for External {
     }
 
     fn stored_key(&self, metadata: &str) -> Result<Secret> {
-        let key = self.request(metadata)?.decryption_key;
-        key.ok_or_else(|| self.missing("decryption_key"))
+        let response = self.request(metadata, |it| it.decryption_key.is_some())?;
+        response
+            .decryption_key
+            .ok_or_else(|| self.missing("decryption_key"))
     }
 
     /// The program and a digest of its arguments. They are hashed because one may be a credential.
@@ -104,7 +106,7 @@ impl KeyProvider for External {
 }
 
 impl External {
-    fn request(&self, external_data: &str) -> Result<Response> {
+    fn request(&self, external_data: &str, has_key: fn(&Response) -> bool) -> Result<Response> {
         // Scripts may rely on OpenTofu's formatting, so reproduce it: one line, no spaces, sorted
         // fields.
         let data = serde_json::from_str::<serde_json::Value>(external_data);
@@ -112,7 +114,7 @@ impl External {
         data.sort_all_objects();
         let wrapped = || self.run(&format!("{{\"external_data\":{data}}}"));
         // Without metadata, send a bare `null`, as OpenTofu does since 1.12. Older programs can
-        // fail on that, so retry with `{"external_data":null}`.
+        // fail on that or omit a key, so retry with `{"external_data":null}`, as 1.11 sends it.
         let response = match data.is_null().then(|| self.run("null")) {
             None
             | Some(Err(
@@ -120,6 +122,7 @@ impl External {
                 | ProgramError::FailedWithoutTerminal(..)
                 | ProgramError::Invalid(..),
             )) => wrapped(),
+            Some(Ok(response)) if !has_key(&response) => wrapped(),
             Some(response) => response,
         };
         response.map_err(|error| Error::Failed(error.to_string()))
