@@ -80,10 +80,23 @@ pub(super) static BACKEND_FILE: Layout = Layout {
     blocks: &[block("terraform", &[], false, &TERRAFORM_BACKEND)],
 };
 
-/// A module file, of which only `required_version` is read.
+/// A module file, of which only the version constraints are read.
 pub(super) static REQUIREMENTS_FILE: Layout = Layout {
     attributes: Attributes::Only(&[]),
-    blocks: &[block("terraform", &[], false, &TERRAFORM_REQUIREMENTS)],
+    blocks: &[
+        block("terraform", &[], false, &TERRAFORM_REQUIREMENTS),
+        block("language", &[], false, &LANGUAGE),
+    ],
+};
+
+static LANGUAGE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("compatible_with", &[], false, &COMPATIBLE_WITH)],
+};
+
+static COMPATIBLE_WITH: Layout = Layout {
+    attributes: Attributes::Only(&["opentofu"]),
+    blocks: &[],
 };
 
 static TERRAFORM_REQUIREMENTS: Layout = Layout {

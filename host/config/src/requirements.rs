@@ -2,40 +2,65 @@
 
 use std::path::Path;
 
+use super::document::{Block, Body};
 use super::layout::REQUIREMENTS_FILE;
 use super::module::ModuleFiles;
 use super::read::read;
 use super::syntax::Syntax;
 
-/// The `required_version` constraints of a module, each with the kind of its file: `tf` or `tofu`.
-/// Invalid files are skipped.
+/// The versions that have the `language` block.
+const WITH_LANGUAGE: &str = ">= 1.12";
+
+/// The version constraints of a module, each with the kind of file in which `required_version` has
+/// the same effect: `tf` or `tofu`. Invalid files are skipped.
 pub fn required_versions(directory: &Path) -> Vec<(&'static str, String)> {
     let files = ModuleFiles::list(directory).unwrap_or_default();
-    // An override file replaces all earlier constraints.
-    let mut overrides = files.overrides.iter().rev().filter_map(|it| in_file(it));
-    overrides
+    // An override file replaces every earlier `required_version`.
+    let mut overrides = files.overrides.iter().rev().map(|it| required_in(it));
+    let mut required = overrides
         .find(|found| !found.is_empty())
         .unwrap_or_else(|| {
-            let primary = files.primary.iter().filter_map(|it| in_file(it));
-            primary.flatten().collect()
-        })
+            files
+                .primary
+                .iter()
+                .flat_map(|it| required_in(it))
+                .collect()
+        });
+    for body in files.primary.iter().map(|it| parse(it, "language")) {
+        for language in body.blocks("language") {
+            let blocks = language.body.blocks("compatible_with");
+            let own = blocks.filter_map(|block| text(block, "opentofu"));
+            required.extend(own.chain([WITH_LANGUAGE.to_owned()]).map(|it| ("tofu", it)));
+        }
+    }
+    required.dedup();
+    required
 }
 
-fn in_file(path: &Path) -> Option<Vec<(&'static str, String)>> {
-    let source = read(path)
-        .ok()
-        .filter(|it| it.text().contains("required_version"))?;
-    let body = Syntax::of(path).parse(&source, &REQUIREMENTS_FILE).ok()?;
+fn required_in(path: &Path) -> Vec<(&'static str, String)> {
     let name = path.to_string_lossy();
     let is_tofu = name.ends_with(".tofu") || name.ends_with(".tofu.json");
-    let constraints = body.blocks("terraform").filter_map(|block| {
-        let constraint = block
+    let kind = if is_tofu { "tofu" } else { "tf" };
+    let constraint = |block| Some((kind, text(block, "required_version")?));
+    let body = parse(path, "required_version");
+    body.blocks("terraform").filter_map(constraint).collect()
+}
+
+/// Parses a file only if it contains `word`, because a module can be large.
+fn parse(path: &Path, word: &str) -> Body {
+    let source = read(path).ok().filter(|it| it.text().contains(word));
+    let body = source.and_then(|it| Syntax::of(path).parse(&it, &REQUIREMENTS_FILE).ok());
+    body.unwrap_or_default()
+}
+
+fn text(block: &Block, name: &str) -> Option<String> {
+    Some(
+        block
             .body
-            .attribute("required_version")?
+            .attribute(name)?
             .value
             .expression
-            .as_str()?;
-        Some((if is_tofu { "tofu" } else { "tf" }, constraint.to_owned()))
-    });
-    Some(constraints.collect())
+            .as_str()?
+            .to_owned(),
+    )
 }

@@ -26,7 +26,7 @@ pub enum RekeyError {
         /// Whether the state is encrypted, and so was not written by Terraform.
         is_encrypted: bool,
     },
-    /// This `tofu` does not meet the module's `required_version`, which the string holds, and keyhost
+    /// This `tofu` does not meet the module's version constraint, which the string holds, and keyhost
     /// cannot see which fields the state has.
     RequiredVersion(String),
     /// A copy of the state cannot be read after it was rewritten. The string says why.
@@ -69,7 +69,7 @@ impl Explain for RekeyError {
                 },
             ),
             Self::RequiredVersion(constraint) => message!(
-                "this tofu does not meet the module's required_version ({constraint}), so it might drop fields of the state",
+                "this tofu does not meet the module's version constraint ({constraint}), so it might drop fields of the state",
                 help = "use a tofu version that meets the constraint, or correct the constraint"
             ),
             Self::UnreadableCopy(cause) => message!(

@@ -108,7 +108,7 @@ impl Module<'_> {
         }
     }
 
-    /// Has `tofu` check the module's `required_version`. That is the only evidence left if `tofu`
+    /// Has `tofu` check the module's version constraints. That is the only evidence left if `tofu`
     /// decodes a state without keyhost seeing it first.
     fn check_required_version(&self, workspace: &str) -> Result<()> {
         let required = required_versions(&self.location.site.working);
