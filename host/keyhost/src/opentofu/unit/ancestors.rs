@@ -1,18 +1,24 @@
 //! The command lines of this process's parent and its parents.
 
 use std::os::unix::process::parent_id;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::{fs, iter};
 
-/// The program and the arguments of each ancestor, nearest first, as far as they can be read.
-pub(super) fn ancestors() -> impl Iterator<Item = (String, Vec<String>)> {
-    let mut next = parent_id();
+/// The most spaces in a path that [`join_paths`] restores.
+const MAXIMUM_SPACES: usize = 8;
+
+/// The program and the arguments of each ancestor, nearest first. A process that cannot be read is
+/// `None`, and ends the list.
+pub(super) fn ancestors() -> impl Iterator<Item = Option<(String, Vec<String>)>> {
+    // The parent's ID is 0, and unreadable, if it is outside this process's namespace.
+    let mut next = Some(parent_id());
     iter::from_fn(move || {
-        let process = Some(next).filter(|process| *process != 0)?;
-        let (parent, mut words) = from_proc(process).or_else(|| from_ps(process))?;
-        next = parent;
-        let program = (!words.is_empty()).then(|| words.remove(0))?;
-        Some((program, words))
+        let process = next?;
+        let line = from_proc(process).or_else(|| from_ps(process));
+        let line = line.filter(|(_, words)| !words.is_empty());
+        next = line.as_ref().map(|it| it.0).filter(|parent| *parent != 0);
+        Some(line.map(|(_, mut words)| (words.remove(0), words)))
     })
 }
 
@@ -29,7 +35,7 @@ fn from_proc(process: u32) -> Option<(u32, Vec<String>)> {
 }
 
 /// Like [`from_proc`], for systems without `/proc`. An argument that contains spaces is split into
-/// several.
+/// several, unless it is a path.
 fn from_ps(process: u32) -> Option<(u32, Vec<String>)> {
     let mut ps = Command::new("ps");
     ps.args(["-ww", "-o", "ppid=", "-o", "args=", "-p"]);
@@ -38,5 +44,60 @@ fn from_ps(process: u32) -> Option<(u32, Vec<String>)> {
     let text = String::from_utf8_lossy(&output.stdout);
     let mut words = text.split_whitespace();
     let parent = words.next()?.parse().ok()?;
-    Some((parent, words.map(str::to_owned).collect()))
+    Some((parent, join_paths(&Vec::from_iter(words))))
+}
+
+/// Joins the words that together name an existing file, or a new file in an existing directory.
+fn join_paths(mut words: &[&str]) -> Vec<String> {
+    let mut joined = Vec::new();
+    while !words.is_empty() {
+        let path = |count: &usize| {
+            let text = words[..*count].join(" ");
+            let option = text
+                .split_once('=')
+                .filter(|_| text.starts_with('-') && words[0].contains('='));
+            option.map_or(&*text, |(_, value)| value).to_owned()
+        };
+        let is_new_file = |count: &usize| {
+            words[count - 1].contains('/')
+                && Path::new(&path(count)).parent().is_some_and(Path::is_dir)
+        };
+        let mut counts = 2..=words.len().min(MAXIMUM_SPACES + 1);
+        let existing = counts.clone().rfind(|it| Path::new(&path(it)).exists());
+        let (word, rest) =
+            words.split_at(existing.or_else(|| counts.find(is_new_file)).unwrap_or(1));
+        joined.push(word.join(" "));
+        words = rest;
+    }
+    joined
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::join_paths;
+
+    #[test]
+    fn paths_with_spaces_survive_the_output_of_ps() {
+        let temporary = tempfile::tempdir().expect("directory");
+        let directory = format!("{}/Application Support", temporary.path().display());
+        fs::create_dir(&directory).expect("directory");
+        for name in ["tofu", "a b.tfvars", "my plan"] {
+            fs::write(format!("{directory}/{name}"), "").expect("file");
+        }
+        let words = [
+            "@/tofu",
+            "-chdir=@",
+            "apply",
+            "-var-file=@/a b.tfvars",
+            "-state=@/new",
+            "-var",
+            "a=b",
+            "@/my plan",
+        ];
+        let words = words.map(|word| word.replace('@', &directory));
+        let line = words.join(" ");
+        assert_eq!(join_paths(&Vec::from_iter(line.split(' '))), words);
+    }
 }

@@ -65,24 +65,41 @@ impl CommandLine {
 
     /// The command line of the `tofu` that started this process, directly or through wrappers.
     pub(crate) fn of_tofu(environment: &Environment) -> Self {
-        let mut ancestors = ancestors().take(MAXIMUM_WRAPPERS + 1).peekable();
-        if ancestors.peek().is_none() {
-            return Self {
-                doubt: Some("neither /proc nor `ps` shows the command line".to_owned()),
-                ..Self::default()
+        Self::among(ancestors(), environment)
+    }
+
+    /// `ancestors` has `None` for a process that cannot be read.
+    fn among(
+        ancestors: impl Iterator<Item = Option<(String, Vec<String>)>>,
+        environment: &Environment,
+    ) -> Self {
+        let unreadable = |cause: &str| Self {
+            doubt: Some(cause.to_owned()),
+            ..Self::default()
+        };
+        let is_tofu = |word: &String| is_tofu(word.as_ref(), environment);
+        for (distance, ancestor) in ancestors.enumerate() {
+            let is_near = distance <= MAXIMUM_WRAPPERS;
+            let (program, arguments) = match ancestor {
+                Some(line) => line,
+                None if is_near => {
+                    return unreadable("neither /proc nor `ps` shows the command line");
+                }
+                None => break,
             };
-        }
-        let mut ancestors = ancestors.enumerate();
-        let tofu = ancestors.find(|(distance, (program, arguments))| {
             // The parent can be `tofu` under any name. A wrapper has keyhost's command instead.
-            is_tofu(program.as_ref(), environment)
-                || *distance == 0
-                    && !parse(arguments).subcommand().is_empty()
-                    && arguments.iter().all(|word| word != "external")
-        });
-        tofu.map_or_else(Self::default, |(_, (_, words))| {
-            Self::new(words, environment)
-        })
+            let may_be_tofu = distance == 0 && arguments.iter().all(|word| word != "external");
+            if is_tofu(&program) || may_be_tofu && !parse(&arguments).subcommand().is_empty() {
+                return match is_near {
+                    true => Self::new(arguments, environment),
+                    false => unreadable("too many programs stand between tofu and keyhost"),
+                };
+            }
+            if may_be_tofu && arguments.iter().any(|it| it.contains('/') && is_tofu(it)) {
+                return unreadable("`ps` splits the path of tofu at a space");
+            }
+        }
+        Self::default()
     }
 
     pub(crate) fn arguments(&self) -> &[String] {
@@ -135,8 +152,15 @@ impl CommandLine {
         let ["apply", operands @ ..] = &self.words()[..] else {
             return false;
         };
-        // `ps` splits an argument that has spaces.
-        (0..operands.len()).any(|start| directory.join(operands[start..].join(" ")).is_file())
+        operands
+            .last()
+            .is_some_and(|it| directory.join(it).is_file())
+    }
+
+    /// Whether `TF_CLI_ARGS…` names a state file or a resource for the command to work on.
+    pub(crate) fn inherits_subject(&self) -> bool {
+        let Parsed { words, options, .. } = parse(&self.inherited);
+        !words.is_empty() || options.iter().any(|(name, _)| *name == "state")
     }
 
     /// Every option with its value, from the lowest precedence to the highest.

@@ -127,6 +127,7 @@ pub(super) fn is_in_shared_download(directory: &Path, environment: &Environment)
             .get(name)
             .is_some_and(|it| is_parent(it.as_ref()))
     }) || ancestors()
+        .flatten()
         .take(MAXIMUM_ANCESTORS)
         .any(|(_, arguments)| directory_option(&arguments).is_some_and(|it| is_parent(it.as_ref())))
 }

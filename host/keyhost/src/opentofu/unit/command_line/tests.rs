@@ -95,6 +95,28 @@ fn words_that_may_have_another_meaning_are_doubts_that_quote_no_value() {
         assert_eq!(line.doubt().as_deref(), Some(doubt), "{arguments}");
     }
     assert_eq!(line("state push -backup - -", &[]).doubt(), None);
+    assert_eq!(line("plan -lint=all -lint !core:all", &[]).doubt(), None);
+}
+
+#[test]
+fn a_command_line_that_cannot_be_read_is_a_doubt() {
+    for (ancestors, words, has_doubt) in [
+        ("tofu apply; ?", "apply", false),
+        ("op run keyhost external; tofu apply", "apply", false),
+        ("bash; sshd", "", false),
+        ("?", "", true),
+        ("sudo keyhost external; ?", "", true),
+        ("../my tools/tofu apply; bash", "", true),
+        ("sh; sh; sh; sh; sh; tofu apply", "", true),
+    ] {
+        let processes = ancestors.split("; ").map(|line| {
+            let mut words = line.split(' ').map(str::to_owned);
+            Some((words.next().filter(|it| it != "?")?, words.collect()))
+        });
+        let line = CommandLine::among(processes, &Default::default());
+        assert_eq!(line.words().concat(), words, "{ancestors}");
+        assert_eq!(line.doubt().is_some(), has_doubt, "{ancestors}");
+    }
 }
 
 #[test]

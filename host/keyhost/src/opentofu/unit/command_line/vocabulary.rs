@@ -1,4 +1,4 @@
-//! The commands and options of OpenTofu 1.10 and 1.11, and of its main branch in August 2026.
+//! The commands and options of OpenTofu 1.10 to 1.13.
 
 const COMMANDS: &str = "apply console destroy env fmt force-unlock get graph import init login \
     logout metadata output plan providers refresh show state taint test untaint validate version \
@@ -7,7 +7,7 @@ const COMMANDS: &str = "apply console destroy env fmt force-unlock get graph imp
 /// The options that take a value, as `-name=value` or `-name value`. In `tofu show`, `-config` and
 /// `-state` take none, which does not matter, because that command writes nothing.
 const WITH_VALUE: &str = "backend-config backup backup-out chdir config deprecation exclude \
-    exclude-file filter from-module fs-mirror generate-config-out id json-into lock-timeout \
+    exclude-file filter from-module fs-mirror generate-config-out id json-into lint lock-timeout \
     lockfile module module-depth net-mirror oci-mirror out parallelism plan platform plugin-dir \
     replace state state-out target target-file test-directory type var var-file";
 
