@@ -63,6 +63,8 @@ pub(crate) struct Global {
     /// The result of the lookup, if it differs by the caller.
     #[arg(skip)]
     pub(crate) found_config: Option<PathBuf>,
+    #[arg(skip)]
+    pub(crate) search: crate::global::Search,
     /// Set a variable. Other users can see command-line arguments, so use KEYHOST_VAR_NAME or
     /// --var-file for secrets
     #[arg(long, global = true, value_name = "NAME=VALUE")]

@@ -38,11 +38,30 @@ use crate::stderr::{self, StderrLog};
 /// each team key only once.
 static UNLOCKED: LazyLock<Unlocked> = LazyLock::new(Unlocked::default);
 
+/// Which of the configurations in and above the working directory a command uses.
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Search {
+    #[default]
+    Nearest,
+    /// The one that has the key of the directory's states.
+    States,
+    /// Like `States`, unless a nearer one declares this key provider, or one of this type.
+    Provider(String),
+}
+
 impl Global {
+    /// These options, for a command that needs another configuration than the nearest.
+    pub(crate) fn searching(&self, search: Search) -> Self {
+        Self {
+            search,
+            ..self.clone()
+        }
+    }
+
     /// The path of the configuration.
     pub(crate) fn config_path(&self) -> PathBuf {
-        let known = self.named_config().or(self.found_config.clone());
-        known.unwrap_or_else(defaults::config)
+        self.find_config(Path::new(""))
+            .unwrap_or_else(|_| defaults::CONFIG.into())
     }
 
     /// The configuration that `--config` or `KEYHOST_CONFIG` names. If there is one, keyhost does
@@ -51,13 +70,17 @@ impl Global {
         self.config.clone().or_else(defaults::named_config)
     }
 
-    /// The path of the configuration for `directory`: the named configuration, or else the nearest
-    /// one.
+    /// The path of the configuration for `directory`: the named configuration, or else the result
+    /// of the [`Search`].
     fn find_config(&self, directory: &Path) -> keyhost::Result<PathBuf> {
         if let Some(path) = self.named_config().or(self.found_config.clone()) {
             return Ok(path);
         }
-        let found = unit::find_config(directory)?;
+        let found = match &self.search {
+            Search::Nearest => unit::find_config(directory),
+            Search::States => unit::find_state_config(directory, None),
+            Search::Provider(address) => unit::find_state_config(directory, Some(address)),
+        }?;
         if found.is_none() {
             unit::refuse_unsearched_config(directory)?;
         }
@@ -91,7 +114,7 @@ impl Global {
     /// The selected workspace. If `--config` or `KEYHOST_CONFIG` names a module directory, this is
     /// that directory's workspace. Otherwise it is the working directory's or, if that is the
     /// default workspace, that of the named file's directory.
-    fn workspace(&self) -> String {
+    pub(crate) fn workspace(&self) -> String {
         match self.named_config() {
             Some(path) if path.is_dir() => workspace::chosen(&path),
             Some(path) if workspace::chosen(Path::new("")) == workspace::DEFAULT => {

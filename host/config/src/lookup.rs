@@ -9,7 +9,11 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 use rustix::process::geteuid;
 
+use super::assemble;
+use super::document::Block;
+use super::inputs::Inputs;
 use super::source::ConfigError;
+use super::sources::Sources;
 
 /// The name of the configuration file.
 pub const FILE_NAME: &str = "keyhost.hcl";
@@ -70,6 +74,24 @@ pub fn candidates(directory: &Path, boundary: Option<&Path>) -> Vec<Result<PathB
             false => check_owner(relative(&path), &trusted),
         })
         .collect()
+}
+
+/// The blocks in a configuration's `encryption` block, such as `state` and
+/// `key_provider.team.main`. Nothing is evaluated, and of the `inputs` only `TF_ENCRYPTION` counts.
+///
+/// # Errors
+/// [`ConfigError`] if the file cannot be parsed.
+#[doc(hidden)]
+pub fn encryption_blocks(config: &Path, inputs: &Inputs) -> Result<Vec<String>, ConfigError> {
+    let mut sources = Sources::new(shown_text::path(config));
+    let mut body = assemble::file(&mut sources, config)?;
+    assemble::environment(&mut sources, &mut body, inputs)?;
+    let address = |block: &Block| {
+        let labels = block.labels.iter();
+        labels.fold(block.name.clone(), |address, label| address + "." + label)
+    };
+    let blocks = body.blocks("encryption").flat_map(|it| &it.body.blocks);
+    Ok(blocks.map(address).collect())
 }
 
 /// The part of a path before the first `.terragrunt-cache` or `.terraform` directory.

@@ -18,8 +18,8 @@ pub(super) struct Prefixes<'a> {
 
 impl<'a> Prefixes<'a> {
     pub(super) fn new(global: &'a Global) -> Self {
-        let found = keyhost::unit::find_config(Path::new("")).ok().flatten();
-        let found = found.map(|path| resolve(&path));
+        let found = keyhost::unit::find_state_config(Path::new(""), Some(super::team::PROVIDER));
+        let found = found.ok().flatten().map(|path| resolve(&path));
         Self { global, found }
     }
 

@@ -33,6 +33,7 @@ use super::init::{own_config, passphrase};
 use crate::cli::Global;
 use crate::error::{CommandEnded, exit_code, text};
 use crate::files;
+use crate::global::Search;
 
 /// A sample state for testing encryption.
 const SAMPLE: &str = r#"{"version":4}"#;
@@ -86,13 +87,17 @@ pub(crate) fn run(global: &Global) -> anyhow::Result<()> {
         text: String::new(),
         exit_code: None,
     };
-    match global.load_config() {
-        Ok(config) => {
-            let path = files::shown(&global.config_path());
-            report.add("configuration", Ok(path));
-            check(global, &config, &mut report);
+    let for_states = global.searching(Search::States);
+    let nearer = Some(global).filter(|it| it.config_path() != for_states.config_path());
+    for global in nearer.into_iter().chain([&for_states]) {
+        match global.load_config() {
+            Ok(config) => {
+                let path = files::shown(&global.config_path());
+                report.add("configuration", Ok(path));
+                check(global, &config, &mut report);
+            }
+            Err(error) => report.add("configuration", Err(error)),
         }
-        Err(error) => report.add("configuration", Err(error)),
     }
     for link in super::credentials::broken_links() {
         let problem = anyhow::anyhow!(message!(
@@ -154,7 +159,9 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
         check_methods(global, config, report);
     }
     check_team(global, &providers, report);
-    if let Err(error) = check_module(global, config, report) {
+    if matches!(global.search, Search::States)
+        && let Err(error) = check_module(global, config, report)
+    {
         report.add("module", Err(error));
     }
     let storage = match storage_for_checks(global, config) {
@@ -285,7 +292,7 @@ fn check_methods(global: &Global, config: &Config, report: &mut Report) {
     let mut methods: BTreeMap<String, (Target, Vec<String>)> = BTreeMap::new();
     for name in [TargetName::State, TargetName::Plan, TargetName::Storage] {
         if !config.has_target(&name) {
-            if name != TargetName::Storage {
+            if name != TargetName::Storage && matches!(global.search, Search::States) {
                 let note = format!("not encrypted: there is no {name} block");
                 report.note(&name.to_string(), &note);
             }

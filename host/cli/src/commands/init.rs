@@ -18,9 +18,11 @@ use keyhost_secrets::message::message;
 use crate::cli::{Global, Init, Kdf};
 use crate::error::UsageError;
 use crate::files;
+use crate::global::Search;
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
+    let global = &global.searching(Search::States);
     if let Some(form) = command.print {
         return print::run(global, form);
     }
@@ -44,7 +46,9 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         command.command.is_empty() && command.recipients.is_none() && command.kdf.is_none();
     let inherited = global.config_path();
     let inherits = inherited != config && inherited.is_file();
-    if config.exists() {
+    let shares_key =
+        inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State);
+    if config.exists() && !shares_key {
         ensure!(
             has_no_key_options,
             message!(
@@ -69,8 +73,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             let file = files::shown(file);
             report += &format!("{file} is missing; get a copy from someone who has it\n");
         }
-    } else if inherits && has_no_key_options && global.load_config()?.has_target(&TargetName::State)
-    {
+    } else if shares_key {
         // Write no configuration: a new passphrase would lock out everyone who shares the inherited
         // configuration.
         report += &format!(

@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::cli::{Global, Provide};
 use crate::files;
+use crate::global::Search;
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -36,6 +37,7 @@ struct Key {
 /// printed only with `--reveal`.
 pub(crate) fn run(global: &Global, command: &Provide) -> anyhow::Result<()> {
     let purpose = purpose(command)?;
+    let global = global.searching(Search::Provider(command.address.to_string()));
     let config = global.load_config()?;
     let providers = global.key_providers(&config);
     if command.explain {

@@ -12,16 +12,23 @@ mod check_option;
 mod rewrite;
 mod targets;
 
-use crate::cli::{Global, State};
+use keyhost::TargetName;
+
+use crate::cli::{Global, State, StateFiles};
+use crate::global::Search;
 
 /// Runs the selected subcommand.
 pub(crate) fn run(global: &Global, command: &State) -> anyhow::Result<()> {
+    let for_files = |files: &StateFiles| match files.target {
+        Some(TargetName::Remote(_) | TargetName::Storage) => global.clone(),
+        _ => global.searching(Search::States),
+    };
     match command {
         State::Inspect(command) => inspect::run(command),
-        State::Decrypt(command) => decrypt::run(global, command),
-        State::Encrypt(command) => encrypt::run(global, command),
-        State::Rotate(command) => rotate::run(global, command),
-        State::Textconv(command) => textconv::run(global, command),
-        State::Verify(command) => verify::run(global, command),
+        State::Decrypt(command) => decrypt::run(&for_files(&command.files), command),
+        State::Encrypt(command) => encrypt::run(&for_files(&command.files), command),
+        State::Rotate(command) => rotate::run(&for_files(&command.files), command),
+        State::Textconv(command) => textconv::run(&global.searching(Search::States), command),
+        State::Verify(command) => verify::run(&for_files(&command.files), command),
     }
 }

@@ -19,7 +19,10 @@ use super::advice::command_prefix;
 use crate::cli::Global;
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand};
 use crate::error::{self, UsageError};
+use crate::global::Search;
 use crate::{files, stderr};
+
+pub(super) const PROVIDER: &str = "key_provider.team";
 
 pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
@@ -29,6 +32,11 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         );
         return Err(UsageError::new(message).into());
     }
+    let provider = team
+        .key
+        .as_ref()
+        .map_or(PROVIDER.to_owned(), Address::to_string);
+    let global = &global.searching(Search::Provider(provider));
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
         with_key(global, team, |key| report(global, team, key, &change(key)?))
     };

@@ -32,6 +32,7 @@ pub(crate) mod error;
 mod fallback;
 mod sparse;
 mod standalone;
+mod state_paths;
 mod worktree;
 
 #[doc(hidden)]
@@ -39,7 +40,9 @@ pub use environments::{Evaluated, environments};
 pub use error::UnitError;
 #[doc(hidden)]
 pub use standalone::{
-    check_printed_values, enclosing_config, find_config, find_config_for_tofu, has_enclosing_files,
-    has_nested_config, load_config, load_config_for_tofu, load_config_without_state,
-    refuse_unsearched_config,
+    check_printed_values, enclosing_config, find_config, find_config_for_tofu, find_state_config,
+    has_enclosing_files, has_nested_config, load_config, load_config_for_tofu,
+    load_config_without_state, refuse_unsearched_config,
 };
+#[doc(hidden)]
+pub use state_paths::StatePaths;

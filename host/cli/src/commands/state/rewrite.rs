@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use keyhost::file::LockedFile;
 use keyhost::state::Sealed;
+use keyhost::unit::StatePaths;
 use keyhost_secrets::message::message;
 
 use super::batch::{Batch, Bytes, with_bytes};
@@ -42,10 +43,24 @@ pub(super) fn run(
     let config = global.load_config()?;
     batch.tune_for(&config);
     let targets = Targets::new(global, &config, files);
+    let outputs = match destination.in_place {
+        true => &paths,
+        false => destination.output.as_slice(),
+    };
+    // A named configuration applies to every file.
+    let states = (global.named_config().is_none() && !outputs.is_empty())
+        .then(|| StatePaths::new(&global.config_path(), outputs));
     let failure = format!("cannot be {verb}");
     let results = batch.map(|path| {
         rewrite_file(path, destination, &failure, |bytes| {
             let (sealed, outcome) = change(&targets, bytes)?;
+            let written = match destination.in_place {
+                true => outcome.changed.then_some(path),
+                false => destination.output.as_deref(),
+            };
+            if let (Some(states), Some(file)) = (&states, written) {
+                states.check_write(file, &config, &global.workspace())?;
+            }
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed
             {
@@ -56,10 +71,6 @@ pub(super) fn run(
                         help = "leave out the files in .terraform"
                     )
                 );
-                let written = destination
-                    .in_place
-                    .then_some(path)
-                    .or(destination.output.as_deref());
                 if let Some(replaced) = written.filter(|path| path.is_file())
                     && let Some(reason) = targets.encrypt_only_reason(envelope.kind())
                 {

@@ -23,6 +23,7 @@ use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
 use crate::commands::init::{command_prefix, guard, next_steps, own_config};
 use crate::files;
+use crate::global::Search;
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
@@ -39,6 +40,10 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         recovery: members(&command.recovery)?,
     };
     let (own, nearest) = (own_config(global), global.config_path());
+    let global = &match own.exists() {
+        true => global.searching(Search::Nearest),
+        false => global.clone(),
+    };
     let config = nearest.exists().then(|| global.load_config_without_state());
     let config = config.transpose()?;
     let providers = config.as_ref().map(|config| providers(global, config));
@@ -52,13 +57,14 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
     }
     let mut report = match &config {
         Some(config) if own.exists() => extend_config(global, &own, config, &keys)?,
-        Some(_) => format!(
-            "{}it overrides {} in this directory; move existing states with `keyhost rekey --migrate-from parent`\n",
-            write_config(global, &own, &keys)?,
-            files::shown(&nearest)
-        ),
-        None => write_config(global, &own, &keys)?,
+        _ => write_config(global, &own, &keys)?,
     };
+    if nearest != own && nearest.is_file() {
+        report += &format!(
+            "it overrides {} in this directory; move existing states with `keyhost rekey --migrate-from parent`\n",
+            files::shown(&nearest)
+        );
+    }
     report += &guard::install_chosen(&own, &command.guards)?;
     files::print(report + &next_steps(&own, &command_prefix(global, &own)))
 }

@@ -59,7 +59,7 @@ impl Agent {
             return Ok(None);
         }
         if let Some(site) = &site {
-            check_command(&loaded.config, site, caller)?;
+            check_command(&resolver.lookup, &loaded.config, site, caller)?;
         }
         Ok(Some(loaded))
     }

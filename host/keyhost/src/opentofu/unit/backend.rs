@@ -145,7 +145,7 @@ fn remove_nulls(settings: &mut Settings) {
 }
 
 /// Resolves `path` so that two spellings of one file compare equal, even before the file exists.
-pub(super) fn absolute(module: &Path, path: &str) -> PathBuf {
+pub(super) fn absolute(module: &Path, path: impl AsRef<Path>) -> PathBuf {
     let path = module.join(path);
     let resolved = path.ancestors().skip(1).find_map(|parent| {
         let rest = path.strip_prefix(parent).ok()?;

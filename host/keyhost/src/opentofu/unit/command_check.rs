@@ -1,17 +1,27 @@
-//! Refuses a `tofu` command whose state keyhost cannot identify, if the key depends on that.
+//! Refuses a `tofu` command that would write a state without that state's key.
 
 use keyhost_config::Config;
+use keyhost_config::method::Method;
+use keyhost_config::target::TargetName;
 
 use super::backend::absolute;
 use super::caller::Caller;
 use super::error::UnitError;
+use super::lookup::Lookup;
 use super::site::Site;
+use super::state_paths::StatePaths;
 use crate::error::Result;
 
 /// `tofu` requests one key per command, and does not say which state it encrypts with it. If the
 /// key depends on the workspace or the backend location, the command therefore has to be known to
 /// write only the state that `site` and `caller` describe.
-pub(crate) fn check_command(config: &Config, site: &Site, caller: &Caller) -> Result<()> {
+pub(crate) fn check_command(
+    lookup: &Lookup,
+    config: &Config,
+    site: &Site,
+    caller: &Caller,
+) -> Result<()> {
+    check_written_files(lookup, config, site, caller)?;
     let command = &caller.command;
     let subject = match config.depends_on_workspace() {
         _ if command.only_prints_state() => return Ok(()),
@@ -22,25 +32,54 @@ pub(crate) fn check_command(config: &Config, site: &Site, caller: &Caller) -> Re
         false if config.depends_on_location() => "backend location",
         false => return Ok(()),
     };
-    if let Some(cause) = command.doubt() {
-        return Err(UnitError::UnclearCommand { subject, cause }.into());
-    }
-    match other_file_option(site, caller) {
-        Some(option) => Err(UnitError::OtherStateFile { subject, option }.into()),
+    match command.doubt() {
+        Some(cause) => Err(UnitError::UnclearCommand { subject, cause }.into()),
         None => Ok(()),
     }
 }
 
-/// The option with which the command writes another file than the site's own local state.
-fn other_file_option(site: &Site, caller: &Caller) -> Option<&'static str> {
+/// Checks the files that options such as `-state-out` make the command write.
+fn check_written_files(
+    lookup: &Lookup,
+    config: &Config,
+    site: &Site,
+    caller: &Caller,
+) -> Result<()> {
     let command = &caller.command;
-    // With another backend, such a file is only a working copy, and no configured state.
-    if command.only_reads_state() || !site.backend.is_local() {
-        return None;
+    // `tofu state` never encrypts such a file. Other commands ignore it with a remote backend.
+    let is_plain = command.words().first() == Some(&"state");
+    let writes = !command.only_reads_state() && command.flag("dry-run") != Some(true);
+    if !writes || !(is_plain || site.backend.is_local()) {
+        return Ok(());
     }
+    let file = |option| {
+        let path = command
+            .values(option)
+            .pop()
+            .filter(|it| !matches!(&**it, "" | "-"))?;
+        Some(absolute(&site.working, path))
+    };
+    let encrypts = || {
+        let target = config.target(&TargetName::State);
+        target.is_ok_and(|it| !matches!(it.methods[0].method, Method::Unencrypted))
+    };
     let own = site.backend.state_path(caller.workspace());
-    ["state", "state-out"].into_iter().find(|option| {
-        let path = command.values(option).pop();
-        path.is_some_and(|path| Some(absolute(&site.working, &path)) != own)
-    })
+    for option in ["state", "state-out", "backup", "backup-out"] {
+        let is_only_read = option == "state" && file("state-out").is_some();
+        let is_checked = |path: &_| is_plain || !is_only_read && Some(path) != own.as_ref();
+        let Some(path) = file(option).filter(is_checked) else {
+            continue;
+        };
+        let paths = StatePaths::read(lookup, std::slice::from_ref(&path));
+        // With `-state`, the input is a copy that the user has already decrypted.
+        let exposes = || file("state").is_none() || paths.is_state(&path);
+        if is_plain && option.starts_with("state") && exposes() && encrypts() {
+            return Err(UnitError::PlaintextStateFile { option }.into());
+        }
+        if let Some(mismatch) = paths.mismatch(&path, config, caller.workspace())? {
+            let subject = mismatch.subject;
+            return Err(UnitError::OtherStateFile { subject, option }.into());
+        }
+    }
+    Ok(())
 }

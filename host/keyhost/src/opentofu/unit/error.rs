@@ -130,7 +130,7 @@ pub enum UnitError {
     /// An option makes `tofu` write another file than the state that determined the key.
     #[non_exhaustive]
     OtherStateFile {
-        /// What the key depends on: `workspace` or `backend location`.
+        /// What the key depends on: `module`, `workspace` or `backend location`.
         subject: &'static str,
         /// The option's name.
         option: &'static str,
@@ -195,6 +195,12 @@ pub enum UnitError {
     ReaderChange(Vec<String>),
     /// OpenTofu would select another key than keyhost, because their inputs differ.
     DifferentInputs(Message),
+    /// An option makes `tofu state` write a state without encryption.
+    #[non_exhaustive]
+    PlaintextStateFile {
+        /// The option's name.
+        option: &'static str,
+    },
 }
 
 impl UnitError {

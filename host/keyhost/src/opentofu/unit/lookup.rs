@@ -139,6 +139,52 @@ impl Lookup {
         }
     }
 
+    /// The configuration for the states of a source directory. A nearer one takes precedence if it
+    /// declares `provider`, which is an address with or without its name.
+    pub(crate) fn state_config(
+        &self,
+        source: &Path,
+        provider: Option<&str>,
+    ) -> Result<Option<PathBuf>> {
+        let is_wanted = |block: &String| {
+            let rest = provider.and_then(|it| block.strip_prefix(it));
+            matches!(block.as_str(), "state" | "plan")
+                || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+        };
+        self.choose(self.candidates(source), |path| {
+            // An invalid file ends the search, and the caller reports the error when it loads it.
+            let blocks = self
+                .is_enabled
+                .then(|| lookup::encryption_blocks(path, &self.environment.inputs()).ok());
+            Ok((
+                path.to_owned(),
+                blocks.flatten().is_none_or(|it| it.iter().any(is_wanted)),
+            ))
+        })
+    }
+
+    /// Chooses the nearest configuration that encrypts states or plans, according to `load`. A
+    /// nearer one may exist only for ephemeral resources or a credentials helper. If none encrypts,
+    /// the starting configuration is preferred to the nearest.
+    pub(super) fn choose<T>(
+        &self,
+        candidates: Vec<Result<PathBuf>>,
+        load: impl Fn(&Path) -> Result<(T, bool)>,
+    ) -> Result<Option<T>> {
+        let mut chosen = None;
+        for path in candidates {
+            let path = path?;
+            let (loaded, encrypts) = load(&path)?;
+            if encrypts {
+                return Ok(Some(loaded));
+            }
+            if chosen.is_none() || self.start().map(identity) == Some(identity(&path)) {
+                chosen = Some(loaded);
+            }
+        }
+        Ok(chosen)
+    }
+
     /// The configurations in and above a source directory, nearest first. An unusable configuration
     /// appears as an error at its position in the list.
     pub(crate) fn candidates(&self, source: &Path) -> Vec<Result<PathBuf>> {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use keyhost_config::lookup::relative;
 use keyhost_config::workspace;
 
-use super::caller::{Caller, identity};
+use super::caller::Caller;
 use super::command_check::check_command;
 use super::fallback;
 use super::loader::{Loaded, Loader};
@@ -64,7 +64,7 @@ impl Resolver {
         let site = self.site(lookup, caller)?;
         let workspace = site.workspace(caller).to_owned();
         let unit = self.resolve_site(lookup, site, &workspace)?;
-        check_command(&unit.loaded.config, &unit.site, caller)?;
+        check_command(lookup, &unit.loaded.config, &unit.site, caller)?;
         Ok(unit)
     }
 
@@ -76,23 +76,14 @@ impl Resolver {
     ) -> Result<Unit> {
         let load = |path: &Path| self.loader.load(path, workspace, &site.variables);
         let start = lookup.start().unwrap_or(&self.loader.root.path);
-        let mut nearest = None;
-        for path in self.candidates(lookup, &site) {
-            let path = path?;
-            let loaded = load(&path).or_else(|error| {
-                let original = worktree::original(&path, &lookup.top()).ok_or(error)?;
+        let nearest = lookup.choose(self.candidates(lookup, &site), |path| {
+            let loaded = load(path).or_else(|error| {
+                let original = worktree::original(path, &lookup.top()).ok_or(error)?;
                 load(&relative(&original))
             })?;
-            // Prefer the nearest configuration that encrypts states or plans. A nearer one may
-            // exist only for ephemeral resources or a credentials helper.
-            if loaded.has_targets() {
-                nearest = Some(loaded);
-                break;
-            }
-            if nearest.is_none() || loaded.variant.identity == identity(start) {
-                nearest = Some(loaded);
-            }
-        }
+            let encrypts = loaded.has_targets();
+            Ok((loaded, encrypts))
+        })?;
         let loaded = match nearest {
             Some(loaded) => loaded,
             None => {

@@ -7,7 +7,7 @@ use keyhost_config::module::own_file;
 use keyhost_config::reference::Address;
 use keyhost_config::{Config, Context, lookup};
 
-use super::caller::{Caller, canonical, identity};
+use super::caller::{Caller, canonical, directory_of, identity};
 use super::command_check::check_command;
 use super::enclosing::Enclosing;
 use super::environment::Environment;
@@ -43,6 +43,28 @@ pub fn find_config(directory: &Path) -> Result<Option<PathBuf>> {
         return refuse_copy(own).map(Some);
     }
     lookup.candidates(&source).into_iter().next().transpose()
+}
+
+/// Like [`find_config`], but finds the configuration that `keyhost exec` uses for the directory's
+/// states. A nearer one takes precedence if it declares `provider`, which is an address with or
+/// without its name.
+///
+/// # Errors
+/// As for [`find_config`].
+pub fn find_state_config(directory: &Path, provider: Option<&str>) -> Result<Option<PathBuf>> {
+    let Some(nearest) = find_config(directory)? else {
+        return Ok(None);
+    };
+    let start = enclosing_config().filter(|it| identity(&nearest).starts_with(directory_of(it)));
+    let lookup = Lookup::new(
+        Environment::current(),
+        start.as_deref().or(Some(&nearest)),
+        true,
+    );
+    let found = lookup.state_config(&directory_of(&nearest), provider)?;
+    Ok(found
+        .filter(|it| identity(it) != identity(&nearest))
+        .or(Some(nearest)))
 }
 
 /// For a directory in which [`find_config`] found nothing.
@@ -218,6 +240,6 @@ fn load(lookup: Lookup, path: &Path, inputs: &Inputs, caller: &Caller) -> Result
     let context = Context::default().workspace(site.workspace(caller));
     let context = prepare(context, path, lookup.is_enabled, enclosing.as_ref());
     let config = Config::load_in(&site.variables.add_to(context), path, inputs)?;
-    check_command(&config, &site, caller)?;
+    check_command(&lookup, &config, &site, caller)?;
     Ok(config)
 }

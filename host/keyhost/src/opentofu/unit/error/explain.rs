@@ -106,8 +106,12 @@ impl Explain for UnitError {
                 help = "correct or remove that part of the command line or of TF_CLI_ARGS; a newer tofu may need a newer keyhost"
             ),
             Self::OtherStateFile { subject, option } => message!(
-                "the key depends on the {subject}, but -{option} names a file that may belong to another one",
+                "the key depends on the {subject}, but -{option} names a file that belongs to another one",
                 help = "remove -{option}, and switch to the {subject} instead"
+            ),
+            Self::PlaintextStateFile { option } => message!(
+                "`tofu state` would not encrypt the file that -{option} names",
+                help = "remove -{option}; to split a state, pipe `tofu state pull` into the new module's `tofu state push -`, then run `tofu state rm` on each side"
             ),
             Self::UnknownUnit(copy) => message!(
                 "cannot tell which Terragrunt unit was copied to {}",

@@ -1,0 +1,204 @@
+//! Finds the module whose local state a file is. That module's configuration governs every write
+//! to the file, wherever the command runs.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::states::Declaration;
+use keyhost_config::{Config, Context, workspace};
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
+
+use super::backend::{Backend, absolute};
+use super::caller::{Caller, canonical, directory_of};
+use super::command_line::CommandLine;
+use super::environment::Environment;
+use super::error::{module_name, shown};
+use super::lookup::Lookup;
+use super::site::{Module, Site, StateVariables};
+use super::tree::Listing;
+use crate::error::{Result, failure};
+
+/// The local backends of a repository's modules.
+pub struct StatePaths {
+    lookup: Lookup,
+    sites: Vec<Site>,
+}
+
+/// A state that must have another key than the one that is about to encrypt it.
+pub(super) struct Mismatch<'a> {
+    /// What differs: `module`, `workspace` or `backend location`.
+    pub(super) subject: &'static str,
+    site: &'a Site,
+    workspace: String,
+}
+
+impl StatePaths {
+    /// For a command that found the configuration `config`, and writes `files`.
+    pub fn new(config: &Path, files: &[PathBuf]) -> Self {
+        Self::read(
+            &Lookup::new(Environment::current(), Some(config), true),
+            files,
+        )
+    }
+
+    pub(super) fn read(lookup: &Lookup, files: &[PathBuf]) -> Self {
+        let is_module = |listing: &Listing| listing.is_module() || listing.is_unit();
+        // A file may be outside the repository, or in a directory that the tree leaves out.
+        let (files, tree) = (
+            Vec::from_iter(files.iter().map(|it| resolve(it))),
+            lookup.tree(),
+        );
+        let mut modules = BTreeSet::from_iter(files.iter().flat_map(|it| it.ancestors().skip(1)));
+        modules.retain(|path| Listing::read(path).is_ok_and(|it| is_module(&it)));
+        let listed = tree.listings.iter().filter(|it| is_module(it));
+        modules.extend(listed.map(|it| it.path.as_path()));
+        Self {
+            sites: modules
+                .iter()
+                .flat_map(|it| local_sites(lookup, it))
+                .collect(),
+            lookup: lookup.clone(),
+        }
+    }
+
+    /// Checks that `config`, which was loaded for `workspace`, may write `file`.
+    ///
+    /// # Errors
+    /// If the file is a state or a state's backup, and that state has another key.
+    pub fn check_write(&self, file: &Path, config: &Config, workspace: &str) -> Result<()> {
+        let Some(Mismatch {
+            subject,
+            site,
+            workspace,
+        }) = self.mismatch(file, config, workspace)?
+        else {
+            return Ok(());
+        };
+        let files = site.variables.files.iter();
+        let advice = match subject {
+            "module" => format!("run the command in {}", module_name(site.source())),
+            "workspace" => format!("set TF_WORKSPACE={}", sanitize(&workspace)),
+            _ => files.fold("outside the module, pass".to_owned(), |text, it| {
+                format!("{text} --var-file {}", shown(it))
+            }),
+        };
+        Err(failure(message!(
+            "{} belongs to another {subject}, which has its own key",
+            shown(file),
+            help = "{advice}, or name a configuration with --config"
+        )))
+    }
+
+    /// Whether a backend that is in use has this file.
+    pub(super) fn is_state(&self, file: &Path) -> bool {
+        self.owners(file)
+            .any(|(site, _)| site.next_backend.is_none())
+    }
+
+    /// If several modules share the state, the key of any of them will do.
+    pub(super) fn mismatch(
+        &self,
+        file: &Path,
+        config: &Config,
+        selected: &str,
+    ) -> Result<Option<Mismatch<'_>>> {
+        let mut mismatch = None;
+        for (site, workspace) in self.owners(file) {
+            let subject = match self.lookup.state_config(site.source(), None)? {
+                Some(path) if directory_of(&path) != canonical(config.directory()) => "module",
+                _ if config.depends_on_workspace() && workspace != selected => "workspace",
+                Some(path) if has_other_values(&self.lookup, &path, &site.variables, config) => {
+                    "backend location"
+                }
+                _ => return Ok(None),
+            };
+            mismatch = Some(Mismatch {
+                subject,
+                site,
+                workspace,
+            });
+        }
+        Ok(mismatch)
+    }
+
+    /// The sites that have this file as the state of a workspace, or as its backup.
+    fn owners(&self, file: &Path) -> impl Iterator<Item = (&Site, String)> + use<'_> {
+        let file = resolve(file);
+        self.sites.iter().filter_map(move |site| {
+            let parent = file.parent()?.file_name().unwrap_or_default();
+            let has_file = |workspace: &&str| {
+                let state = site.backend.state_path(workspace).unwrap_or_default();
+                // `tofu state` puts the time before the extension.
+                let stem = file.with_extension("");
+                state == file
+                    || file.extension() == Some("backup".as_ref())
+                        && (state == stem || state == stem.with_extension(""))
+                    || state.canonicalize().is_ok_and(|target| target == file)
+            };
+            let mut names = [workspace::DEFAULT].into_iter().chain(parent.to_str());
+            Some((site, names.find(has_file)?.to_owned()))
+        })
+    }
+}
+
+/// A module's declared locations, the initialized one, and that of its `backend` block. Errors are
+/// ignored, because a broken module must not stop the work on another.
+fn local_sites(lookup: &Lookup, working: &Path) -> Vec<Site> {
+    let caller = Caller::new(&lookup.environment, working);
+    let base = Site {
+        origin: lookup.origin(&caller),
+        working: working.to_owned(),
+        backend: Backend::implicit(working),
+        next_backend: None,
+        variables: StateVariables::default(),
+    };
+    let module = Module {
+        source: base.source(),
+        working,
+        context: &Context::default(),
+        inputs: &lookup.environment.inputs(),
+        init: &CommandLine::default(),
+    };
+    let declared = lookup.declared(base.source()).unwrap_or_default().locations;
+    let evaluate = |it: &Declaration| module.backend(it).map_or(base.backend.clone(), |it| it.0);
+    let saved = Backend::saved(working, &caller.data_directory());
+    let backends = declared.iter().map(evaluate).chain(saved);
+    let backends = backends.chain([evaluate(&Declaration::default())]);
+    let site = |backend: Backend| {
+        let mut site = base.clone();
+        match backend.is_local() {
+            true => {
+                let variables = StateVariables::of(&module, &declared, Some(&backend));
+                (site.variables, site.backend) = (variables.unwrap_or_default(), backend);
+            }
+            // The module can still have local states and backups from before it had this backend.
+            false => site.next_backend = Some(backend),
+        }
+        site
+    };
+    backends.map(site).collect()
+}
+
+/// Whether a location's `var_files` would change a variable of `config`, which is at `path`.
+fn has_other_values(
+    lookup: &Lookup,
+    path: &Path,
+    variables: &StateVariables,
+    config: &Config,
+) -> bool {
+    let context = variables.add_to(config.context().fork().beside(path));
+    let files = variables.files.iter();
+    let names = files.flat_map(|it| context.variables_in(it)).flatten();
+    let mut names =
+        names.filter(|it| config.has_variable(it) && config.variable_source(it).is_none());
+    names.any(|name| {
+        let own = Config::load_in(&context, path, &lookup.environment.inputs()).ok();
+        own.is_none_or(|own| own.has_other_value(&name, config))
+    })
+}
+
+fn resolve(file: &Path) -> PathBuf {
+    file.canonicalize()
+        .unwrap_or_else(|_| absolute(&canonical("".as_ref()), file))
+}
