@@ -12,6 +12,8 @@ pub mod lookup;
 pub mod method;
 pub mod module;
 #[doc(hidden)]
+pub mod module_values;
+#[doc(hidden)]
 pub mod origin;
 pub mod outline;
 pub mod pin;

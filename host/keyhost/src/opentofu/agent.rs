@@ -8,6 +8,7 @@ pub(crate) mod checks;
 pub(crate) mod client;
 pub(crate) mod difference;
 pub(crate) mod dispatch;
+pub(crate) mod expected;
 pub(crate) mod outdated;
 pub(crate) mod protocol;
 pub(crate) mod readers;

@@ -40,8 +40,8 @@ pub struct Inventory<'a> {
     program: Option<OsString>,
     /// The variable values and other inputs with which keyhost's configurations are loaded.
     inputs: Inputs,
-    /// The variables of the backends, which those configurations need not declare.
-    backend_variables: BTreeSet<String>,
+    /// The variables of backends and module methods, which those configurations need not declare.
+    module_variables: BTreeSet<String>,
     /// Caches the contents of the files that were read, because a pipe can be read only once.
     context: Context,
     options: Box<Factory<'a>>,
@@ -120,7 +120,7 @@ impl<'a> Inventory<'a> {
             encryption,
             migration,
             program: None,
-            backend_variables: BTreeSet::new(),
+            module_variables: BTreeSet::new(),
             inputs,
             context: Context::default(),
             options: Box::new(options),
@@ -179,7 +179,7 @@ impl<'a> Inventory<'a> {
             return Ok(position);
         }
         let context = self.context.fork();
-        let options = options.context(context.optional_values(self.backend_variables.clone()));
+        let options = options.context(context.optional_values(self.module_variables.clone()));
         self.servers.push(Server::start(Agent::new(options)?)?);
         Ok(self.servers.len() - 1)
     }

@@ -47,6 +47,7 @@ impl Agent {
             keys: Keys::Usual,
             is_rekey: false,
             needs_backup: false,
+            expected: None,
         };
         let caller = self.caller(directory).in_workspace(workspace);
         let resolved = Resolved {

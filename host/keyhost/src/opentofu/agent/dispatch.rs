@@ -49,6 +49,11 @@ impl Agent {
             self.warn_once(text);
             return Ok(Response::Text(Zeroizing::default()));
         }
+        if let Operation::Tofu(call, _) = &request.operation
+            && let Some(response) = self.check_expected(call, &request.caller)?
+        {
+            return Ok(response);
+        }
         let loaded = self.served_config(&request);
         if !matches!(
             (&loaded, &request.operation),

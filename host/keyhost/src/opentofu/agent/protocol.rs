@@ -14,6 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
+use super::expected::Expected;
 use crate::error::{Blame, Error, Result, failure};
 use crate::keys::credentials::action::CredentialsAction;
 use crate::keys::key_provider::metadata::StoredMetadata;
@@ -92,6 +93,9 @@ pub(crate) struct Call {
     /// Whether `tofu` may overwrite the state itself with a method that keyhost has not tried.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) needs_backup: bool,
+    /// Set if keyhost itself started `tofu`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) expected: Option<Box<Expected>>,
 }
 
 impl Call {
@@ -197,6 +201,9 @@ pub(crate) enum Role {
     Probe,
     /// Like `Probe`, when `tofu` encrypts with copies of this configuration's blocks.
     Export(Variant),
+    /// A key provider whose key is never used. Its request lets the agent check [`Call::expected`]
+    /// for a command that needs no key.
+    Check,
     /// The program that Terragrunt runs in place of `tofu`. Its call goes to this socket instead of
     /// the agent.
     Relay(PathBuf),

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use keyhost_secrets::message::Message;
 
+use super::expected::Overridden;
 use super::sessions::Agent;
 use crate::keys::key_provider::cache::lock;
 
@@ -17,6 +18,7 @@ pub(crate) struct Refusals {
     pub(crate) new_fields: bool,
     /// The first error that `tofu` got while it rewrote the state.
     pub(crate) rekey: Option<Message>,
+    pub(crate) overridden: Option<Overridden>,
 }
 
 impl Agent {

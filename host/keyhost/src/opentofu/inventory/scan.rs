@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
 
+use keyhost_config::module_values::encryption_variables;
+
 use super::verdicts::Progress;
 use super::{Entry, Inventory, Skipped};
 use crate::keys::key_provider::cache::lock;
 use crate::opentofu::tofu::terragrunt::Terragrunt;
 use crate::opentofu::unit::caller::{canonical, identity};
-use crate::opentofu::unit::discovery::{Candidate, Found, search};
+use crate::opentofu::unit::discovery::{Found, search};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::lookup::Lookup;
 
@@ -30,7 +32,7 @@ impl Inventory<'_> {
             .iter()
             .map(|top| self.search(&environment, top))
             .collect();
-        self.allow_backend_values(&searches);
+        self.allow_module_values(&searches);
         for searched in &mut searches {
             self.generate_stacks(searched);
         }
@@ -67,15 +69,20 @@ impl Inventory<'_> {
         Searched { top, lookup, found }
     }
 
-    /// Lets `--var` name a variable of a backend that keyhost's configuration does not declare.
-    fn allow_backend_values(&mut self, searches: &[Searched<'_>]) {
+    /// Lets `--var` name a variable that only a module declares, for its backend or for the method
+    /// of a migration.
+    fn allow_module_values(&mut self, searches: &[Searched<'_>]) {
         if self.inputs.values.is_empty() {
             return;
         }
         let found = searches.iter().flat_map(|searched| searched.found.values());
-        let candidates = found.filter_map(Found::candidate);
-        self.backend_variables
-            .extend(candidates.flat_map(Candidate::backend_variables));
+        for candidate in found.filter_map(Found::candidate) {
+            self.module_variables.extend(candidate.backend_variables());
+            if self.migration.uses_module_method() {
+                let used = encryption_variables(&candidate.source).unwrap_or_default();
+                self.module_variables.extend(used);
+            }
+        }
     }
 
     fn generate_stacks(&mut self, searched: &mut Searched<'_>) {
@@ -108,12 +115,12 @@ impl Inventory<'_> {
     }
 }
 
-/// The nearest configuration of the searched directories, if they all have the same one. The
+/// The configuration of the searched directories, if they all have the same one. The
 /// command's inputs are meant for that configuration.
 fn named_configuration(searches: &[Searched<'_>]) -> Option<PathBuf> {
     let nearest = |searched: &Searched<'_>| {
-        let candidates = searched.lookup.candidates(&canonical(searched.top));
-        Some(identity(&candidates.into_iter().next()?.ok()?))
+        let config = searched.lookup.state_config(&canonical(searched.top), None);
+        Some(identity(&config.ok()??))
     };
     let mut configs: BTreeSet<_> = searches.iter().map(nearest).collect();
     configs.pop_first().flatten().filter(|_| configs.is_empty())

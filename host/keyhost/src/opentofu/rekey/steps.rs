@@ -85,7 +85,8 @@ impl Module<'_> {
         let address = hex::encode(random::bytes(16).map_err(failure)?);
         let address = format!("keyhost_rekey.none_{address}");
         let timeout = format!("-lock-timeout={}ms", lock_timeout.as_millis());
-        let arguments = ["state", "rm", "-no-color", &timeout, &address];
+        // `-lock` overrides an option that a wrapper of `tofu` adds.
+        let arguments = ["state", "rm", "-no-color", "-lock=true", &timeout, &address];
         let (agent, watch) = (self.runner.agent(), Watch::Allow(snapshot.fields.clone()));
         let (write, _) = agent.watching(&self.directory(), workspace, watch, || {
             self.observe(workspace, &writing, &arguments, lock_timeout)

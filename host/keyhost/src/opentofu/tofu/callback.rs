@@ -80,6 +80,7 @@ impl Callback {
             keys: protocol::Keys::default(),
             is_rekey: false,
             needs_backup: false,
+            expected: None,
         };
         Self {
             config: PathBuf::new(),

@@ -26,6 +26,7 @@ use crate::error::{Result, failure};
 use crate::keys::external_key_provider::names::{self, COMMON_KEY};
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::expected::Expected;
 use crate::opentofu::agent::protocol::Keys;
 use crate::opentofu::agent::server::Server;
 use crate::opentofu::agent::sessions::Agent;
@@ -42,6 +43,7 @@ pub struct Encryption {
     access: Access,
     pub(crate) is_drill: bool,
     pub(super) scope: Scope,
+    pub(super) expected: Option<Box<Expected>>,
 }
 
 /// What `tofu` can do with the state.
@@ -80,6 +82,7 @@ impl Encryption {
             access: Access::ReadWrite,
             is_drill: false,
             scope: Scope::Everything,
+            expected: None,
         }
     }
 

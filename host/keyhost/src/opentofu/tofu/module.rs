@@ -1,29 +1,38 @@
 //! Accesses the states in one backend location through `tofu`, which supports every backend.
 
+mod variables;
 mod workspaces;
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text;
+use tempfile::NamedTempFile;
 
 use super::encryption::{Access, Encryption, Scope};
 use super::error::TofuError;
 use super::messages::{NO_PROVIDERS, NO_WORKSPACES, NOT_INITIALIZED};
-use super::process;
+use super::process::{self, Finished};
 use super::runner::{Launch, Runner};
 use super::scratch::{OVERRIDE_FILE, Scratch, make_absolute};
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::keys::key_provider::cache::lock;
 use crate::keys::migration::{Migration, OtherMethod};
+use crate::opentofu::agent::expected::Expected;
+use crate::opentofu::agent::refusals::Refusals;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::location::Location;
 use crate::opentofu::unit::resolver::Unit;
+
+const LIST_WORKSPACES: [&str; 3] = ["workspace", "list", "-no-color"];
 
 /// The states of a root module or Terragrunt unit in one backend location.
 ///
@@ -37,6 +46,8 @@ pub struct Module<'a> {
     pub(crate) lock_timeout: Duration,
     /// `None` if `tofu` runs in the module itself.
     scratch: Option<Scratch>,
+    /// See [`Module::variables_file`].
+    variables: Option<Arc<NamedTempFile>>,
 }
 
 impl<'a> Module<'a> {
@@ -53,12 +64,16 @@ impl<'a> Module<'a> {
         let scratch = (!needs_module).then(|| Scratch::new(site)).transpose()?;
         let mut module = Self {
             scratch,
+            variables: None,
             lock_timeout: Duration::from_secs(60),
             runner,
             location,
             launch,
         };
         module.register();
+        if needs_module {
+            module.variables = module.variables_file()?.map(Arc::new);
+        }
         if module.location.may_be_stale {
             module.confirm_saved_backend()?;
         }
@@ -89,18 +104,12 @@ impl<'a> Module<'a> {
             launch: self.launch.clone(),
             lock_timeout: self.lock_timeout,
             scratch: Some(scratch),
+            variables: self.variables.clone(),
         };
         module.register();
         if let Some(mirror) = module.scratch.as_ref().filter(|it| it.is_mirror) {
             module.initialize()?;
             let site = &module.location.site;
-            if !(mirror.saved_backend()).is_some_and(|saved| saved.covers(&site.backend)) {
-                let cause = message!(
-                    "an override file of the module replaces the temporary backend",
-                    help = "rename that file, so that it sorts before {OVERRIDE_FILE}"
-                );
-                return Err(TofuError::failed("cannot rewrite a copy of the state", cause).into());
-            }
             let data_directory = self.launch.environment.data_directory(&site.working);
             (mirror.link_child_modules(&data_directory)).map_err(TofuError::temporary)?;
         }
@@ -135,11 +144,9 @@ impl<'a> Module<'a> {
     /// this runs `tofu workspace list` in the module.
     fn confirm_saved_backend(&self) -> Result<()> {
         let (site, workspace) = (&self.location.site, workspace::DEFAULT);
-        let mut command = self.command_in(None, workspace, &self.read_only())?;
-        let list = process::run(
-            command.args(["workspace", "list", "-no-color"]),
-            Stdio::null(),
-        )?;
+        let mut command = self.command_in(None, workspace, &self.read_only(), &LIST_WORKSPACES)?;
+        let list = process::run(&mut command, Stdio::null())?;
+        self.take_refusals(&site.working, workspace)?;
         let mut later_errors = NO_PROVIDERS.iter().chain([&NO_WORKSPACES]);
         if list.failed_with(NOT_INITIALIZED) {
             let location = site.backend.describe(workspace, &self.launch.environment);
@@ -157,14 +164,21 @@ impl<'a> Module<'a> {
         let Some(scratch) = &self.scratch else {
             return self.initialize_in_place();
         };
-        let mut command = self.backend_command()?;
-        command.args(["init", "-no-color", "-get=false", "-plugin-dir"]);
+        let mut command = self.backend_command(&["init", "-no-color", "-get=false"])?;
+        command.arg("-plugin-dir").arg(scratch.empty_directory());
         // The exit status is ignored: `tofu init` configures the backend, and then fails to read
         // the state if there is one.
-        let init = process::run(command.arg(scratch.empty_directory()), Stdio::null())?;
-        match scratch.saved_backend().is_some() {
-            true => Ok(()),
-            false => Err(init.error("tofu failed to configure the backend").into()),
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
+        match scratch.saved_backend() {
+            None => Err(init.error("tofu failed to configure the backend").into()),
+            Some(saved) if scratch.is_mirror && !saved.covers(&self.location.site.backend) => {
+                let cause = message!(
+                    "an override file of the module, or a wrapper of tofu, replaces the temporary backend",
+                    help = "rename that file, so that it sorts before {OVERRIDE_FILE}, or set KEYHOST_TOFU to the real tofu"
+                );
+                Err(TofuError::failed("cannot rewrite a copy of the state", cause).into())
+            }
+            Some(saved) => self.check_backend(&saved),
         }
     }
 
@@ -177,12 +191,51 @@ impl<'a> Module<'a> {
             return Ok(());
         }
         let arguments = self.launch.init.as_ref().ok_or(TofuError::NotInitialized)?;
-        let mut command = self.command(workspace::DEFAULT, &self.read_only())?;
-        let init = process::run(command.args(arguments.arguments()), Stdio::null())?;
+        let arguments = Vec::from_iter(arguments.arguments().iter().map(String::as_str));
+        let mut command = self.command(workspace::DEFAULT, &self.read_only(), &arguments)?;
+        let init = self.run_for_backend(&mut command, Stdio::null())?;
         match init.succeeded {
-            true => Ok(()),
+            true => self.check_backend(&Backend::current(&self.launch.environment, &site.working)),
             false => Err(init.error("tofu failed to initialize the unit").into()),
         }
+    }
+
+    /// Fails unless `tofu init` saved this location. A wrapper may add settings, such as
+    /// credentials, because it adds them to the user's commands too.
+    fn check_backend(&self, saved: &Backend) -> Result<()> {
+        match self.location.site.backend.is_part_of(saved) {
+            true => Ok(()),
+            false => Err(self.overridden("the backend, perhaps with TF_CLI_ARGS_init")),
+        }
+    }
+
+    /// Runs a command that was prepared for the default workspace, but needs no state.
+    fn run_for_backend(&self, command: &mut Command, stdout: Stdio) -> Result<Finished> {
+        let finished = process::run(command, stdout)?;
+        self.take_refusals(&self.directory(), workspace::DEFAULT)?;
+        Ok(finished)
+    }
+
+    /// What the agent refused the last command. Fails if that command was about to use another
+    /// state, in which case its result means nothing.
+    pub(super) fn take_refusals(&self, directory: &Path, workspace: &str) -> Result<Refusals> {
+        let refusals = self.runner.agent().take_refusals(directory, workspace);
+        let Some(overridden) = &refusals.overridden else {
+            return Ok(refusals);
+        };
+        if let Some(scratch) = &self.scratch {
+            scratch.remove_plugin_path(&overridden.data_directory);
+        }
+        Err(self.overridden(overridden.setting))
+    }
+
+    fn overridden(&self, setting: &str) -> Error {
+        let cause = message!(
+            "{} is a wrapper that overrides {setting}",
+            shown_text::path(self.launch.program.as_ref()),
+            help = "set KEYHOST_TOFU (for Terragrunt, also TG_TF_PATH) to the real program, such as the result of `mise which tofu`"
+        );
+        TofuError::failed("cannot make tofu use the intended state", cause).into()
     }
 
     /// The backend's type and the location of a workspace's state in it, without credentials.
@@ -226,12 +279,22 @@ impl<'a> Module<'a> {
     }
 
     /// A command that needs no state.
-    fn backend_command(&self) -> Result<Command> {
-        self.scoped_command(workspace::DEFAULT, self.read_only(), Scope::Backend)
+    fn backend_command(&self, arguments: &[&str]) -> Result<Command> {
+        self.scoped_command(
+            workspace::DEFAULT,
+            self.read_only(),
+            Scope::Backend,
+            arguments,
+        )
     }
 
-    pub(super) fn command(&self, workspace: &str, encryption: &Encryption) -> Result<Command> {
-        self.scoped_command(workspace, encryption.clone(), Scope::State)
+    pub(super) fn command(
+        &self,
+        workspace: &str,
+        encryption: &Encryption,
+        arguments: &[&str],
+    ) -> Result<Command> {
+        self.scoped_command(workspace, encryption.clone(), Scope::State, arguments)
     }
 
     /// Prepares a `tofu` command for a workspace. `scope` does not apply if `tofu` reads the real
@@ -241,11 +304,12 @@ impl<'a> Module<'a> {
         workspace: &str,
         mut encryption: Encryption,
         scope: Scope,
+        arguments: &[&str],
     ) -> Result<Command> {
         if !self.has_module_code() {
             encryption.scope = scope;
         }
-        self.command_in(self.scratch.as_ref(), workspace, &encryption)
+        self.command_in(self.scratch.as_ref(), workspace, &encryption, arguments)
     }
 
     fn command_in(
@@ -253,6 +317,7 @@ impl<'a> Module<'a> {
         scratch: Option<&Scratch>,
         workspace: &str,
         encryption: &Encryption,
+        arguments: &[&str],
     ) -> Result<Command> {
         let unit = self.unit(workspace)?;
         let working: &Path = &unit.site.working;
@@ -263,10 +328,21 @@ impl<'a> Module<'a> {
         let environment = (self.launch.environment.iter())
             .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"TF_CLI_ARGS"))
             .map(|(name, value)| (name, make_absolute(value, working)));
-        let program = &self.launch.program;
+        let (program, mut encryption) = (&self.launch.program, encryption.clone());
+        let own_data = || self.launch.environment.data_directory(working);
+        encryption.expected = Some(Box::new(Expected {
+            directory: scratch
+                .map_or_else(|| working.to_owned(), Scratch::module)
+                .into(),
+            data_directory: scratch
+                .map_or_else(own_data, Scratch::data_directory)
+                .into(),
+            workspace: workspace.to_owned(),
+            has_state: encryption.scope != Scope::Backend,
+        }));
         let mut command =
             self.runner
-                .command(program, environment, encryption, &unit, &directory)?;
+                .command(program, environment, &encryption, &unit, &directory)?;
         // With `-chdir`, the process still starts in the real module, where a version manager looks
         // for its settings.
         if let Some(scratch) = scratch {
@@ -275,6 +351,12 @@ impl<'a> Module<'a> {
                 .env_remove("TF_DATA_DIR");
         }
         command.env("TF_WORKSPACE", workspace);
+        // Options have to follow the subcommand, and precede the operands.
+        let words = arguments.iter().take_while(|word| !word.starts_with('-'));
+        let (subcommand, rest) = arguments.split_at(words.count());
+        let variables = (self.variables.iter())
+            .map(|file| OsString::from_iter(["-var-file=".as_ref(), file.path().as_os_str()]));
+        command.args(subcommand).args(variables).args(rest);
         Ok(command)
     }
 }

@@ -106,14 +106,13 @@ impl Module<'_> {
         lock_timeout: Duration,
     ) -> Result<Observed> {
         let (agent, start) = (self.runner.agent(), Instant::now());
-        let mut command = self.command(workspace, encryption)?;
-        command.args(arguments);
+        let mut command = self.command(workspace, encryption, arguments)?;
         let take_events = || agent.take_events_of(&self.directory(), workspace);
-        let take_refusals = || agent.take_refusals(&self.directory(), workspace);
+        let take_refusals = || self.take_refusals(&self.directory(), workspace);
         let mut is_repeated = false;
         let process = loop {
             take_events();
-            take_refusals();
+            take_refusals()?;
             // Other commands may write the state, and a broken pipe could kill them midway if this
             // process died first.
             let stdout = match arguments {
@@ -137,7 +136,7 @@ impl Module<'_> {
             stored: StoredMetadata::new(),
             method: None,
             failure: None,
-            refusals: take_refusals(),
+            refusals: take_refusals()?,
         };
         let events = take_events().into_iter();
         for event in events.filter(|event| event.target == TargetName::State) {

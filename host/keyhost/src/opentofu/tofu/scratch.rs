@@ -11,6 +11,7 @@ use std::{fs, io};
 
 use keyhost_config::module::is_module_file;
 use keyhost_config::template;
+use keyhost_secrets::file;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use zeroize::Zeroizing;
@@ -26,6 +27,14 @@ use crate::opentofu::unit::site::Site;
 /// The file that gives a mirror its backend. `tofu` applies override files in the order of their
 /// names, so this one comes last.
 pub(super) const OVERRIDE_FILE: &str = "~keyhost_override.tf.json";
+
+const DATA_DIRECTORY: &str = ".terraform";
+
+/// The file in the data directory in which `tofu init` saves `-plugin-dir`.
+const PLUGIN_PATH: &str = "plugin_path";
+
+/// The entries that `tofu` keeps in its data directory.
+const DATA_ENTRIES: [&str; 4] = ["environment", "modules", PLUGIN_PATH, "providers"];
 
 pub(super) struct Scratch {
     directory: TempDir,
@@ -70,6 +79,14 @@ impl Scratch {
         fs::write(scratch.module.join(OVERRIDE_FILE), code.to_string())
             .map_err(TofuError::temporary)?;
         link_entries(&site.working, &scratch.module, is_written_by_tofu)?;
+        // The paths of child modules lead through a `TF_DATA_DIR` such as `.terraform/prod`.
+        let (real, own) = (site.working.join(DATA_DIRECTORY), scratch.data_directory());
+        if real.is_dir() {
+            fs::create_dir(&own).map_err(TofuError::temporary)?;
+            link_entries(&real, &own, |name| {
+                is_written_by_tofu(name) || DATA_ENTRIES.contains(&name)
+            })?;
+        }
         let parents = site.working.ancestors().zip(scratch.module.ancestors());
         for (real, mirror) in parents.skip(1) {
             // A parent need not be listable. If the module needs a file there, `tofu` reports it.
@@ -94,13 +111,17 @@ impl Scratch {
     pub(super) fn link_child_modules(&self, data_directory: &Path) -> io::Result<()> {
         let installed = data_directory.join("modules");
         match installed.exists() {
-            true => symlink(installed, self.module.join(".terraform/modules")),
+            true => symlink(installed, self.data_directory().join("modules")),
             false => Ok(()),
         }
     }
 
     pub(super) fn module(&self) -> PathBuf {
         self.module.clone()
+    }
+
+    pub(super) fn data_directory(&self) -> PathBuf {
+        self.module.join(DATA_DIRECTORY)
     }
 
     pub(super) fn chdir_option(&self) -> OsString {
@@ -115,13 +136,24 @@ impl Scratch {
         self.directory.path().join("empty")
     }
 
+    /// Removes the only trace of a `tofu init` that was refused for using another data directory:
+    /// it saves `-plugin-dir` before it requests a key.
+    pub(super) fn remove_plugin_path(&self, data_directory: &Path) {
+        let path = data_directory.join(PLUGIN_PATH);
+        let saved = file::read(&path, 1 << 16).ok();
+        if saved.and_then(|it| serde_json::from_slice(&it).ok()) == Some([self.empty_directory()]) {
+            // The refusal is reported, and matters more than a failure here.
+            let _ = fs::remove_file(path);
+        }
+    }
+
     pub(super) fn log(&self) -> PathBuf {
         self.directory.path().join("log")
     }
 
     /// The backend that `tofu init` configured.
     pub(super) fn saved_backend(&self) -> Option<Backend> {
-        Backend::saved(&self.module, &self.module.join(".terraform"))
+        Backend::saved(&self.module, &self.data_directory())
     }
 }
 
@@ -133,7 +165,13 @@ pub(super) fn private_directory() -> io::Result<TempDir> {
 }
 
 fn is_written_by_tofu(name: &str) -> bool {
-    name.starts_with(STATE_FILE) || name.starts_with(".terraform")
+    match name.strip_prefix(STATE_FILE) {
+        Some(rest) => matches!(rest, "" | ".d") || rest.ends_with(".backup"),
+        None => matches!(
+            name,
+            DATA_DIRECTORY | ".terraform.lock.hcl" | ".terraform.tfstate.lock.info"
+        ),
+    }
 }
 
 fn link_entries(from: &Path, to: &Path, is_omitted: impl Fn(&str) -> bool) -> Result<()> {

@@ -51,8 +51,8 @@ impl SpareCopy {
         encryption: &Encryption,
     ) -> Result<Self> {
         let module = source.with_temporary_backend()?;
-        let mut command = module.command(workspace, encryption)?;
-        command.args(["state", "push", "-no-color", "-"]);
+        let arguments = ["state", "push", "-no-color", "-"];
+        let mut command = module.command(workspace, encryption, &arguments)?;
         let push = process::run_with_input(&mut command, snapshot.plaintext.expose())?;
         if !push.succeeded {
             return Err(push

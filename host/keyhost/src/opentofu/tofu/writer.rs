@@ -153,9 +153,14 @@ impl Writer<'_> {
     /// Adds a `state` target whose only method fails both to encrypt and to decrypt.
     pub(super) fn inaccessible_state(&mut self) -> Result<()> {
         let refuse = self.command(&TargetName::State, Role::Encrypt)?;
-        let commands = ["encrypt_command", "decrypt_command"].map(|name| (name, refuse.clone()));
+        let check = self.provider(&TargetName::State, Role::Check, "keyhost_check")?;
+        let attributes = vec![
+            ("encrypt_command", refuse.clone()),
+            ("decrypt_command", refuse),
+            ("keys", check),
+        ];
         let name = self.blocks.unique_name();
-        let method = (self.blocks).declare(["method", "external", &name], commands.into())?;
+        let method = (self.blocks).declare(["method", "external", &name], attributes)?;
         self.blocks.target(&TargetName::State, false, vec![method]);
         Ok(())
     }
@@ -279,6 +284,7 @@ impl Writer<'_> {
                 && *target == TargetName::State
                 && self.access == Access::ReadWrite
                 && self.invocation.may_write(target),
+            expected: self.encryption.expected.clone(),
             role,
         };
         command(self.encryption, self.agent, call)
@@ -311,6 +317,7 @@ pub(super) fn probe(encryption: &Encryption, agent: &Agent, blocks: &mut Blocks)
         keys: Keys::Usual,
         is_rekey: false,
         needs_backup: false,
+        expected: None,
     };
     add_probe(command(encryption, agent, call)?, blocks)
 }

@@ -47,7 +47,7 @@ pub(crate) struct StateVariables {
     /// The variables that must not take their defaults. Empty unless the location matches
     /// no declaration, or several that disagree; it then has every variable that the
     /// module's declarations set.
-    undeclared: BTreeSet<String>,
+    pub(crate) undeclared: BTreeSet<String>,
 }
 
 impl StateVariables {

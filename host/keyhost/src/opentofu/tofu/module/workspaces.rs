@@ -6,12 +6,11 @@ use std::process::Stdio;
 use keyhost_config::workspace;
 use memchr::memmem;
 
-use super::Module;
+use super::{LIST_WORKSPACES, Module};
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
 use crate::opentofu::agent::sessions::BackendType;
 use crate::opentofu::tofu::messages::{self, LISTING_DENIED, NO_WORKSPACES};
-use crate::opentofu::tofu::process;
 use crate::opentofu::tofu::scratch::Scratch;
 use crate::opentofu::unit::gap::{Gap, Sign};
 
@@ -35,16 +34,13 @@ impl Module<'_> {
         if lock(known).contains(&backend_type) {
             return Ok((vec![workspace::DEFAULT.to_owned()], None));
         }
-        let mut command = self.backend_command()?;
+        let mut command = self.backend_command(&LIST_WORKSPACES)?;
         let log = self.scratch.as_ref().map(Scratch::log);
         let log = log.filter(|_| self.location.site.backend.kind == "s3");
         if let Some(path) = &log {
             command.env("TF_LOG", "debug").env("TF_LOG_PATH", path);
         }
-        let list = process::run(
-            command.args(["workspace", "list", "-no-color"]),
-            Stdio::piped(),
-        )?;
+        let list = self.run_for_backend(&mut command, Stdio::piped())?;
         if list.failed_with(NO_WORKSPACES) {
             lock(known).insert(backend_type);
             return Ok((vec![workspace::DEFAULT.to_owned()], None));

@@ -110,6 +110,11 @@ impl Backend {
         }
     }
 
+    /// Whether `other` has every setting of this backend that affects the location.
+    pub(crate) fn is_part_of(&self, other: &Self) -> bool {
+        self.compare(other, |name| !self.settings.contains_key(name))
+    }
+
     fn compare(&self, other: &Self, is_ignored: impl Fn(&str) -> bool) -> bool {
         self.kind == other.kind && self.differences(other).all(|name| is_ignored(name))
     }

@@ -61,7 +61,7 @@ impl Module<'_> {
 
     /// Ranks the variables as for a configuration: the location's `var_files` come last. Among the
     /// `-var` and `-var-file` options of `tofu init`, the later one wins.
-    fn backend_inputs(&self, declared: &Declaration) -> Inputs {
+    pub(crate) fn backend_inputs(&self, declared: &Declaration) -> Inputs {
         let (mut inputs, mut values) = (self.inputs.clone(), Vec::new());
         let mut add_file = |path: PathBuf, earlier: &mut Vec<(String, String)>| {
             let names = self.context.variables_in(&path).unwrap_or_default();
