@@ -38,6 +38,10 @@ document() {
 if [ ! -d "$baseline" ]; then
     mkdir "$work/source"
     git archive $release | tar -C "$work/source" -xmf -
+    # With today's lock file and profiles, the release shares the compiled dependencies.
+    { git show $release:Cargo.toml | sed '/^\[profile/,$d'; sed -n '/^\[profile/,$p' Cargo.toml; } >"$work/source/Cargo.toml"
+    cp Cargo.lock "$work/source"
+    cargo update --quiet --workspace --manifest-path "$work/source/Cargo.toml"
     # The wrapper keeps the release's artifacts apart from the working tree's.
     RUSTC_WORKSPACE_WRAPPER=$(command -v env) document "$work/source" "$work/release"
     mv "$work/release/doc" "$baseline"
