@@ -72,6 +72,8 @@ seed("configuration", 'states {\n  exclude = ["a/**", "[b-c]*"]\n  module "d" { 
 seed("backend", 'terraform {\n  backend "s3" {\n    key = "a${1}"\n    assume_role { b = 2 }\n  }\n}\n\0{a=["b"]}')
 seed("backend", '{"terraform": [{"backend": {"http": {"address": "a"}}}, {"cloud": {}}]}\0b')
 seed("backend", 'data "terraform_remote_state" "net" {}\n\0child[0].net["a"]')
+for line in (root / "host/config/tests/expressions/supported.txt").read_text(encoding="utf-8").splitlines()[2:]:
+    seed("backend", f'terraform {{\n  backend "local" {{ path = {line} }}\n}}\n')
 seed("module_file", 'r "a" b {\n  c = { for k in [1] : k => # }\n "${k /* " */}$${" }\n  d { e = 1 }\n}')
 seed("module_file", "locals {\n  a = f(<<-E\n  %{ if b }E\n%{ endif }\n  E\n  )\n}")
 seed("envelope", '{"version":4,"outputs":{"a":{"value":1}},"resources":[{"instances":[{"b":[]}]}]}')

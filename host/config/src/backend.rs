@@ -20,7 +20,7 @@ use super::sources::Sources;
 use super::syntax::Syntax;
 use super::uses::Uses;
 use super::variables::variables;
-use super::{assemble, parser};
+use super::{assemble, module_hcl};
 
 /// The settings of a backend. They can include credentials.
 pub type Settings = Map<String, Value>;
@@ -207,7 +207,7 @@ fn override_value(name: &str, text: &str) -> Value {
     let is_collection = text.starts_with(['[', '{']) && name != "credentials";
     let parsed = is_collection.then(|| {
         let expression = document::Expression {
-            expression: parser::parse(text).ok()?,
+            expression: module_hcl::expression(text).ok()?,
             span: 0..0,
             from_json: false,
         };

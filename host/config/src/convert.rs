@@ -1,5 +1,5 @@
-//! HCL's type conversions. A number becomes a string only if OpenTofu would produce the same
-//! string. A numeric string that is not a 64-bit integer is rounded to `f64`.
+//! Converts the result of an expression to the type of an attribute. A numeric string that is not a
+//! 64-bit integer is rounded to `f64`.
 
 use hcl::{Number, Value};
 use keyhost_policy::descriptor::AttributeType;
@@ -7,9 +7,6 @@ use serde_json::Value as Json;
 
 /// 2^53. A 64-bit float cannot represent every integer above it.
 const MAXIMUM_EXACT_INTEGER: f64 = 9_007_199_254_740_992.0;
-
-/// Describes a number that keyhost may have rounded.
-pub(super) const TOO_MANY_DIGITS: &str = "a number with too many digits (put it in quotes)";
 
 /// Converts a value to a type. The error describes the value's actual type.
 pub(super) fn convert(value: &Value, target: AttributeType) -> Result<Json, &'static str> {
@@ -146,7 +143,6 @@ pub(super) fn type_of(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
         Value::Bool(_) => "true or false",
-        Value::Number(number) if format_number(number).is_none() => TOO_MANY_DIGITS,
         Value::Number(_) => "a number",
         Value::String(_) => "a string",
         Value::Array(_) => "a list",

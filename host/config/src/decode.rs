@@ -132,7 +132,11 @@ impl Decoder<'_> {
             );
             return Err(self.evaluator.error(&written.value.span, message));
         }
-        let value = self.evaluator.evaluate(&written.value)?;
+        // Nothing converts the members of an object, so a number in one must stay a number.
+        let value = self
+            .evaluator
+            .value(&written.value)?
+            .plain(kind == AttributeType::Object);
         let converted = convert(&value, kind);
         if converted.is_err() && counts_seconds(descriptor, attribute) {
             let seconds = value.as_str().and_then(duration::parse_whole_seconds);

@@ -3,6 +3,7 @@
 use hcl_edit::Span as _;
 use hcl_edit::structure::{Block, Body};
 
+use crate::module_hcl;
 use crate::source::{BYTE_ORDER_MARK, ConfigError};
 use crate::spans::{append, delete, indentation, replace};
 use crate::target::TargetName;
@@ -26,7 +27,7 @@ impl EncryptionEditor {
 
     /// The source text `name = value` of an attribute of the key provider or method at `address`.
     pub fn attribute(&self, address: &str, name: &str) -> Option<String> {
-        let body = self.text.parse().ok()?;
+        let body = module_hcl::structure(&self.text)?;
         let block = declaration(&body, address)?;
         let span = block.body.get_attribute(name)?.span()?;
         Some(self.text[span].replace('\r', ""))
@@ -119,7 +120,7 @@ impl EncryptionEditor {
         &mut self,
         edit: impl FnOnce(&str, &Body) -> Option<String>,
     ) -> Result<(), ConfigError> {
-        let body = self.text.parse().ok();
+        let body = module_hcl::structure(&self.text);
         let edited = body.and_then(|body| edit(&self.text, &body));
         self.text = edited.ok_or_else(|| ConfigError::new("cannot edit the `encryption` block"))?;
         Ok(())

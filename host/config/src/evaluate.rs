@@ -1,21 +1,21 @@
 //! Evaluates expressions. Errors never show a value, because it may be secret.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-use hcl::eval::{Context, ErrorKind, Evaluate};
-use hcl::{Map, Value};
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::secret::Secret;
 
-use super::convert::{command, type_of};
+use super::convert::command;
 use super::document::{Attribute, Expression};
-use super::functions::{self, files, operators, try_can};
+use super::functions::files;
 use super::graph;
 use super::inputs::OWN_PREFIX;
-use super::names::{self, Symbols};
-use super::nfc;
+use super::language::interpreter::Interpreter;
+use super::language::limit;
+use super::language::value::Value;
+use super::names::Symbols;
 use super::reference;
 use super::secret_source::{KeySecret, SecretSource};
 use super::source::{ConfigError, Span};
@@ -26,12 +26,22 @@ use super::workspace;
 
 /// The names that expressions can refer to, and the values computed so far.
 pub(super) struct Scope {
-    context: Context<'static>,
+    paths: Value,
+    workspace: String,
+    /// What each expression has cost, by its span. Evaluating one again costs nothing more, so a
+    /// configuration that stays loaded does not run out.
+    costs: Mutex<Costs>,
     symbols: Symbols,
     /// The local values evaluated so far.
-    locals: Mutex<Map<String, Value>>,
+    locals: Mutex<BTreeMap<String, Value>>,
     /// The variables that have a value.
-    variables: Mutex<Map<String, Value>>,
+    variables: Mutex<BTreeMap<String, Value>>,
+}
+
+#[derive(Default)]
+struct Costs {
+    total: usize,
+    each: BTreeMap<(usize, usize), usize>,
 }
 
 impl Scope {
@@ -57,17 +67,12 @@ impl Scope {
     }
 
     pub(super) fn new(directory: &Path, symbols: Symbols) -> Self {
-        let mut context = Context::new();
-        functions::declare(&mut context);
-        context.declare_var(
-            "path",
-            paths(directory, &std::env::current_dir().unwrap_or_default()),
-        );
-        declare_workspace(&mut context, &workspace::chosen(directory));
         let variables = symbols.variables.iter();
         let given = variables.filter_map(|(name, it)| Some((name.clone(), it.value.clone()?)));
         Self {
-            context,
+            paths: paths(directory, &std::env::current_dir().unwrap_or_default()),
+            workspace: workspace::chosen(directory),
+            costs: Mutex::default(),
             variables: Mutex::new(given.collect()),
             locals: Mutex::default(),
             symbols,
@@ -140,8 +145,13 @@ impl<'a> Evaluator<'a> {
         source.error_showing(span, value, mask_strings, message)
     }
 
+    /// Evaluates an expression to plain data.
+    pub(super) fn evaluate(self, value: &Expression) -> Result<hcl::Value, ConfigError> {
+        Ok(self.value(value)?.plain(false))
+    }
+
     /// Evaluates an expression. First evaluates and caches the local values that it depends on.
-    pub(super) fn evaluate(self, value: &Expression) -> Result<Value, ConfigError> {
+    pub(super) fn value(self, value: &Expression) -> Result<Value, ConfigError> {
         let locals = &self.scope.locals;
         let mut locals = locals.lock().unwrap_or_else(PoisonError::into_inner);
         // No local value has an empty name, so that name denotes the expression itself.
@@ -201,12 +211,24 @@ impl<'a> Evaluator<'a> {
         Ok(Secret::from(text))
     }
 
-    /// The values of the variables. First reads the `command` or `file` of each variable that
-    /// `is_used` selects, unless it already has a value.
+    /// As [`Evaluator::values`], as plain data.
     pub(super) fn variables(
         self,
         is_used: impl Fn(&str) -> bool,
-    ) -> Result<Map<String, Value>, ConfigError> {
+    ) -> Result<BTreeMap<String, hcl::Value>, ConfigError> {
+        Ok(self
+            .values(is_used)?
+            .into_iter()
+            .map(|(name, it)| (name, it.plain(false)))
+            .collect())
+    }
+
+    /// The values of the variables. First reads the `command` or `file` of each variable that
+    /// `is_used` selects, unless it already has a value.
+    fn values(
+        self,
+        is_used: impl Fn(&str) -> bool,
+    ) -> Result<BTreeMap<String, Value>, ConfigError> {
         let values = &self.scope.variables;
         let mut values = values.lock().unwrap_or_else(PoisonError::into_inner);
         for (name, variable) in &self.scope.symbols.variables {
@@ -222,7 +244,8 @@ impl<'a> Evaluator<'a> {
                     }
                 };
                 let secret = secret.map_err(|cause| self.no_value_error(name, span, &cause))?;
-                values.insert(name.clone(), Value::String(secret));
+                // Normalized only on use, because it is compared with its source again.
+                values.insert(name.clone(), Value::String(secret.into()));
             }
         }
         Ok(values.clone())
@@ -261,7 +284,7 @@ impl<'a> Evaluator<'a> {
     /// The values of the variables that have a `command` or `file`. Includes only those whose
     /// source was already read or whose value an input overrode, and reads no source itself.
     pub(super) fn read_secrets(self) -> Result<Vec<KeySecret>, ConfigError> {
-        let read = self.variables(|_| false)?;
+        let read = self.values(|_| false)?;
         let variables = self.scope.symbols.variables.iter();
         let secrets = variables.filter_map(|(name, variable)| {
             let (source, _) = variable.source.as_ref()?;
@@ -310,38 +333,52 @@ impl<'a> Evaluator<'a> {
     fn evaluate_with(
         self,
         value: &Expression,
-        locals: &Map<String, Value>,
+        locals: &BTreeMap<String, Value>,
     ) -> Result<Value, ConfigError> {
         let used = self.locals_in(value)?.into_iter();
-        let used = used.filter_map(|name| Some((name.clone(), locals.get(&name)?.clone())));
+        let used = used.filter_map(|name| Some((name.as_str().into(), locals.get(&name)?.clone())));
         let uses = Uses::of(&value.expression);
-        let variables = self.variables(|name| uses.any_variable || uses.variables.contains(name));
-        let mut context = self.scope.context.clone();
-        context.declare_var("local", Value::Object(used.collect()));
-        context.declare_var("var", Value::Object(variables?));
-        if let Some(workspace) = &self.sources.context.workspace {
-            declare_workspace(&mut context, workspace);
-        }
-        let directory = self.sources.context.working_directory.as_deref();
-        if let Some(directory) = directory {
-            context.declare_var("path", paths(Path::new(""), directory));
-        }
+        let is_used = |name: &str| uses.any_variable || uses.variables.contains(name);
+        // Only these are in scope, so no value can depend on a variable that `Uses` does not report.
+        let variables = self
+            .values(is_used)?
+            .into_iter()
+            .filter(|(name, _)| is_used(name));
+        let variables =
+            variables.map(|(name, it)| (name.into(), it.as_str().map(Value::from).unwrap_or(it)));
+        let context = &self.sources.context;
+        let workspace = context.workspace.as_ref().unwrap_or(&self.scope.workspace);
+        let directory = context.working_directory.as_deref();
+        let paths =
+            directory.map_or_else(|| self.scope.paths.clone(), |it| paths(Path::new(""), it));
+        let mut names = vec![
+            ("local", Some(Value::object(used.collect()))),
+            ("var", Some(Value::object(variables.collect()))),
+            ("path", Some(paths)),
+        ];
+        names.extend(
+            workspace::OBJECTS.map(|name| (name, Some(strings([("workspace", workspace)])))),
+        );
+
         let _access = files::Access::enter(directory, &self.sources.data_files);
-        let expression =
-            operators::replace(&value.expression, &|it| self.scope.symbols.may_be_typed(it));
-        let expression = try_can::resolve(&expression, &context);
-        hcl::Expression::from(expression)
-            .evaluate(&context)
-            .map(nfc::value)
-            .map_err(|error| self.error(&value.span, describe(error.kind())))
+        let Costs { total, each } = &mut *self
+            .scope
+            .costs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let cost = each.entry((value.span.start, value.span.end)).or_default();
+        let others = *total - *cost;
+        let (result, spent) = limit::within(limit::BUDGET - others, || {
+            let result = Interpreter::new(&names).evaluate(&value.expression)?;
+            limit::spend(result.size().bytes).map(|()| result)
+        });
+        (*cost, *total) = (spent, others + spent);
+        result.map_err(|failure| self.error(&value.span, failure))
     }
 }
 
-fn declare_workspace(context: &mut Context<'_>, name: &str) {
-    for object in workspace::OBJECTS {
-        let fields = Map::from_iter([("workspace".to_owned(), name.into())]);
-        context.declare_var(object, Value::Object(fields));
-    }
+fn strings<const N: usize>(fields: [(&str, &str); N]) -> Value {
+    Value::object(fields.map(|(name, text)| (name.into(), text.into())).into())
 }
 
 /// The `path` object: `module` and `root` are `directory`, and `cwd` is `working`.
@@ -351,39 +388,11 @@ fn paths(directory: &Path, working: &Path) -> Value {
     } else {
         directory.to_string_lossy().into_owned()
     };
-    let working = working.to_string_lossy().into_owned();
-    Value::Object(Map::from_iter([
-        ("module".to_owned(), directory.clone().into()),
-        ("root".to_owned(), directory.into()),
-        ("cwd".to_owned(), working.into()),
-    ]))
-}
-
-fn describe(error: &ErrorKind) -> Message {
-    match error {
-        ErrorKind::UndefinedVar(_) => names::unknown(),
-        ErrorKind::UndefinedFunc(_) => message!("unknown function"),
-        ErrorKind::FuncCall(name, message) => match name.name.starts_with(operators::PREFIX) {
-            true => Message::new(message),
-            // The evaluator passes on the error of a function only as text.
-            false => message!("{name}: ", then = Message::parse(message)),
-        },
-        ErrorKind::Unexpected(value, expected) => {
-            message!("expected {expected}, found {}", type_of(value))
-        }
-        ErrorKind::Index(index) => message!("index {index} is out of range"),
-        ErrorKind::NoSuchKey(_) => message!("the object has no such key"),
-        ErrorKind::KeyExists(_) => message!("duplicate key in an object"),
-        ErrorKind::UnaryOp(operator, value) => {
-            message!("cannot apply {operator} to {}", type_of(value))
-        }
-        ErrorKind::BinaryOp(left, operator, right) => message!(
-            "cannot apply {operator} to {} and {}",
-            type_of(left),
-            type_of(right)
-        ),
-        _ => message!("this expression cannot be evaluated"),
-    }
+    strings([
+        ("module", &directory),
+        ("root", &directory),
+        ("cwd", &working.to_string_lossy()),
+    ])
 }
 
 #[cfg(test)]

@@ -76,7 +76,12 @@ impl VisitMut for Heredocs<'_> {
             Part::Sequence(strip) => tokens.push(Token::Sequence(mem::take(strip))),
         });
         strip(&mut tokens);
-        if node.indent().is_some() {
+        // The parser records `<<-` only if it found an indentation by its own rules.
+        let opening = node
+            .template
+            .span()
+            .and_then(|span| self.0.get(..span.start)?.rsplit_once("<<"));
+        if opening.is_some_and(|(_, marker)| marker.starts_with('-')) {
             dedent(&mut tokens);
         }
         let mut lines = tokens.into_iter().filter_map(|token| match token {

@@ -1,7 +1,6 @@
 //! Parses HCL's JSON syntax: blocks are objects, labels are nested objects, and strings are
 //! templates, except in the values of variables. <https://opentofu.org/docs/language/syntax/json/>
 
-use hcl_edit::Number;
 use hcl_edit::expr::{self, Object, ObjectKey, ObjectValue};
 use hcl_edit::template::{Element, StringTemplate, Template};
 use jsonc_parser::ast::{self, Value};
@@ -176,7 +175,7 @@ fn expression(
     Ok(match value {
         Value::NullKeyword(_) => expr::Expression::null(),
         Value::BooleanLit(literal) => literal.value.into(),
-        Value::NumberLit(literal) => number(source, literal)?.into(),
+        Value::NumberLit(literal) => number(source, literal)?,
         Value::StringLit(literal) if is_literal => literal.value.as_ref().into(),
         Value::StringLit(literal) => template(source, literal)?,
         Value::Array(array) => {
@@ -207,13 +206,10 @@ fn expression(
     })
 }
 
-fn number(source: &Source, literal: &ast::NumberLit<'_>) -> Result<Number, ConfigError> {
-    let text = literal.value;
-    let integer = text.parse::<i64>().map(Number::from).ok();
-    let integer = integer.or_else(|| text.parse::<u64>().map(Number::from).ok());
-    integer
-        .or_else(|| text.parse().ok().and_then(Number::from_f64))
-        .ok_or_else(|| source.error(&span(source, literal), "the number is out of range"))
+/// Only a parsed number keeps all its digits.
+fn number(source: &Source, literal: &ast::NumberLit<'_>) -> Result<expr::Expression, ConfigError> {
+    parser::parse(literal.value)
+        .map_err(|_| source.error(&span(source, literal), "the number is out of range"))
 }
 
 /// Parses a string as a template. A single interpolation yields the expression inside it.

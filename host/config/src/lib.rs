@@ -48,6 +48,7 @@ mod heredoc;
 mod json;
 mod key_graph;
 mod key_secrets;
+mod language;
 mod layout;
 mod locals;
 mod member;

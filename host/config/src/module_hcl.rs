@@ -1,5 +1,5 @@
-//! Parses a file that belongs to OpenTofu, such as a module file or a variables file. Each
-//! attribute that the layout names is parsed on its own, and the rest is only scanned.
+//! Parses HCL's native syntax. Each attribute that the layout names is parsed on its own, and the
+//! rest is only scanned.
 
 use hcl_edit::Span as _;
 use hcl_edit::structure;
@@ -23,16 +23,47 @@ const MAXIMUM_REPEATS: usize = 64;
 pub(super) fn parse(source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
     let scanned = scanner::scan(source.text().as_bytes());
     match scanned.as_ref().map(|it| (str::from_utf8(&it.plain), it)) {
-        Some((Ok(plain), scanned)) => File { source, plain }.body(&scanned.items, layout),
+        Some((Ok(plain), scanned)) => File {
+            source,
+            plain,
+            is_lazy: layout.is_opentofus(),
+        }
+        .body(&scanned.items, layout),
         // The full parser says what is wrong.
         _ => hcl::parse(source, layout),
     }
+}
+
+/// Parses an expression that is not in a file, such as the value of a variable.
+pub(super) fn expression(text: &str) -> Result<hcl_edit::expr::Expression, parser::ParseError> {
+    let source = Source::secret(String::new(), format!("a = ({text}\n)"));
+    let parsed = parse(&source, Layout::unknown())
+        .ok()
+        .filter(|it| it.attributes.len() == 1);
+    match parsed
+        .and_then(|mut it| it.attributes.pop())
+        .map(|it| it.value.expression)
+    {
+        Some(parsed @ hcl_edit::expr::Expression::Parenthesis(_)) => Ok(parsed),
+        _ => parser::parse(text),
+    }
+}
+
+/// Parses a whole file, for an editor that needs only the spans of its parts.
+pub(super) fn structure(text: &str) -> Option<structure::Body> {
+    let scanned = scanner::scan(text.as_bytes());
+    let plain = scanned
+        .as_ref()
+        .and_then(|it| str::from_utf8(&it.plain).ok());
+    parser::parse(&mask_false_terminators(plain.unwrap_or(text))).ok()
 }
 
 struct File<'a> {
     source: &'a Source,
     /// As [`scanner::Scanned::plain`].
     plain: &'a str,
+    /// Whether a syntax error may wait until its attribute is needed.
+    is_lazy: bool,
 }
 
 /// A syntax error, with its offset in the file.
@@ -51,7 +82,7 @@ impl File<'_> {
             let Some(items) = &item.body else {
                 let value = match self.value(item) {
                     Ok(value) => value,
-                    Err(Problem(at, message)) if layout.is_lazy(name) => {
+                    Err(Problem(at, message)) if self.is_lazy && layout.is_lazy(name) => {
                         unreadable::placeholder(self.span(at, item.end), &message)
                     }
                     Err(problem) => return Err(self.error(problem)),

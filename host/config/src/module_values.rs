@@ -54,7 +54,7 @@ pub fn values(
             .fault
             .map_or(Ok(variable.value), Err)
             .and_then(|it| {
-                serde_json::to_value(it).map_err(|_| {
+                serde_json::to_value(it.map(|it| it.plain(false))).map_err(|_| {
                     ConfigError::new(format!("the variable {name} cannot be passed to tofu"))
                 })
             });

@@ -11,7 +11,6 @@ use keyhost_secrets::message::{Explain, Message, message};
 
 use super::document;
 use super::functions;
-use super::functions::try_can::{CAN, TRY};
 use super::source::ConfigError;
 use super::unreadable;
 use super::uses::{Uses, first_name};
@@ -83,12 +82,6 @@ impl Symbols {
             }
         }
         Ok(())
-    }
-
-    /// Whether an expression may contain a list, set or map, as opposed to a tuple or object.
-    pub(super) fn may_be_typed(&self, expression: &Expression) -> bool {
-        let is_typed = |name: &String| self.variables.get(name).is_some_and(|it| it.kind.is_some());
-        (self.uses(expression, Uses::of)).any(|it| it.converts || it.variables.iter().any(is_typed))
     }
 
     /// The names of the sensitive variables.
@@ -227,15 +220,6 @@ impl NameChecker<'_> {
         if self.symbols.is_restricted {
             self.refuse(RESTRICTED);
         }
-        // A set is a list here, so its keys would be indexes instead of its elements.
-        if key.is_some()
-            && self
-                .symbols
-                .uses(collection, Uses::of)
-                .any(|it| it.combines_sets)
-        {
-            self.refuse("keyhost does not support a loop with two variables over the result of a set function");
-        }
         let outer = self.bound.len();
         let names = key.into_iter().chain([value]);
         self.bound
@@ -305,8 +289,6 @@ impl Visit for NameChecker<'_> {
                 "unknown function",
                 help = "the functions are {known}"
             ));
-        } else if [TRY, CAN].contains(&name) && !self.bound.is_empty() {
-            self.refuse(format!("{name} is not supported inside a `for` expression"));
         }
         visit::visit_func_call(self, node);
     }

@@ -151,7 +151,7 @@ fn set_default(variable: &mut Variable, name: &str, path: &Path) -> Result<bool,
     let Some(default) = default.filter(|it| !it.value.expression.is_null()) else {
         return Ok(false);
     };
-    let value = Evaluator::new(&sources, &Scope::of_values()).evaluate(&default.value)?;
+    let value = Evaluator::new(&sources, &Scope::of_values()).value(&default.value)?;
     let origin = Origin::ModuleDefault(path.to_owned());
     variable
         .set(name, value, origin)

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::document::Body;
 use super::layout::Layout;
 use super::source::{ConfigError, Source};
-use super::{hcl, json, module_hcl};
+use super::{json, module_hcl};
 
 /// The syntax of a configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,8 +28,7 @@ impl Syntax {
     /// Parses a source, and validates it against `layout`.
     pub(super) fn parse(self, source: &Source, layout: &Layout) -> Result<Body, ConfigError> {
         let body = match self {
-            Self::Hcl if layout.is_opentofus() => module_hcl::parse(source, layout)?,
-            Self::Hcl => hcl::parse(source, layout)?,
+            Self::Hcl => module_hcl::parse(source, layout)?,
             Self::Json => json::parse(source, layout)?,
         };
         layout.check(source, &body)?;

@@ -7,7 +7,6 @@ use hcl_edit::expr::{Expression, FuncCall, Traversal, TraversalOperator};
 use hcl_edit::template::ForTemplateExpr;
 use hcl_edit::visit::{self, Visit};
 
-use super::functions::lists::SET_OPERATIONS;
 use super::workspace;
 
 /// The references in an expression.
@@ -21,11 +20,6 @@ pub(super) struct Uses {
     pub(super) workspace: bool,
     /// Whether the expression calls `sensitive(…)`.
     pub(super) calls_sensitive: bool,
-    /// Whether the expression calls one of the [`SET_OPERATIONS`].
-    pub(super) combines_sets: bool,
-    /// Whether the expression has a call, conditional, splat or loop variable. These can give a
-    /// collection another type than its literal has.
-    pub(super) converts: bool,
     /// Whether the arguments of `nonsensitive(…)` are skipped.
     skips_nonsensitive: bool,
 }
@@ -52,9 +46,6 @@ impl Uses {
 impl Visit for Uses {
     fn visit_expr(&mut self, node: &Expression) {
         let name = node.as_variable().map(Ident::as_str);
-        self.converts |= node.is_func_call()
-            || node.is_conditional()
-            || name.is_some_and(|name| name != "local");
         self.any_variable |= name == Some("var");
         self.workspace |= name.is_some_and(|name| workspace::OBJECTS.contains(&name));
         visit::visit_expr(self, node);
@@ -68,7 +59,6 @@ impl Visit for Uses {
     fn visit_func_call(&mut self, node: &FuncCall) {
         let name = node.name.name.as_str();
         self.calls_sensitive |= name == "sensitive";
-        self.combines_sets |= SET_OPERATIONS.contains(&name);
         if !(self.skips_nonsensitive && name == "nonsensitive") {
             visit::visit_func_call(self, node);
         }
@@ -76,12 +66,6 @@ impl Visit for Uses {
 
     fn visit_traversal(&mut self, node: &Traversal) {
         let root = node.expr.as_variable().map(Ident::as_str);
-        self.converts |= node.operators.iter().any(|it| {
-            matches!(
-                it.value(),
-                TraversalOperator::AttrSplat(_) | TraversalOperator::FullSplat(_)
-            )
-        });
         match (root, first_name(node)) {
             (Some("var"), Some(name)) => {
                 self.variables.insert(name.to_owned());

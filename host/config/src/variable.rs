@@ -1,8 +1,10 @@
 //! A declared variable.
 
-use hcl::Value;
 use keyhost_secrets::message::Message;
 
+use super::functions::json;
+use super::language::limit;
+use super::language::value::Value;
 use super::origin::Origin;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
@@ -44,6 +46,25 @@ impl Variable {
         Ok(())
     }
 
+    /// Sets the value that another process passed on as JSON, which has lost its type.
+    pub(super) fn restore(&mut self, name: &str, passed: &serde_json::Value) {
+        let default = self
+            .value
+            .as_ref()
+            .and_then(|it| serde_json::to_value(it.plain(false)).ok());
+        if default.as_ref() != Some(passed) {
+            let (value, _) = limit::within(limit::BUDGET, || json::decode(&passed.to_string(), 0));
+            // The output of a `command` or `file` is a string, whatever the declared type is.
+            let kind = self
+                .kind
+                .as_ref()
+                .filter(|_| self.source.is_none() || !passed.is_string());
+            self.value = value
+                .ok()
+                .and_then(|it| coerce_to_type(kind, name, it).ok());
+        }
+    }
+
     /// Keeps an error as the variable's `fault` if it can wait, and otherwise returns it.
     pub(super) fn defer(&mut self, result: Result<(), ConfigError>) -> Result<(), ConfigError> {
         match result {
@@ -69,9 +90,8 @@ pub(super) fn coerce_to_type(
 ) -> Result<Value, String> {
     match kind {
         None => Ok(value),
-        Some(kind) => {
-            let converted = kind.coerce(value);
-            converted.map_err(|wanted| format!("the variable {name} must be {wanted}"))
-        }
+        Some(kind) => kind
+            .apply(&value)
+            .map_err(|problem| format!("the variable {name} {problem}")),
     }
 }

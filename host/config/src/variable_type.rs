@@ -1,13 +1,15 @@
 //! OpenTofu's type constraints for variables, and conversion to them.
 //! <https://opentofu.org/docs/language/expressions/type-constraints/>
 
-use hcl::eval::{Context, Evaluate};
-use hcl::{Map, Value};
 use hcl_edit::expr::{Expression, FuncCall, ObjectKey};
-use keyhost_policy::descriptor::AttributeType;
+use keyhost_secrets::message::Explain;
 
-use super::convert::{convert, type_of};
-use super::functions::collections::set;
+use super::language::failure::{Failure, Result};
+use super::language::interpreter::Interpreter;
+use super::language::limit::{self, BUDGET};
+use super::language::types::{self, Collection, Fields};
+use super::language::value::Value;
+use super::names::Symbols;
 use super::parser;
 
 /// A declared type.
@@ -15,10 +17,8 @@ use super::parser;
 pub(super) enum Type {
     Any,
     /// `string`, `number` or `bool`.
-    Primitive(AttributeType),
-    List(Box<Self>),
-    Set(Box<Self>),
-    Map(Box<Self>),
+    Primitive(types::Type),
+    Collection(Collection, Box<Self>),
     Object(Vec<Field>),
     Tuple(Vec<Self>),
 }
@@ -48,12 +48,12 @@ impl Type {
             };
         }
         match expression.as_variable()?.as_str() {
-            "string" => Some(Self::Primitive(AttributeType::String)),
-            "number" => Some(Self::Primitive(AttributeType::Number)),
-            "bool" => Some(Self::Primitive(AttributeType::Bool)),
+            "string" => Some(Self::Primitive(types::Type::String)),
+            "number" => Some(Self::Primitive(types::Type::Number)),
+            "bool" => Some(Self::Primitive(types::Type::Bool)),
             "any" => Some(Self::Any),
-            "list" => Some(Self::List(Self::Any.into())),
-            "map" => Some(Self::Map(Self::Any.into())),
+            "list" => Some(Self::Collection(Collection::List, Self::Any.into())),
+            "map" => Some(Self::Collection(Collection::Map, Self::Any.into())),
             _ => None,
         }
     }
@@ -64,9 +64,9 @@ impl Type {
             return None;
         };
         match call.name.name.as_str() {
-            "list" => Some(Self::List(Self::of(inner)?.into())),
-            "set" => Some(Self::Set(Self::of(inner)?.into())),
-            "map" => Some(Self::Map(Self::of(inner)?.into())),
+            "list" => Some(Self::Collection(Collection::List, Self::of(inner)?.into())),
+            "set" => Some(Self::Collection(Collection::Set, Self::of(inner)?.into())),
+            "map" => Some(Self::Collection(Collection::Map, Self::of(inner)?.into())),
             "tuple" => {
                 let elements = inner.as_array()?.iter().map(Self::of);
                 Some(Self::Tuple(elements.collect::<Option<_>>()?))
@@ -85,53 +85,75 @@ impl Type {
         matches!(self, Self::Primitive(_))
     }
 
-    /// Converts a value to this type. The error describes the expected type. Null matches every
-    /// type.
-    pub(super) fn coerce(&self, value: Value) -> Result<Value, String> {
-        let mismatch =
-            |wanted: &str, value: &Value| Err(format!("{wanted}, not {}", type_of(value)));
-        match (self, value) {
-            (Self::Any, value) | (_, value @ Value::Null) => Ok(value),
-            (Self::Primitive(wanted), value) => {
-                let json = convert(&value, *wanted);
-                let json = json.map_err(|found| format!("{wanted}, not {found}"))?;
-                hcl::to_value(json).map_err(|_| wanted.to_string())
+    /// Converts a value to this type. The error continues a sentence about the variable.
+    pub(super) fn apply(&self, value: &Value) -> std::result::Result<Value, String> {
+        let (converted, _) = limit::within(BUDGET, || self.coerce(value));
+        converted.map_err(|failure| match failure {
+            Failure::Invalid(wanted, _) => format!("must be {}", wanted.summary()),
+            Failure::Unsupported(_) => {
+                format!("cannot be converted: {}", failure.explain().summary())
             }
-            (Self::List(kind), Value::Array(elements)) => {
-                kind.coerce_all(elements).map(Value::Array)
-            }
-            (Self::Set(kind), Value::Array(elements)) => {
-                Ok(Value::Array(set(kind.coerce_all(elements)?)))
-            }
-            (Self::Tuple(kinds), Value::Array(elements)) => {
-                if kinds.len() != elements.len() {
-                    return Err(format!(
-                        "a tuple of {} elements, not {}",
-                        kinds.len(),
-                        elements.len()
-                    ));
-                }
-                let elements = kinds.iter().zip(elements);
-                let elements = elements.map(|(kind, element)| kind.coerce(element));
-                elements.collect::<Result<_, _>>().map(Value::Array)
-            }
-            (Self::Map(kind), Value::Object(fields)) => {
-                let fields = fields.into_iter();
-                let fields = fields.map(|(name, value)| Ok((name, kind.coerce(value)?)));
-                fields.collect::<Result<_, _>>().map(Value::Object)
-            }
-            (Self::Object(fields), Value::Object(mut given)) => {
-                let fields = fields.iter().map(|field| field.take(&mut given));
-                fields.collect::<Result<_, _>>().map(Value::Object)
-            }
-            (Self::List(_) | Self::Set(_) | Self::Tuple(_), value) => mismatch("a list", &value),
-            (Self::Map(_) | Self::Object(_), value) => mismatch("an object", &value),
+        })
+    }
+
+    /// The type without its defaults.
+    fn plain(&self) -> types::Type {
+        match self {
+            Self::Any => types::Type::Any,
+            Self::Primitive(kind) => kind.clone(),
+            Self::Collection(collection, element) => collection.of(element.plain()),
+            Self::Tuple(elements) => types::Type::tuple(elements.iter().map(Self::plain).collect()),
+            Self::Object(fields) => types::Type::object(
+                fields
+                    .iter()
+                    .map(|it| (it.name.as_str().into(), it.kind.plain()))
+                    .collect(),
+            ),
         }
     }
 
-    fn coerce_all(&self, elements: Vec<Value>) -> Result<Vec<Value>, String> {
-        let elements = elements.into_iter();
-        elements.map(|element| self.coerce(element)).collect()
+    /// Fills in defaults and converts, from the inside out. The error describes the expected type.
+    fn coerce(&self, value: &Value) -> Result<Value> {
+        let filled = match (self, value) {
+            (Self::Collection(Collection::Map, kind), Value::Mapping(_, fields)) => {
+                let fields = fields
+                    .iter()
+                    .map(|(name, it)| Ok((name.clone(), kind.coerce(it)?)));
+                Value::object(fields.collect::<Result<_>>()?)
+            }
+            (Self::Collection(_, kind), Value::Sequence(_, elements)) => Value::tuple(
+                elements
+                    .iter()
+                    .map(|it| kind.coerce(it))
+                    .collect::<Result<_>>()?,
+            ),
+            (Self::Tuple(kinds), Value::Sequence(_, elements)) => {
+                let (wanted, found) = (kinds.len(), elements.len());
+                if wanted != found {
+                    return Err(format!("a tuple of {wanted} elements, not {found}").into());
+                }
+                let elements = kinds
+                    .iter()
+                    .zip(elements.iter())
+                    .map(|(kind, it)| kind.coerce(it));
+                Value::tuple(elements.collect::<Result<_>>()?)
+            }
+            (Self::Object(fields), Value::Mapping(_, given)) => {
+                let fields = fields
+                    .iter()
+                    .map(|it| Ok((it.name.as_str().into(), it.value(given)?)));
+                return fields.collect::<Result<_>>().map(Value::object);
+            }
+            _ => value.clone(),
+        };
+        let target = self.plain();
+        let (wanted, found) = (target.name().replace("set", "list"), filled.kind().name());
+        let converted = filled.convert(&target).map_err(|failure| match failure {
+            Failure::Unsupported(_) => failure,
+            _ if wanted == found => format!("{wanted} whose elements have one type").into(),
+            _ => format!("{wanted}, not {found}").into(),
+        })?;
+        limit::spend(converted.size().bytes).map(|()| converted)
     }
 }
 
@@ -155,10 +177,16 @@ impl Field {
         let mut arguments = optional.args.iter();
         let kind = Type::of(arguments.next()?)?;
         let default = match arguments.next() {
-            None => Value::Null,
+            None => Value::Null(kind.plain()),
             Some(default) => {
-                let default = hcl::Expression::from(default.clone());
-                kind.coerce(default.evaluate(&Context::new()).ok()?).ok()?
+                let symbols = Symbols {
+                    is_early: true,
+                    is_restricted: true,
+                    ..Symbols::default()
+                };
+                symbols.locals_in(default).ok()?;
+                let (value, _) = limit::within(BUDGET, || Interpreter::default().evaluate(default));
+                kind.apply(&value.ok()?).ok()?
             }
         };
         Some(Self {
@@ -168,14 +196,15 @@ impl Field {
         })
     }
 
-    /// Takes the attribute out of an object.
-    fn take(&self, object: &mut Map<String, Value>) -> Result<(String, Value), String> {
-        let value = match (object.swap_remove(&self.name), &self.default) {
-            (None, None) => return Err(format!("an object with {}", self.name)),
-            (None | Some(Value::Null), Some(default)) => default.clone(),
-            (Some(value), _) => self.kind.coerce(value)?,
-        };
-        Ok((self.name.clone(), value))
+    /// The value of this attribute in an object.
+    fn value(&self, object: &Fields<Value>) -> Result<Value> {
+        match (object.get(self.name.as_str()), &self.default) {
+            (None, None) => Err(format!("an object with {}", self.name).into()),
+            (None | Some(Value::Null(_)), Some(default)) => {
+                limit::spend(default.size().bytes).map(|()| default.clone())
+            }
+            (Some(value), _) => self.kind.coerce(value),
+        }
     }
 }
 
@@ -183,7 +212,14 @@ impl Field {
 mod tests {
     use hcl::value;
 
-    use super::Type;
+    use super::{BUDGET, Type, limit};
+    use crate::functions::json;
+
+    fn coerce(kind: &Type, given: &hcl::Value) -> Result<hcl::Value, String> {
+        let text = serde_json::to_string(given).expect("JSON");
+        let (given, _) = limit::within(BUDGET, || json::decode(&text, 0));
+        Ok(kind.apply(&given.ok().expect("value"))?.plain(false))
+    }
 
     fn parse(text: &str) -> Option<Type> {
         Type::of(&text.parse().expect("expression"))
@@ -233,7 +269,7 @@ mod tests {
             ),
             ("tuple([string, any])", value!([1, [2]]), value!(["1", [2]])),
         ] {
-            let coerced = parse(kind).map(|kind| kind.coerce(given));
+            let coerced = parse(kind).map(|kind| coerce(&kind, &given));
             assert_eq!(coerced, Some(Ok(expected)), "{kind}");
         }
         for (kind, given) in [
@@ -242,7 +278,7 @@ mod tests {
             ("map(number)", value!({ "a" = "x" })),
             ("tuple([string])", value!([])),
         ] {
-            assert!(parse(kind).is_some_and(|kind| kind.coerce(given).is_err()));
+            assert!(parse(kind).is_some_and(|kind| coerce(&kind, &given).is_err()));
         }
     }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use hcl_edit::expr::Expression;
 use keyhost_secrets::message::message;
 use keyhost_secrets::shown_text;
 
@@ -14,9 +13,8 @@ use super::functions::files::expanded;
 use super::inputs::{Inputs, OWN_PREFIX, Rank};
 use super::layout::VARIABLES_FILE;
 use super::module::is_module_file;
-use super::nfc;
+use super::module_hcl;
 use super::origin::Origin;
-use super::parser;
 use super::secret_source::SecretSource;
 use super::source::{ConfigError, Span};
 use super::sources::Sources;
@@ -53,10 +51,10 @@ pub(super) fn variables(
     }
     if let Some(read) = &inputs.read {
         for (name, variable) in &mut variables {
-            variable.source = None;
             if let Some(value) = read.get(name) {
-                variable.value = hcl::to_value(value).ok();
+                variable.restore(name, value);
             }
+            variable.source = None;
         }
         return Ok(variables);
     }
@@ -208,7 +206,7 @@ fn decode_type_and_default(
         })?);
     }
     if let Some(default) = block.body.attribute("default") {
-        let value = evaluator.evaluate(&default.value)?;
+        let value = evaluator.value(&default.value)?;
         let value = coerce_to_type(variable.kind.as_ref(), name, value);
         let value = value.map_err(|message| evaluator.error(&default.span, message))?;
         // With a `command` or `file`, the default can only be null, and is dropped.
@@ -236,7 +234,7 @@ fn secret_source(
             (command, SecretSource::Command(words, directory.to_owned()))
         }
         (None, Some(file), None) => {
-            let path = evaluator.evaluate(&file.value)?;
+            let path = evaluator.value(&file.value)?;
             let path = path.as_str().filter(|path| !path.is_empty());
             let path =
                 path.ok_or_else(|| evaluator.error(&file.value.span, "file must be a path"))?;
@@ -268,7 +266,7 @@ pub(super) fn read_file<'a>(
     let attributes = BTreeMap::from_iter(body.attributes.iter().map(|it| (it.name.as_str(), it)));
     for (name, variable) in variables {
         if let Some(attribute) = attributes.get(name.as_ref()) {
-            let result = evaluator.evaluate(&attribute.value).and_then(|value| {
+            let result = evaluator.value(&attribute.value).and_then(|value| {
                 let set = variable.set(&attribute.name, value, origin.clone());
                 set.map_err(|message| evaluator.error(&attribute.span, message))
             });
@@ -302,12 +300,12 @@ fn parse_and_set(
         .as_ref()
         .is_none_or(Type::takes_literal_string)
     {
-        let value = nfc::text(text.to_owned()).into();
+        let value = text.into();
         return variable.set(name, value, origin).map_err(ConfigError::new);
     }
     let sources = Sources::new(format!("the value of variable {name}"));
     let span = 0..0;
-    let expression = parser::parse::<Expression>(text).map_err(|error| {
+    let expression = module_hcl::expression(text).map_err(|error| {
         let message = message!("invalid expression: ", then = error.message);
         let source = sources.of(&span);
         source.error_at(error.line, error.column, message)
@@ -317,6 +315,6 @@ fn parse_and_set(
         span: span.clone(),
         from_json: false,
     };
-    let value = Evaluator::new(&sources, scope).evaluate(&value)?;
+    let value = Evaluator::new(&sources, scope).value(&value)?;
     variable.set(name, value, origin).map_err(ConfigError::new)
 }

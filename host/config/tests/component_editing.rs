@@ -187,3 +187,13 @@ fn rejects_invalid_source_and_signer_settings() {
         assert!(error.to_string().contains(message), "{error}");
     }
 }
+
+#[test]
+fn a_file_with_a_conditional_on_several_lines_can_be_edited() {
+    let locals = "locals {\n  a = {\n    for v in [true] : v => v # c\n    ? 1\n    : 2\n  }\n}\n";
+    let text = write("keyhost.hcl", locals, &source("a"));
+    assert!(
+        text.contains(locals) && read("keyhost.hcl", &text).is_ok(),
+        "{text}"
+    );
+}

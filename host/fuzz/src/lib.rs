@@ -207,10 +207,10 @@ pub fn tf_encryption(data: &[u8]) {
     }
 }
 
-/// Whether the input might run commands, read files or compute without bound. Configurations are
+/// Whether the input might run commands or read files. Configurations are
 /// trusted to do that, so the fuzz targets skip such input.
-fn may_be_unbounded(text: &str) -> bool {
-    let words = ["command", "file", "(", "for", "\\u"];
+fn may_have_effects(text: &str) -> bool {
+    let words = ["command", "file", "\\u"];
     words.iter().any(|word| text.contains(word))
 }
 
@@ -236,7 +236,7 @@ pub fn backend(data: &[u8]) {
     }
     let source = Source::new("fuzz".to_owned(), file.to_owned());
     if let Ok(Some(block)) = BackendBlock::parse(source, syntax)
-        && !may_be_unbounded(&text)
+        && !may_have_effects(&text)
     {
         let (context, overrides) = (Context::default(), [format!("name={value}")]);
         let result = block.evaluate(
@@ -251,7 +251,7 @@ pub fn backend(data: &[u8]) {
 
 /// Parses a configuration and resolves each of its targets.
 fn read(text: &str, syntax: Syntax, encryption: Option<&str>) {
-    if may_be_unbounded(text) || encryption.is_some_and(may_be_unbounded) {
+    if may_have_effects(text) || encryption.is_some_and(may_have_effects) {
         return;
     }
     let inputs = Inputs {

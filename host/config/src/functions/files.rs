@@ -1,18 +1,19 @@
 //! File and path functions.
 
 use std::cell::RefCell;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{env, io, mem};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hcl::Value;
-use hcl::eval::FuncArgs;
 use keyhost_secrets::message::message;
 
 use super::arguments::strings;
-use super::exact::unsupported;
+use super::paths::clean;
+use crate::language::failure::{Failure, Result, unsupported};
+use crate::language::limit::{STEP, spend};
+use crate::language::value::Value;
 use crate::watch::WatchList;
 
 /// The largest file that is read, in bytes.
@@ -49,12 +50,13 @@ fn resolve(path: impl AsRef<Path>) -> PathBuf {
 }
 
 /// Resolves a function's path argument. As in OpenTofu, `~/` is the home directory.
-fn locate(path: &str) -> Result<PathBuf, String> {
-    let literal = resolve(path);
-    if !path.starts_with("~/") {
+fn locate(path: &str) -> Result<PathBuf> {
+    spend(STEP * STEP)?;
+    let literal = resolve(clean(path));
+    if !path.starts_with('~') {
         return Ok(literal);
     }
-    let at_home = expanded(path).map(resolve);
+    let at_home = at_home(path).map(resolve);
     if !literal.exists() {
         return at_home;
     }
@@ -63,43 +65,50 @@ fn locate(path: &str) -> Result<PathBuf, String> {
     // can commit a file could then choose the key.
     let contents = |path: &Path| keyhost_secrets::file::read(path, MAXIMUM_FILE_SIZE).ok();
     match at_home {
-        Ok(path) if path.exists() && contents(&path) != contents(&literal) => Err(message!(
-            "the path names different files in the home directory and in a directory named `~`",
-            help = "use pathexpand(\"~/…\") for the first, or \"./~/…\" for the second"
-        )
-        .to_string()),
+        Ok(path) if path.exists() && contents(&path) != contents(&literal) => {
+            Err(Failure::Unsupported(message!(
+                "the path names different files in the home directory and in a directory named `~`",
+                help = "use pathexpand(\"~/…\") for the first, or \"./~/…\" for the second"
+            )))
+        }
         _ => Ok(literal),
     }
 }
 
 /// Resolves `.` and `..` lexically, without following symbolic links.
-pub(super) fn abspath(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn abspath(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
     let absolute = std::path::absolute(resolve(if path.is_empty() { "." } else { &path }));
-    let absolute = absolute.map_err(|_| "cannot determine the working directory")?;
-    let mut clean = PathBuf::new();
-    for part in absolute.components() {
-        match part {
-            Component::ParentDir => _ = clean.pop(),
-            part => clean.push(part),
-        }
-    }
-    to_value(&clean)
+    cleaned(&absolute.map_err(|_| unsupported("a path without a working directory"))?)
+        .map(Value::from)
 }
 
 /// Replaces a leading `~` with the home directory.
-pub(super) fn pathexpand(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn pathexpand(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    to_value(&expanded(&path)?)
+    Ok(if path.starts_with('~') {
+        at_home(&path)?
+    } else {
+        path
+    }
+    .into())
+}
+
+fn at_home(path: &str) -> Result<String> {
+    // OpenTofu would then ask the system for the home directory.
+    if env::var_os("HOME").is_none_or(|it| it.is_empty()) {
+        return Err(unsupported("`~`, because HOME is not set"));
+    }
+    cleaned(&expanded(path)?)
 }
 
 /// As [`pathexpand`].
-pub(crate) fn expanded(path: &str) -> Result<PathBuf, String> {
+pub(crate) fn expanded(path: &str) -> std::result::Result<PathBuf, String> {
     let Some(rest) = path.strip_prefix('~') else {
         return Ok(path.into());
     };
     if !rest.is_empty() && !rest.starts_with('/') {
-        return Err("cannot expand another user's home directory".to_owned());
+        return Err("cannot expand another user's home directory".into());
     }
     let home = env::var_os("HOME").ok_or("HOME is not set")?;
     let rest = rest.trim_start_matches('/');
@@ -109,39 +118,46 @@ pub(crate) fn expanded(path: &str) -> Result<PathBuf, String> {
     })
 }
 
-fn to_value(path: &Path) -> Result<Value, String> {
-    let text = path.to_str().ok_or("the path is not UTF-8")?;
-    Ok(text.into())
+fn cleaned(path: &Path) -> Result<String> {
+    path.to_str()
+        .map(clean)
+        .ok_or_else(|| unsupported("a path that is not UTF-8"))
 }
 
-pub(super) fn file(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn file(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
     String::from_utf8(read(&path)?)
         .map(Value::from)
-        .map_err(|_| message!("the file is not UTF-8", help = "use filebase64").to_string())
+        .map_err(|_| message!("the file is not UTF-8", help = "use filebase64").into())
 }
 
-pub(super) fn filebase64(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn filebase64(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
     Ok(STANDARD.encode(read(&path)?).into())
 }
 
-pub(super) fn fileexists(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn fileexists(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    Ok(locate(&path)?.is_file().into())
+    match locate(&path)?.metadata() {
+        Ok(found) if found.is_file() => Ok(true.into()),
+        Ok(_) => Err("the path is not a regular file".into()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false.into()),
+        Err(error) => Err(format!("the file cannot be read: {error}").into()),
+    }
 }
 
 /// Reads a file and adds it to the watch list. Errors omit the path, because it may be a secret
 /// that was passed by mistake.
-pub(super) fn read(path: &str) -> Result<Vec<u8>, String> {
+pub(super) fn read(path: &str) -> Result<Vec<u8>> {
     let path = locate(path)?;
     CURRENT.with_borrow(|(_, watched)| watched.add(&path));
     keyhost_secrets::file::read(&path, MAXIMUM_FILE_SIZE)
         .map(|mut bytes| mem::take(&mut *bytes))
         .map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => {
-                unsupported(&format!("files over {MAXIMUM_FILE_SIZE} bytes"))
+                unsupported(format!("files over {MAXIMUM_FILE_SIZE} bytes"))
             }
-            _ => format!("the file cannot be read: {error}"),
+            _ => format!("the file cannot be read: {error}").into(),
         })
+        .and_then(|bytes| spend(bytes.len()).map(|()| bytes))
 }

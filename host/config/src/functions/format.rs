@@ -1,136 +1,189 @@
-//! `format` and `formatlist`, with the Go verbs for strings and numbers.
-//! <https://opentofu.org/docs/language/functions/format/>
+//! `format` and `formatlist`. <https://opentofu.org/docs/language/functions/format/>
 
-use hcl::Value;
-use hcl::eval::FuncArgs;
+use super::json;
+use super::text::graphemes;
+use crate::language::failure::{Result, unsupported};
+use crate::language::limit::{STEP, spend};
+use crate::language::number::Number;
+use crate::language::types::Type;
+use crate::language::value::Value;
 
-use super::arguments::{to_number, to_text};
-use super::encoding::json;
-use super::exact::{check_size, unsupported};
-
-/// The largest width or precision.
-const MAXIMUM_WIDTH: usize = 1024;
-
-pub(super) fn format(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn format(arguments: &[Value]) -> Result<Value> {
     let (pattern, arguments) = arguments.split_first().ok_or("expected a format string")?;
-    fill(&to_text(pattern.clone())?, arguments.iter().cloned()).map(Value::from)
+    fill(pattern, arguments).map(Value::from)
 }
 
 /// Formats once for each element of the lists among the arguments.
-pub(super) fn formatlist(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn formatlist(arguments: &[Value]) -> Result<Value> {
     let (pattern, arguments) = arguments.split_first().ok_or("expected a format string")?;
-    let pattern = to_text(pattern.clone())?;
-    let is_plain = |verb: &str| {
-        let unpadded = verb.trim_start_matches(|it: char| it.is_ascii_digit());
-        verb.starts_with(['s', 'q']) || unpadded.starts_with('d') && !verb.starts_with("00")
-    };
-    if !pattern.replace("%%", "").split('%').skip(1).all(is_plain) {
-        return Err(unsupported("verbs other than %s, %q and %d"));
-    }
-    let mut lengths = arguments.iter().filter_map(Value::as_array).map(Vec::len);
+    pattern.text()?;
+    let lists: Vec<_> = arguments.iter().map(|it| it.elements().ok()).collect();
+    let mut lengths = lists.iter().flatten().map(|it| it.len());
     let length = lengths.next().unwrap_or(1);
     if lengths.any(|other| other != length) {
-        return Err("the lists differ in length".to_owned());
+        return Err("the lists differ in length".into());
     }
-    let (mut texts, mut size) = (Vec::new(), 0);
-    for index in 0..length {
+    let texts = (0..length).map(|index| {
+        spend(STEP * arguments.len())?;
         let row = arguments
             .iter()
-            .map(|it| it.as_array().map_or(it, |list| &list[index]));
-        let text = fill(&pattern, row.cloned());
-        let text = text.map_err(|cause| unsupported(&format!("these arguments: {cause}")))?;
-        size += text.len();
-        check_size(size)?;
-        texts.push(text);
-    }
-    Ok(texts.into())
+            .zip(&lists)
+            .map(|(it, list)| list.map_or(it, |list| &list[index]));
+        fill(pattern, &Vec::from_iter(row.cloned()))
+    });
+    Ok(Value::list(
+        Type::String,
+        texts.collect::<Result<Vec<_>>>()?,
+    ))
 }
 
-fn fill(pattern: &str, mut arguments: impl Iterator<Item = Value>) -> Result<String, String> {
-    let mut rest = pattern;
-    let mut text = String::new();
+fn fill(pattern: &Value, arguments: &[Value]) -> Result<String> {
+    let pattern = pattern.text()?;
+    let (mut rest, mut text) = (&*pattern, String::new());
+    let (mut position, mut used) = (0, 0);
     while let Some((before, after)) = rest.split_once('%') {
         text.push_str(before);
-        if let Some(after) = after.strip_prefix('%') {
+        rest = after;
+        if eat(&mut rest, '%') {
             text.push('%');
-            rest = after;
             continue;
         }
-        let end = after.find(|character: char| character.is_ascii_alphabetic());
-        let end = end.ok_or("expected a verb after %")?;
+        let verb = Verb::parse(&mut rest)?;
+        position = verb.position.unwrap_or(position + 1);
+        used = used.max(position);
         let value = arguments
-            .next()
+            .get(position - 1)
             .ok_or("too few arguments for the format string")?;
-        text.push_str(&format_value(&after[..end], &after[end..=end], value)?);
-        rest = &after[end + 1..];
+        text.push_str(&verb.apply(value)?);
     }
-    if arguments.next().is_some() {
-        return Err("too many arguments for the format string".to_owned());
+    if used < arguments.len() {
+        return Err("too many arguments for the format string".into());
     }
-    text.push_str(rest);
-    Ok(text)
+    Ok(text + rest)
 }
 
-/// Formats one value. `options` holds the flags, width and precision that precede the verb.
-fn format_value(options: &str, verb: &str, value: Value) -> Result<String, String> {
-    let flags = options.len() - options.trim_start_matches(['-', '0', '+']).len();
-    let (flags, size) = options.split_at(flags);
-    let (width, precision) = match size.split_once('.') {
-        Some((width, precision)) => (width, Some(precision)),
-        None => (size, None),
-    };
-    let precision = precision.map(parse_size).transpose()?;
-    let number = |value: &Value| to_number(value).map(|number| number.as_f64().unwrap_or_default());
-    let integer = |value: &Value| {
-        let integer = to_number(value)?.as_i64();
-        integer.ok_or_else(|| format!("%{verb} requires an integer"))
-    };
-    let unsigned = |value: &Value| {
-        let integer = to_number(value)?.as_u64();
-        integer.ok_or_else(|| format!("%{verb} requires a non-negative integer"))
-    };
-    let text = match verb {
-        "s" | "v" => match value {
-            Value::Array(_) | Value::Object(_) if verb == "v" => json(&value)?,
-            value => to_text(value)?,
-        },
-        "q" => json(&to_text(value)?.into())?,
-        "d" => integer(&value)?.to_string(),
-        "x" => format!("{:x}", unsigned(&value)?),
-        "X" => format!("{:X}", unsigned(&value)?),
-        "f" => format!("{:.*}", precision.unwrap_or(6), number(&value)?),
-        "t" if value.is_boolean() => to_text(value)?,
-        _ => return Err("unsupported verb; expected %s, %v, %q, %d, %x, %X, %f or %t".to_owned()),
-    };
-    let text = match precision {
-        Some(precision) if verb == "s" => text.chars().take(precision).collect(),
-        _ => text,
-    };
-    let text = match flags.contains('+') && matches!(verb, "d" | "f") && !text.starts_with('-') {
-        true => format!("+{text}"),
-        false => text,
-    };
-    let padding = parse_size(width)?.saturating_sub(text.chars().count());
-    Ok(if flags.contains('-') {
-        text + &" ".repeat(padding)
-    } else if flags.contains('0') && matches!(verb, "d" | "f") {
-        let (sign, digits) = match text.strip_prefix(['-', '+']) {
-            Some(digits) => text.split_at(text.len() - digits.len()),
-            None => ("", text.as_str()),
+fn eat(rest: &mut &str, wanted: char) -> bool {
+    rest.strip_prefix(wanted)
+        .map(|after| *rest = after)
+        .is_some()
+}
+
+fn take<'a>(rest: &mut &'a str, characters: &str) -> &'a str {
+    let length = rest
+        .find(|it| !characters.contains(it))
+        .unwrap_or(rest.len());
+    let taken;
+    (taken, *rest) = rest.split_at(length);
+    taken
+}
+
+fn take_count(rest: &mut &str) -> Result<usize> {
+    match take(rest, "0123456789") {
+        "" => Ok(0),
+        // Rust pads to no more than this.
+        digits => digits
+            .parse::<i16>()
+            .map(|it| it.unsigned_abs().into())
+            .map_err(|_| unsupported("a width this large")),
+    }
+}
+
+/// `%`, flags, width, `.precision`, `[position]` and a letter.
+struct Verb<'a> {
+    flags: &'a str,
+    width: usize,
+    precision: Option<usize>,
+    /// Starts at 1.
+    position: Option<usize>,
+    letter: char,
+}
+
+impl<'a> Verb<'a> {
+    fn parse(rest: &mut &'a str) -> Result<Self> {
+        let (flags, width) = (take(rest, "0#-+ "), take_count(rest)?);
+        let precision = eat(rest, '.').then(|| take_count(rest)).transpose()?;
+        let has_position = !rest.starts_with("[0") && eat(rest, '[');
+        let position = has_position.then(|| take_count(rest)).transpose()?;
+        let is_valid = position.is_none_or(|it| it > 0 && eat(rest, ']'));
+        let letter = rest.chars().next().filter(|it| is_valid && eat(rest, *it));
+        let letter = letter.ok_or("expected a verb after %")?;
+        Ok(Self {
+            flags,
+            width,
+            precision,
+            position,
+            letter,
+        })
+    }
+
+    fn has(&self, flag: char) -> bool {
+        self.flags.contains(flag)
+    }
+
+    fn apply(&self, value: &Value) -> Result<String> {
+        spend(self.width + STEP * self.precision.unwrap_or(0))?;
+        let text = match (self.letter, value) {
+            ('v', Value::String(_)) if !self.has('#') => value.text()?.to_string(),
+            ('v', Value::Number(_)) if !self.has('#') => value.number()?.general(None),
+            ('v', _) => spend(value.size().bytes).map(|()| json::encode(value))?,
+            ('s', _) => self.truncate(&value.text()?)?,
+            ('q', _) => json::encode(&self.truncate(&value.text()?)?.into()),
+            ('t', _) => return Ok(value.flag()?.to_string()),
+            ('b' | 'd' | 'f' | 'o' | 'x' | 'X', _) => return self.number(&*value.number()?),
+            ('e' | 'E' | 'g' | 'G', _) => return value.number().and(Err(unsupported("%e or %g"))),
+            _ => return Err("unknown verb".into()),
         };
-        format!("{sign}{}{digits}", "0".repeat(padding))
-    } else {
-        " ".repeat(padding) + &text
-    })
-}
+        self.pad(text, if self.has('0') { "0" } else { " " })
+    }
 
-/// Parses a width or precision.
-fn parse_size(text: &str) -> Result<usize, String> {
-    let size = if text.is_empty() {
-        Some(0)
-    } else {
-        text.parse().ok()
-    };
-    let size = size.filter(|size| *size <= MAXIMUM_WIDTH);
-    size.ok_or_else(|| "invalid or too large width".to_owned())
+    fn truncate(&self, text: &str) -> Result<String> {
+        Ok(match self.precision {
+            None | Some(0) => text.to_owned(),
+            Some(length) => graphemes(text)?.into_iter().take(length).collect(),
+        })
+    }
+
+    fn pad(&self, text: String, filler: &str) -> Result<String> {
+        if self.width == 0 {
+            return Ok(text);
+        }
+        let padding = filler.repeat(self.width.saturating_sub(graphemes(&text)?.len()));
+        Ok(if self.has('-') {
+            text + &padding
+        } else {
+            padding + &text
+        })
+    }
+
+    fn number(&self, number: &Number) -> Result<String> {
+        let sign = [
+            (number.is_negative(), "-"),
+            (self.has('+'), "+"),
+            (self.has(' '), " "),
+        ];
+        let sign = sign
+            .into_iter()
+            .find_map(|(applies, sign)| applies.then_some(sign));
+        let (prefix, digits) = match (self.letter, number.magnitude()) {
+            ('f', _) => ("", number.fixed(self.precision.unwrap_or(6))),
+            _ if !number.is_integer() => {
+                return Err(format!("%{} requires an integer", self.letter).into());
+            }
+            _ if number.is_zero() && self.precision == Some(0) => return Ok(String::new()),
+            ('b', it) => ("0b", format!("{it:b}")),
+            ('o', it) => ("0", format!("{it:o}")),
+            ('x', it) => ("0x", format!("{it:x}")),
+            ('X', it) => ("0X", format!("{it:X}")),
+            (_, it) => ("", it.to_string()),
+        };
+        let head = [sign.unwrap_or(""), if self.has('#') { prefix } else { "" }].concat();
+        let length = match self.precision {
+            Some(length) if self.letter != 'f' => length,
+            _ if self.has('0') && (self.letter == 'f' || !self.has('-')) => {
+                self.width.saturating_sub(head.len())
+            }
+            _ => 0,
+        };
+        self.pad(format!("{head}{digits:0>length$}"), " ")
+    }
 }

@@ -2,14 +2,13 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hcl::Value;
-use hcl::eval::FuncArgs;
 use sha1::Digest as _;
 use sha2::Digest as _;
 
 use super::arguments::strings;
-use super::exact::unsupported;
 use super::files;
+use crate::language::failure::{Result, unsupported};
+use crate::language::value::Value;
 
 type Hash = fn(&[u8]) -> Vec<u8>;
 type Encoding = fn(Vec<u8>) -> String;
@@ -22,18 +21,18 @@ pub(super) const SHA512: Hash = |bytes| sha2::Sha512::digest(bytes).to_vec();
 pub(super) const HEX: Encoding = hex::encode;
 pub(super) const BASE64: Encoding = |bytes| STANDARD.encode(bytes);
 
-pub(super) fn of_text(arguments: FuncArgs, hash: Hash, encode: Encoding) -> Result<Value, String> {
+pub(super) fn of_text(arguments: &[Value], hash: Hash, encode: Encoding) -> Result<Value> {
     let [text] = strings(arguments)?;
     Ok(encode(hash(text.as_bytes())).into())
 }
 
-pub(super) fn of_file(arguments: FuncArgs, hash: Hash, encode: Encoding) -> Result<Value, String> {
+pub(super) fn of_file(arguments: &[Value], hash: Hash, encode: Encoding) -> Result<Value> {
     let [path] = strings(arguments)?;
     Ok(encode(hash(&files::read(&path)?)).into())
 }
 
 /// <https://www.rfc-editor.org/rfc/rfc9562#name-uuid-version-5>
-pub(super) fn uuidv5(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn uuidv5(arguments: &[Value]) -> Result<Value> {
     let [namespace, name] = strings(arguments)?;
     let namespace = match namespace.as_str() {
         "dns" => "6ba7b810-9dad-11d1-80b4-00c04fd430c8",

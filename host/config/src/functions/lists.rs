@@ -1,162 +1,206 @@
-//! Functions that search, reorder, split and combine collections.
+//! Functions for tuples, lists and sets.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use hcl::eval::FuncArgs;
-use hcl::{Map, Value};
+use super::arguments::{each, values};
+use super::collections::{common_type, convert};
+use super::json;
+use crate::language::failure::Result;
+use crate::language::types::Collection::{List, Set};
+use crate::language::types::Type;
+use crate::language::value::Value;
 
-use super::arguments::{to_list, to_object, to_text, values};
-use super::collections::set;
-use super::exact::{check_size, to_count, to_uniform_list, uniform, unsupported};
-use crate::convert::parse_bool;
-
-/// The elements of a list of booleans. Null counts as false.
-pub(super) fn flags(arguments: FuncArgs) -> Result<Vec<bool>, String> {
-    let [list] = values(arguments)?;
-    let flag = |value: Value| match value {
-        Value::Null => Some(false),
-        Value::String(text) => parse_bool(&text),
-        value => value.as_bool(),
-    };
-    let flags: Option<_> = to_list(list)?.into_iter().map(flag).collect();
-    flags.ok_or_else(|| "expected a list of booleans".to_owned())
+pub(super) fn texts(list: &Value) -> Result<Vec<Arc<str>>> {
+    each(
+        list.convert(&List.of(Type::String))?.elements()?,
+        Value::text,
+    )
 }
 
-pub(super) fn chunklist(arguments: FuncArgs) -> Result<Value, String> {
+/// An index of a collection's elements. Values of one type are equal if their JSON is.
+fn members(collection: &Value) -> Result<BTreeSet<String>> {
+    Ok(collection.elements()?.iter().map(json::encode).collect())
+}
+
+/// The elements of a list of booleans. Null counts as false.
+pub(super) fn flags(arguments: &[Value]) -> Result<Vec<bool>> {
+    let list = convert(arguments, &List.of(Type::Bool))?;
+    each(list.elements()?, |it| Ok(*it == Value::Bool(true)))
+}
+
+pub(super) fn chunklist(arguments: &[Value]) -> Result<Value> {
     let [list, size] = values(arguments)?;
-    let list = to_uniform_list(list)?;
-    let size = match to_count(&size)? {
+    let list = list.convert(&List.of(Type::Any))?;
+    let size = match size.count()? {
         0 => usize::MAX,
         size => size,
     };
-    Ok(list.chunks(size).map(<[Value]>::to_vec).collect())
-}
-
-pub(super) fn coalescelist(arguments: FuncArgs) -> Result<Value, String> {
-    let lists = arguments.into_values().into_iter().map(to_list);
-    let lists: Result<Vec<_>, _> = lists.collect();
-    let lists = lists.map_err(|_| unsupported("arguments other than lists"))?;
-    let found = lists.into_iter().find(|list| !list.is_empty());
-    found
-        .map(Value::Array)
-        .ok_or_else(|| "all lists are empty".to_owned())
-}
-
-pub(super) fn index(arguments: FuncArgs) -> Result<Value, String> {
-    let [list, value] = values(arguments)?;
-    let mut list = uniform([to_list(list)?, vec![value]].concat())?;
-    let value = list.pop();
-    let position = list.iter().position(|it| Some(it) == value.as_ref());
-    position
-        .map(Value::from)
-        .ok_or_else(|| "the list does not contain the value".to_owned())
-}
-
-pub(super) fn matchkeys(arguments: FuncArgs) -> Result<Value, String> {
-    let [list, keys, wanted] = values(arguments)?;
-    let (list, keys) = (to_uniform_list(list)?, to_list(keys)?);
-    if list.len() != keys.len() {
-        return Err("the values and the keys differ in length".to_owned());
-    }
-    let all = uniform([keys, to_list(wanted)?].concat())?;
-    let (keys, wanted) = all.split_at(list.len());
-    let pairs = list.into_iter().zip(keys);
-    Ok(pairs
-        .filter(|(_, key)| wanted.contains(key))
-        .map(|(value, _)| value)
-        .collect())
-}
-
-pub(super) fn reverse(arguments: FuncArgs) -> Result<Value, String> {
-    let [list] = values(arguments)?;
-    Ok(to_list(list)?.into_iter().rev().collect())
-}
-
-/// The functions whose result is a set.
-pub(crate) const SET_OPERATIONS: [&str; 3] = ["setintersection", "setsubtract", "setunion"];
-
-/// The elements of all the arguments for which `keeps` holds, given which arguments contain them.
-fn combine(arguments: Vec<Value>, keeps: fn(&[bool]) -> bool) -> Result<Value, String> {
-    let sets: Result<Vec<_>, _> = arguments.into_iter().map(to_uniform_list).collect();
-    let sets = sets?;
-    if sets.is_empty() {
-        return Err("expected at least one set".to_owned());
-    }
-    let mut all = set(uniform(sets.concat())?);
-    all.retain(|value| {
-        keeps(
-            &sets
-                .iter()
-                .map(|set| set.contains(value))
-                .collect::<Vec<_>>(),
-        )
-    });
-    Ok(Value::Array(all))
-}
-
-pub(super) fn setintersection(arguments: FuncArgs) -> Result<Value, String> {
-    combine(arguments.into_values(), |found| !found.contains(&false))
-}
-
-pub(super) fn setsubtract(arguments: FuncArgs) -> Result<Value, String> {
-    combine(values::<2>(arguments)?.into(), |found| {
-        found == [true, false]
-    })
-}
-
-pub(super) fn setunion(arguments: FuncArgs) -> Result<Value, String> {
-    combine(arguments.into_values(), |_| true)
-}
-
-pub(super) fn slice(arguments: FuncArgs) -> Result<Value, String> {
-    let [list, start, end] = values(arguments)?;
-    let list = to_list(list)?;
-    let part = list.get(to_count(&start)?..to_count(&end)?);
-    Ok(part.ok_or("the indexes are out of range")?.to_vec().into())
-}
-
-pub(super) fn sort(arguments: FuncArgs) -> Result<Value, String> {
-    let [list] = values(arguments)?;
-    let mut texts = texts(list)?;
-    texts.sort();
-    Ok(texts.into())
-}
-
-pub(super) fn tomap(arguments: FuncArgs) -> Result<Value, String> {
-    let [value] = values(arguments)?;
-    if !value.is_null() {
-        uniform(to_object(value.clone())?.into_values().collect())?;
-    }
-    Ok(value)
-}
-
-pub(super) fn transpose(arguments: FuncArgs) -> Result<Value, String> {
-    let [object] = values(arguments)?;
-    let mut fields = to_object(crate::nfc::value(object))?;
-    fields.sort_keys();
-    let (mut transposed, mut size) = (BTreeMap::<_, Vec<_>>::new(), 0);
-    for (key, list) in fields {
-        for text in texts(list)? {
-            size += key.len();
-            check_size(size)?;
-            transposed.entry(text).or_default().push(key.clone());
-        }
-    }
-    let fields = transposed.into_iter().map(|(key, list)| (key, list.into()));
-    Ok(Value::Object(fields.collect()))
-}
-
-pub(super) fn zipmap(arguments: FuncArgs) -> Result<Value, String> {
-    let [keys, list] = values(arguments)?;
-    let (keys, list) = (texts(keys)?, to_list(list)?);
-    if keys.len() != list.len() {
-        return Err("the keys and the values differ in length".to_owned());
-    }
-    Ok(Value::Object(
-        keys.into_iter().zip(list).collect::<Map<_, _>>(),
+    let chunks = list.elements()?.chunks(size);
+    Ok(Value::list(
+        list.kind(),
+        chunks.map(|it| list.selection(it.to_vec())),
     ))
 }
 
-fn texts(list: Value) -> Result<Vec<String>, String> {
-    to_list(list)?.into_iter().map(to_text).collect()
+pub(super) fn coalescelist(arguments: &[Value]) -> Result<Value> {
+    if let Some(other) = arguments.iter().find(|it| it.kind().family() != Some(List)) {
+        return Err(other.mismatch("a list"));
+    }
+    let found = arguments
+        .iter()
+        .find(|it| it.elements().is_ok_and(|it| !it.is_empty()));
+    Ok(found.ok_or("all lists are empty")?.clone())
+}
+
+pub(super) fn compact(arguments: &[Value]) -> Result<Value> {
+    let list = convert(arguments, &List.of(Type::String))?;
+    let present = list
+        .elements()?
+        .iter()
+        .filter(|it| !it.is_null() && it.as_str() != Some(""));
+    Ok(list.selection(present.cloned().collect()))
+}
+
+/// The result is a list only if the arguments are lists with a common type.
+pub(super) fn concat(arguments: &[Value]) -> Result<Value> {
+    arguments.first().ok_or("expected a list")?;
+    let joined = Value::tuple(each(arguments, Value::ordered)?.concat());
+    match arguments
+        .iter()
+        .all(|it| it.kind().is(List))
+        .then(|| common_type(arguments))
+    {
+        Some(Ok(common)) => joined.convert(&common),
+        _ => Ok(joined),
+    }
+}
+
+pub(super) fn contains(arguments: &[Value]) -> Result<Value> {
+    let [list, value] = values(arguments)?;
+    Ok(list.elements()?.contains(value).into())
+}
+
+pub(super) fn distinct(arguments: &[Value]) -> Result<Value> {
+    let (list, mut seen) = (convert(arguments, &List.of(Type::Any))?, BTreeSet::new());
+    let first = list
+        .elements()?
+        .iter()
+        .filter(|it| seen.insert(json::encode(it)));
+    Ok(list.selection(first.cloned().collect()))
+}
+
+/// The element at an index, which wraps around.
+pub(super) fn element(arguments: &[Value]) -> Result<Value> {
+    let [list, index] = values(arguments)?;
+    let list = list.ordered()?;
+    let position = index.integer()?.checked_rem_euclid(list.len() as i64);
+    Ok(list[position.ok_or("the list is empty")? as usize].clone())
+}
+
+pub(super) fn flatten(arguments: &[Value]) -> Result<Value> {
+    fn add(elements: &[Value], into: &mut Vec<Value>) {
+        for element in elements {
+            match element {
+                Value::Sequence(_, inner) => add(inner, into),
+                value => into.push(value.clone()),
+            }
+        }
+    }
+    let [list] = values(arguments)?;
+    let mut flat = Vec::new();
+    add(list.elements()?, &mut flat);
+    Ok(Value::tuple(flat))
+}
+
+pub(super) fn index(arguments: &[Value]) -> Result<Value> {
+    let [list, value] = values(arguments)?;
+    let position = list
+        .ordered()?
+        .iter()
+        .position(|it| it == value && !it.is_null());
+    Ok(position
+        .ok_or("the list does not contain the value")?
+        .into())
+}
+
+pub(super) fn matchkeys(arguments: &[Value]) -> Result<Value> {
+    let lists = each(arguments, |it| it.convert(&List.of(Type::Any)))?;
+    let [list, keys, wanted] = values(&lists)?;
+    if list.elements()?.len() != keys.elements()?.len() {
+        return Err("the values and the keys differ in length".into());
+    }
+    let common = common_type([keys, wanted])?;
+    let (keys, wanted) = (keys.convert(&common)?, members(&wanted.convert(&common)?)?);
+    let pairs = list.elements()?.iter().zip(keys.elements()?);
+    let found = pairs.filter(|(_, key)| wanted.contains(&json::encode(key)));
+    Ok(list.selection(found.map(|(value, _)| value.clone()).collect()))
+}
+
+/// The only element, or null.
+pub(super) fn one(arguments: &[Value]) -> Result<Value> {
+    let [list] = values(arguments)?;
+    match list.elements()? {
+        [] => Ok(list.kind().element().map_or(Value::NULL, Value::Null)),
+        [only] => Ok(only.clone()),
+        _ => Err("the list has more than one element".into()),
+    }
+}
+
+pub(super) fn reverse(arguments: &[Value]) -> Result<Value> {
+    let [list] = values(arguments)?;
+    Ok(list.selection(list.elements()?.iter().rev().cloned().collect()))
+}
+
+/// Converts the arguments to sets of one type. Returns the first set, and the others.
+fn sets(arguments: &[Value]) -> Result<(Value, Vec<Value>)> {
+    let empty = Value::sequence(Set.of(Type::Any), Vec::new());
+    let sets = each(arguments, |it| it.convert(&empty.kind()))?;
+    let typed: Vec<_> = sets.iter().filter(|it| **it != empty).collect();
+    let common = if typed.is_empty() {
+        empty.kind()
+    } else {
+        common_type(typed)?
+    };
+    let mut sets = each(&sets, |it| it.convert(&common))?.into_iter();
+    let first = sets.next().ok_or("expected at least one set")?;
+    match sets.as_slice().iter().all(|it| it.kind() == first.kind()) {
+        true => Ok((first, sets.collect())),
+        false => Err("the sets have no common type".into()),
+    }
+}
+
+/// The elements of the first set that are in all of the others, or in none.
+pub(super) fn filter_set(arguments: &[Value], is_in_others: bool) -> Result<Value> {
+    let (first, others) = sets(arguments)?;
+    let mut kept = first.elements()?.to_vec();
+    for other in each(&others, members)? {
+        kept.retain(|it| other.contains(&json::encode(it)) == is_in_others);
+    }
+    Ok(Value::sequence(first.kind(), kept))
+}
+
+pub(super) fn setunion(arguments: &[Value]) -> Result<Value> {
+    let (first, others) = sets(arguments)?;
+    let others = each(&others, Value::elements)?.concat();
+    Ok(Value::sequence(
+        first.kind(),
+        [first.elements()?, &others].concat(),
+    ))
+}
+
+pub(super) fn slice(arguments: &[Value]) -> Result<Value> {
+    let [list, start, end] = values(arguments)?;
+    let part = list.ordered()?.get(start.count()?..end.count()?);
+    Ok(list.selection(part.ok_or("the indexes are out of range")?.to_vec()))
+}
+
+pub(super) fn sort(arguments: &[Value]) -> Result<Value> {
+    let [list] = values(arguments)?;
+    let mut texts = texts(list)?;
+    texts.sort();
+    Ok(Value::list(
+        Type::String,
+        texts.into_iter().map(Value::String),
+    ))
 }

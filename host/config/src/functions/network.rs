@@ -2,11 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use hcl::Value;
-use hcl::eval::FuncArgs;
-
-use super::arguments::{strings, to_text, values};
-use super::exact::{to_integer, unsupported};
+use super::arguments::{strings, values};
+use crate::language::failure::{Result, unsupported};
+use crate::language::types::Type;
+use crate::language::value::Value;
 
 const NO_ROOM: &str = "the prefix has too few addresses";
 
@@ -25,8 +24,18 @@ fn ones(bits: u32) -> u128 {
     u128::MAX.checked_shr(u128::BITS - bits).unwrap_or(0)
 }
 
+/// The number of a host or subnet.
+fn position(value: &Value) -> Result<i64> {
+    match value.number()?.is_integer() {
+        true => value
+            .integer()
+            .map_err(|_| unsupported("a number of more than 64 bits")),
+        false => value.integer(),
+    }
+}
+
 impl Prefix {
-    fn parse(text: &str) -> Result<Self, String> {
+    fn parse(text: &str) -> Result<Self> {
         let (address, length) = text
             .split_once('/')
             .ok_or("expected a prefix in CIDR notation")?;
@@ -43,7 +52,7 @@ impl Prefix {
     }
 
     /// OpenTofu also accepts leading zeros, and treats a mapped address partly as IPv4.
-    fn of_address(text: &str) -> Result<Self, String> {
+    fn of_address(text: &str) -> Result<Self> {
         let (first, width) = match text.parse() {
             Ok(IpAddr::V4(address)) => (address.to_bits().into(), Ipv4Addr::BITS),
             Ok(IpAddr::V6(address)) if address.to_ipv4_mapped().is_none() => {
@@ -62,7 +71,7 @@ impl Prefix {
         self.first | ones(self.host_bits)
     }
 
-    fn address(self, bits: u128) -> Result<String, String> {
+    fn address(self, bits: u128) -> Result<String> {
         match (u32::try_from(bits), Ipv6Addr::from_bits(bits)) {
             (Ok(bits), _) if self.width == Ipv4Addr::BITS => {
                 Ok(Ipv4Addr::from_bits(bits).to_string())
@@ -73,8 +82,8 @@ impl Prefix {
     }
 
     /// The first subnet whose prefix is longer by `bits`.
-    fn extend(self, bits: &Value) -> Result<Self, String> {
-        let bits = u32::try_from(to_integer(bits)?)
+    fn extend(self, bits: &Value) -> Result<Self> {
+        let bits = u32::try_from(bits.integer()?)
             .ok()
             .filter(|bits| *bits <= 32);
         let bits = bits.ok_or_else(|| unsupported("new bits outside 0 to 32"))?;
@@ -82,13 +91,13 @@ impl Prefix {
         Ok(Self { host_bits, ..self })
     }
 
-    fn to_value(self) -> Result<Value, String> {
+    fn to_value(self) -> Result<Value> {
         let length = self.width - self.host_bits;
         Ok(format!("{}/{length}", self.address(self.first)?).into())
     }
 }
 
-pub(super) fn cidrcontains(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn cidrcontains(arguments: &[Value]) -> Result<Value> {
     let [outer, inner] = strings(arguments)?;
     let outer = Prefix::parse(&outer)?;
     let inner = match inner.contains('/') {
@@ -96,16 +105,16 @@ pub(super) fn cidrcontains(arguments: FuncArgs) -> Result<Value, String> {
         false => Prefix::of_address(&inner)?,
     };
     if outer.width != inner.width {
-        return Err("the addresses are of different families".to_owned());
+        return Err("the addresses are of different families".into());
     }
     inner.address(inner.last())?;
     Ok((outer.first <= inner.first && inner.last() <= outer.last()).into())
 }
 
 /// A negative host number counts from the end.
-pub(super) fn cidrhost(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn cidrhost(arguments: &[Value]) -> Result<Value> {
     let [prefix, number] = values(arguments)?;
-    let (prefix, number) = (Prefix::parse(&to_text(prefix)?)?, to_integer(&number)?);
+    let (prefix, number) = (Prefix::parse(&prefix.text()?)?, position(number)?);
     let distance = u128::from(number.unsigned_abs());
     let offset = match number < 0 {
         true => ones(prefix.host_bits).checked_sub(distance - 1),
@@ -116,34 +125,34 @@ pub(super) fn cidrhost(arguments: FuncArgs) -> Result<Value, String> {
         .into())
 }
 
-pub(super) fn cidrnetmask(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn cidrnetmask(arguments: &[Value]) -> Result<Value> {
     let [prefix] = strings(arguments)?;
     let prefix = Prefix::parse(&prefix)?;
     if prefix.width != Ipv4Addr::BITS {
-        return Err("only IPv4 prefixes have a netmask".to_owned());
+        return Err("only IPv4 prefixes have a netmask".into());
     }
     Ok(prefix
         .address(ones(prefix.width) ^ ones(prefix.host_bits))?
         .into())
 }
 
-pub(super) fn cidrsubnet(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn cidrsubnet(arguments: &[Value]) -> Result<Value> {
     let [prefix, bits, number] = values(arguments)?;
-    let prefix = Prefix::parse(&to_text(prefix)?)?;
-    let mut subnet = prefix.extend(&bits)?;
-    let number = u128::try_from(to_integer(&number)?);
+    let prefix = Prefix::parse(&prefix.text()?)?;
+    let mut subnet = prefix.extend(bits)?;
+    let number = u128::try_from(position(number)?);
     let number = number.map_err(|_| unsupported("a negative subnet number"))?;
     if number > ones(prefix.host_bits - subnet.host_bits) {
-        return Err(NO_ROOM.to_owned());
+        return Err(NO_ROOM.into());
     }
     subnet.first |= number.checked_shl(subnet.host_bits).unwrap_or(0);
     subnet.to_value()
 }
 
 /// Allocates consecutive subnets, each aligned to its size.
-pub(super) fn cidrsubnets(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn cidrsubnets(arguments: &[Value]) -> Result<Value> {
     let (prefix, sizes) = arguments.split_first().ok_or("expected a prefix")?;
-    let prefix = Prefix::parse(&to_text(prefix.clone())?)?;
+    let prefix = Prefix::parse(&prefix.text()?)?;
     // OpenTofu starts at the subnet before the prefix, which wraps around here.
     if prefix.first == 0 {
         return Err(unsupported("a prefix that starts at address zero"));
@@ -152,7 +161,7 @@ pub(super) fn cidrsubnets(arguments: FuncArgs) -> Result<Value, String> {
     let allocate = |bits| {
         let mut subnet = prefix.extend(bits)?;
         if subnet.host_bits == prefix.host_bits {
-            return Err("a subnet must extend the prefix by at least one bit".to_owned());
+            return Err("a subnet must extend the prefix by at least one bit".into());
         }
         let first = (used | ones(subnet.host_bits)).checked_add(1);
         subnet.first = first
@@ -164,6 +173,6 @@ pub(super) fn cidrsubnets(arguments: FuncArgs) -> Result<Value, String> {
     sizes
         .iter()
         .map(allocate)
-        .collect::<Result<_, _>>()
-        .map(Value::Array)
+        .collect::<Result<Vec<_>>>()
+        .map(|it| Value::list(Type::String, it))
 }

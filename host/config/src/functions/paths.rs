@@ -1,11 +1,10 @@
 //! Functions that split a path as Go's `filepath` does on Unix, without looking at files.
 
-use hcl::Value;
-use hcl::eval::FuncArgs;
-
 use super::arguments::strings;
+use crate::language::failure::Result;
+use crate::language::value::Value;
 
-pub(super) fn basename(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn basename(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
     let last = path.rsplit('/').find(|part| !part.is_empty());
     Ok(last
@@ -14,12 +13,16 @@ pub(super) fn basename(arguments: FuncArgs) -> Result<Value, String> {
 }
 
 /// Everything before the last slash, with `.` and `..` resolved.
-pub(super) fn dirname(arguments: FuncArgs) -> Result<Value, String> {
+pub(super) fn dirname(arguments: &[Value]) -> Result<Value> {
     let [path] = strings(arguments)?;
-    let (directory, _) = path.rsplit_once('/').unwrap_or_default();
+    Ok(clean(path.trim_end_matches(|it| it != '/')).into())
+}
+
+/// Resolves `.` and `..` without following symbolic links.
+pub(super) fn clean(path: &str) -> String {
     let is_absolute = path.starts_with('/');
     let mut parts = Vec::new();
-    for part in directory.split('/') {
+    for part in path.split('/') {
         match part {
             "" | "." => {}
             ".." if is_absolute || parts.last().is_some_and(|last| *last != "..") => {
@@ -28,9 +31,9 @@ pub(super) fn dirname(arguments: FuncArgs) -> Result<Value, String> {
             part => parts.push(part),
         }
     }
-    Ok(match parts.join("/") {
-        joined if is_absolute => format!("/{joined}").into(),
-        joined if joined.is_empty() => ".".into(),
-        joined => joined.into(),
-    })
+    match parts.join("/") {
+        joined if is_absolute => format!("/{joined}"),
+        joined if joined.is_empty() => ".".to_owned(),
+        joined => joined,
+    }
 }

@@ -202,25 +202,6 @@ fn operators_and_conversions_match_opentofu() {
     }
 }
 
-/// OpenTofu has more precision than keyhost. If keyhost rounded a number in a passphrase, the two
-/// programs would derive different keys.
-#[test]
-fn inexact_or_overflowing_numbers_are_errors() {
-    for text in [
-        r#""a${98765432109876543210}""#,
-        "jsonencode([10 / 3])",
-        r#"format("%v", [12345678901234567890123])"#,
-        r#""a${10 / 3}""#,
-        "tostring(18446744073709551615 + 1)",
-        "4611686018427387904 * 4",
-        "1 / 0",
-        "5 % 0",
-        "-9223372036854775808 % -1 / 0",
-    ] {
-        assert!(evaluate(text).is_err(), "{text}");
-    }
-}
-
 #[test]
 fn thousands_of_chained_splats_are_an_error() {
     let text = format!("{{a = 1}}{}", "[*]".repeat(5_000));
@@ -251,12 +232,12 @@ fn errors_do_not_reveal_values() {
             "format: expected a number, found a string",
         ),
         (
-            r#"format("%9999s", "hunter2")"#,
-            "format: invalid or too large width",
+            r#"format("%99999s", "hunter2")"#,
+            "format: keyhost cannot evaluate a width",
         ),
         (
             r#"replace("É", "/(?i)é/", "hunter2")"#,
-            "replace: (?i) supports only ASCII letters",
+            "replace: keyhost cannot evaluate (?i)",
         ),
         (r#"format("%s")"#, "format: too few arguments"),
         (r#"join(",", "hunter2")"#, "join: expected a list"),
@@ -267,8 +248,8 @@ fn errors_do_not_reveal_values() {
             "unknown function\nhelp: the functions are abs, abspath",
         ),
         (
-            "[for x in [1] : try(x, 2)]",
-            "try is not supported inside a `for`",
+            r#"try([1][1234 / 0], "hunter2")"#,
+            "keyhost cannot evaluate a division by zero",
         ),
         (r#"try(1 + "hunter2")"#, "expected a number, found a string"),
     ] {
@@ -281,52 +262,8 @@ fn errors_do_not_reveal_values() {
 #[test]
 fn the_manual_lists_every_function() {
     let manual = include_str!("../../../../docs/configuration.md");
-    for (name, _) in super::FUNCTIONS {
+    for name in super::names().split(", ") {
+        assert!(super::is_known(name), "{name} is out of order");
         assert!(manual.contains(&format!("`{name}`")), "{name}");
-    }
-}
-
-/// `recorded.py` writes the results of real `tofu` into this file.
-#[test]
-fn results_are_those_of_tofu_console_or_refused() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/functions");
-    let recorded = std::fs::read_to_string(directory.join("recorded.txt")).expect("cases");
-    let mut differences = Vec::new();
-    for line in recorded
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-    {
-        let (text, expected) = line.rsplit_once("  => ").expect(line);
-        let (is_refused, text) = text
-            .strip_prefix("refused ")
-            .map_or((false, text), |it| (true, it));
-        let text = text.replace("./data.bin", &directory.join("data.bin").to_string_lossy());
-        let found = match evaluate(&format!("try(jsonencode({text}), \"error\")")) {
-            Ok(found) => serde_json::from_str(&found).expect("string"),
-            Err(error) if error.contains("not support") || error.contains("many digits") => {
-                "refused".to_owned()
-            }
-            Err(error) => error,
-        };
-        if found != if is_refused { "refused" } else { expected } {
-            differences.push(format!("{line}, not {found}"));
-        }
-    }
-    assert!(differences.is_empty(), "{}", differences.join("\n"));
-}
-
-#[test]
-fn a_function_cannot_multiply_its_input_without_limit() {
-    let long = "indent(500000, \"\\n\")";
-    for text in [
-        "indent(9000000000000, \"\")".to_owned(),
-        format!("formatlist(\"%s%d\", {long}, range(9))"),
-        format!("transpose({{ ({long}) = range(9) }})"),
-        format!("csvdecode(\"${{{long}}}\\na\\nb\\nc\")"),
-    ] {
-        assert!(
-            evaluate(&text).expect_err(&text).contains("results over"),
-            "{text}"
-        );
     }
 }

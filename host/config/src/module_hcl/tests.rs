@@ -107,7 +107,7 @@ fn an_unreadable_expression_is_an_error_only_where_it_is_needed() {
 
 #[test]
 fn a_variable_that_keyhost_cannot_evaluate_matters_only_to_its_users() {
-    let variables = b"variable \"v\" {\n type = string\n default = 12345678901234567890123\n}\n\
+    let variables = b"variable \"v\" {\n type = string\n default = 1 / 0\n}\n\
         variable \"w\" { default = [] }\nlocals { a = var.w[0] }\n";
     let files = [
         ("m.tf", &variables[..]),

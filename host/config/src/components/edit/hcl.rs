@@ -5,6 +5,7 @@ use hcl_edit::{Ident, Span as _};
 use keyhost_secrets::shown_text::is_invisible;
 use serde_json::Value;
 
+use crate::module_hcl;
 use crate::spans::{append, delete, indentation, replace};
 use crate::template::quote;
 
@@ -18,7 +19,7 @@ pub(super) fn set(
     value: &Value,
 ) -> Option<String> {
     let retry = |text: String| set(&text, name, nested, attribute, value);
-    let body: Body = text.parse().ok()?;
+    let body = module_hcl::structure(text)?;
     let Some(mut block) = component(&body, name) else {
         return retry(append_component(text, name));
     };
@@ -46,7 +47,7 @@ pub(super) fn set(
 /// Sets `sha256` in the `component` block `name`. Returns `None` if the block does not exist, or
 /// has neither a `sha256` nor a `path` attribute.
 pub(super) fn pin(text: &str, name: &str, digest: &Value) -> Option<String> {
-    let body: Body = text.parse().ok()?;
+    let body = module_hcl::structure(text)?;
     let block = &component(&body, name)?.body;
     if !block.has_attribute("sha256") {
         let path = block.get_attribute("path")?.span()?;
@@ -71,7 +72,7 @@ fn next_line(text: &str, end: usize) -> Option<usize> {
 }
 
 pub(super) fn remove(text: &str, name: &str, item: &str) -> Option<String> {
-    let body: Body = text.parse().ok()?;
+    let body = module_hcl::structure(text)?;
     let span = component(&body, name).and_then(|block| match block.body.get_attribute(item) {
         Some(attribute) => attribute.span(),
         None => block.body.get_blocks(item).next()?.span(),

@@ -1,0 +1,256 @@
+//! Walks an expression: literals, names, loops and calls.
+
+use hcl_edit::expr::{Expression, ForExpr, FuncCall, Object, ObjectKey};
+use hcl_edit::{Decorated, Ident};
+
+use super::failure::{Failure, Result, all, unsupported};
+use super::limit::{STEP, spend};
+use super::number::Number;
+use super::types::{Collection, Fields, Type, sorted};
+use super::value::Value;
+use super::{operators, templates, traversals};
+use crate::{functions, names, nfc};
+
+/// The names that are in scope at one place in an expression.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Interpreter<'a> {
+    /// A name without a value stands for any value.
+    names: &'a [(&'a str, Option<Value>)],
+    outer: Option<&'a Self>,
+    /// Whether an error here could be caught, and so decide the value.
+    pub(super) is_in_try: bool,
+}
+
+/// The names of a loop's key and value.
+type LoopNames<'a> = (&'a Option<Decorated<Ident>>, &'a Decorated<Ident>);
+
+impl<'a> Interpreter<'a> {
+    pub(crate) fn new(names: &'a [(&'a str, Option<Value>)]) -> Self {
+        Self {
+            names,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn evaluate(&self, expression: &Expression) -> Result<Value> {
+        spend(STEP)?;
+        let value = match expression {
+            Expression::Null(_) => Ok(Value::NULL),
+            Expression::Bool(flag) => Ok((**flag).into()),
+            // The parser has rounded its own copy to 64 bits.
+            Expression::Number(number) => number_literal(number),
+            Expression::String(text) => spend(text.len()).map(|()| text.as_str().into()),
+            Expression::Array(elements) => {
+                tuple(elements.iter().map(|it| self.evaluate(it)).collect())
+            }
+            Expression::Object(object) => self.object(object),
+            Expression::StringTemplate(template) => templates::string(self, template),
+            Expression::HeredocTemplate(heredoc) => templates::heredoc(self, heredoc),
+            Expression::Parenthesis(inner) => self.evaluate(inner.inner()),
+            Expression::Variable(name) => self.name(name),
+            Expression::Conditional(conditional) => operators::conditional(self, conditional),
+            Expression::FuncCall(call) => self.call(call).map_err(|it| it.with_type(Type::Any)),
+            Expression::Traversal(traversal) => traversals::evaluate(self, traversal),
+            Expression::UnaryOp(operation) => operators::unary(self, operation),
+            Expression::BinaryOp(operation) => operators::binary(self, operation),
+            Expression::ForExpr(comprehension) => self.comprehension(comprehension),
+        };
+        match &value {
+            Ok(value) => value.size().check()?,
+            // A loop keeps the message of each failure.
+            Err(_) => spend(4 * STEP)?,
+        }
+        value
+    }
+
+    fn name(&self, name: &str) -> Result<Value> {
+        match (
+            self.names.iter().find(|(other, _)| *other == name),
+            self.outer,
+        ) {
+            (Some((_, value)), _) => value.clone().ok_or_else(|| unsupported("this loop")),
+            (None, Some(outer)) => outer.name(name),
+            (None, None) => Err(Failure::Unsupported(names::unknown())),
+        }
+    }
+
+    fn object(&self, written: &Object) -> Result<Value> {
+        let field = |key: &ObjectKey, value| {
+            let name = match key {
+                ObjectKey::Ident(name) => spend(name.len()).map(|()| nfc::shared(name))?,
+                ObjectKey::Expression(Expression::Null(_)) => "null".into(),
+                ObjectKey::Expression(Expression::Traversal(it))
+                    if traversals::is_reference(it) =>
+                {
+                    return Err("a reference that is used as a key must be in parentheses".into());
+                }
+                ObjectKey::Expression(key) => self.evaluate(key)?.text()?,
+            };
+            Ok((name, self.evaluate(value)))
+        };
+        let fields = all(written.iter().map(|(key, value)| field(key, value.expr())));
+        object(fields.map_err(|it| it.with_type(Type::Any))?)
+    }
+
+    fn bind<T>(
+        &self,
+        names: LoopNames<'_>,
+        pair: Option<(Value, Value)>,
+        body: impl FnOnce(&Interpreter<'_>) -> T,
+    ) -> T {
+        let (key, value) = pair.unzip();
+        let names = [
+            (names.1.as_str(), value),
+            (names.0.as_ref().map_or("", |it| it.as_str()), key),
+        ];
+        body(&Interpreter {
+            names: &names,
+            outer: Some(self),
+            is_in_try: self.is_in_try,
+        })
+    }
+
+    /// Runs `body` for each element of a collection.
+    pub(super) fn for_each(
+        &self,
+        names: LoopNames<'_>,
+        collection: &Value,
+        mut body: impl FnMut(&Interpreter<'_>) -> Result<()>,
+    ) -> Result<()> {
+        let mut visit = |key: Value, value: &Value| {
+            spend(STEP)?;
+            self.bind(names, Some((key, value.clone())), &mut body)
+        };
+        if let Value::Mapping(_, fields) = collection {
+            fields
+                .keys()
+                .try_for_each(|name| spend(STEP + name.len()))?;
+            return sorted(fields)
+                .try_for_each(|(name, it)| visit(Value::String(name.clone()), it));
+        }
+        // The key of a set's element is the element.
+        let has_index = names.0.is_some() && !collection.kind().is(Collection::Set);
+        let mut elements = collection.elements()?.iter().enumerate();
+        elements.try_for_each(|(index, it)| {
+            visit(if has_index { index.into() } else { it.clone() }, it)
+        })
+    }
+
+    fn comprehension(&self, written: &ForExpr) -> Result<Value> {
+        let names = (&written.intro.key_var, &written.intro.value_var);
+        let collection = self
+            .evaluate(&written.intro.collection_expr)
+            .map_err(|failure| {
+                // OpenTofu goes on to visit the valid parts of a collection.
+                let kind = failure.kind().filter(|it| it.family().is_none());
+                failure.with_type(kind.map(|_| Type::Any))
+            })?;
+        let is_kept = |scope: &Interpreter<'_>| {
+            (written.cond.as_ref()).map_or(Ok(true), |it| scope.evaluate(&it.expr)?.flag())
+        };
+        // OpenTofu checks the condition even if there is no element.
+        if let Err(failure @ Failure::Invalid(..)) = self.bind(names, None, is_kept) {
+            return Err(failure.with_type(Type::Any));
+        }
+        let (mut elements, mut groups) = (Vec::new(), Fields::<Vec<_>>::new());
+        let visited = self.for_each(names, &collection, |scope| {
+            if is_kept(scope)? {
+                let group = match &written.key_expr {
+                    Some(key) => groups.entry(scope.evaluate(key)?.text()?).or_default(),
+                    None => &mut elements,
+                };
+                group.push(scope.evaluate(&written.value_expr));
+            }
+            Ok(())
+        });
+        visited.map_err(|it| it.with_type(Type::Any))?;
+        let field = |mut group: Vec<Result<Value>>| match group.len() {
+            _ if written.grouping => tuple(group),
+            1 => group.swap_remove(0),
+            _ => Err(Failure::from("duplicate key in an object").with_type(kind_of(&group[0]))),
+        };
+        match written.key_expr {
+            Some(_) => object(
+                groups
+                    .into_iter()
+                    .map(|(name, group)| (name, field(group)))
+                    .collect(),
+            ),
+            None => tuple(elements),
+        }
+    }
+
+    fn call(&self, call: &FuncCall) -> Result<Value> {
+        let name = call.name.name.as_str();
+        let mut written: Vec<_> = call.args.iter().collect();
+        let expanded = match written.pop_if(|_| call.args.expand_final()) {
+            Some(last) => self.evaluate(last)?.elements()?.to_vec(),
+            None => Vec::new(),
+        };
+        spend(STEP * expanded.len())?;
+        let count = written.len() + expanded.len();
+        let scope = Self {
+            is_in_try: self.is_in_try || matches!(name, "try" | "can"),
+            ..*self
+        };
+        let arguments = written.into_iter().map(|it| scope.evaluate(it));
+        let arguments = arguments.chain(expanded.into_iter().map(Ok));
+        match name {
+            "try" => first_valid(arguments),
+            "can" if count != 1 => Err("can: expected one argument".into()),
+            "can" => match first_valid(arguments) {
+                Err(Failure::Invalid(..)) => Ok(false.into()),
+                result => result.map(|_| true.into()),
+            },
+            _ => functions::call(name, &all(arguments)?, self.is_in_try).map_err(|it| it.of(name)),
+        }
+    }
+}
+
+fn number_literal(number: &hcl_edit::Formatted<hcl_edit::Number>) -> Result<Value> {
+    let text = number.as_repr().map_or_else(
+        || number.value().to_string(),
+        |it| it.replace([' ', '\t'], ""),
+    );
+    spend(STEP + text.len())?;
+    Number::parse(&text).map(Value::from)
+}
+
+fn first_valid(results: impl Iterator<Item = Result<Value>>) -> Result<Value> {
+    let mut first = None;
+    for result in results {
+        match result {
+            Err(failure @ Failure::Invalid(..)) => first = first.or(Some(failure)),
+            result => return result,
+        }
+    }
+    Err(first.unwrap_or_else(|| "try: expected an argument".into()))
+}
+
+/// The type that OpenTofu gives an expression, if keyhost can tell.
+pub(super) fn kind_of(result: &Result<Value>) -> Option<Type> {
+    result
+        .as_ref()
+        .map_or_else(Failure::kind, |it| Some(it.kind()))
+}
+
+pub(super) fn tuple(elements: Vec<Result<Value>>) -> Result<Value> {
+    spend(2 * STEP)?;
+    let kinds: Option<_> = elements.iter().map(kind_of).collect();
+    all(elements)
+        .map(Value::tuple)
+        .map_err(|it| it.with_type(kinds.map(Type::tuple)))
+}
+
+/// The last value of a name wins, but the others must be valid too.
+fn object(fields: Vec<(std::sync::Arc<str>, Result<Value>)>) -> Result<Value> {
+    spend(8 * STEP)?;
+    let kinds: Option<_> = fields
+        .iter()
+        .map(|(name, it)| Some((name.clone(), kind_of(it)?)))
+        .collect();
+    let fields = all(fields.into_iter().map(|(name, it)| Ok((name, it?))));
+    Ok(Value::object(Fields::from_iter(
+        fields.map_err(|it| it.with_type(kinds.map(Type::object)))?,
+    )))
+}

@@ -1,0 +1,397 @@
+//! OpenTofu's numbers: binary floating point, in which each number has its own precision. Rounding
+//! errors show in their text, so keyhost has to make the same ones. <https://pkg.go.dev/math/big#Float>
+
+use std::cmp::Ordering;
+
+use num_bigint_dig::{BigInt, BigUint, Sign};
+
+use super::failure::{Failure, Result, unsupported};
+
+/// The precision of a number that was parsed, in bits. A count, such as a length, has 64.
+const PARSED: usize = 512;
+
+/// The most digits that are parsed, and the largest decimal exponent.
+pub(crate) const MAXIMUM_DIGITS: usize = 1000;
+
+/// `mantissa` × 2^`exponent`. Infinity is refused. Negative zero can be printed and compared for
+/// equality, but is no operand.
+#[derive(Clone)]
+pub(crate) struct Number {
+    is_negative: bool,
+    /// Odd, unless the number is zero.
+    mantissa: BigUint,
+    exponent: isize,
+    precision: usize,
+}
+
+fn power(base: u32, exponent: usize) -> BigUint {
+    if exponent == 0 {
+        return 1_u32.into();
+    }
+    let root = power(base, exponent / 2);
+    &root * &root * if exponent % 2 == 1 { base } else { 1 }
+}
+
+/// Multiplies by 2^`bits`, and drops any fraction.
+fn shift(value: &BigUint, bits: isize) -> BigUint {
+    match bits < 0 {
+        true => value >> bits.unsigned_abs(),
+        false => value << bits.unsigned_abs(),
+    }
+}
+
+/// Divides by 2^`bits`. A tie goes to the even neighbour.
+fn shift_rounding(value: BigUint, bits: usize) -> BigUint {
+    if bits == 0 {
+        return value;
+    }
+    let is_even = (&value >> bits).trailing_zeros() != Some(0);
+    match is_even && value.trailing_zeros() == Some(bits - 1) {
+        true => value >> bits,
+        false => ((value >> (bits - 1)) + 1_u32) >> 1,
+    }
+}
+
+pub(crate) fn out_of_range() -> Failure {
+    unsupported("a number that is infinite or has too many digits")
+}
+
+impl Number {
+    fn new(is_negative: bool, mantissa: BigUint, exponent: isize, precision: usize) -> Self {
+        let excess = mantissa.bits().saturating_sub(precision);
+        let mantissa = shift_rounding(mantissa, excess);
+        let zeros = mantissa.trailing_zeros();
+        Self {
+            is_negative: is_negative && zeros.is_some(),
+            mantissa: mantissa >> zeros.unwrap_or(0),
+            exponent: zeros.map_or(0, |zeros| exponent + (excess + zeros).cast_signed()),
+            precision,
+        }
+    }
+
+    pub(crate) fn integer(is_negative: bool, magnitude: BigUint) -> Self {
+        let precision = magnitude.bits().max(64);
+        Self::new(is_negative, magnitude, 0, precision)
+    }
+
+    pub(crate) fn with_precision(self, precision: usize) -> Self {
+        Self::new(self.is_negative, self.mantissa, self.exponent, precision)
+    }
+
+    /// Sets the sign of a result, and checks its range.
+    fn finish(self, is_negative: bool) -> Result<Self> {
+        match self.exponent.unsigned_abs() <= 4 * MAXIMUM_DIGITS {
+            true => Ok(Self {
+                is_negative,
+                ..self
+            }),
+            false => Err(out_of_range()),
+        }
+    }
+
+    pub(crate) fn parse(text: &str) -> Result<Self> {
+        let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+        if matches!(unsigned, "Inf" | "inf") {
+            return Err(out_of_range());
+        }
+        let (digits, exponent) = unsigned
+            .split_once(['e', 'E', 'p', 'P'])
+            .unwrap_or((unsigned, "0"));
+        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+        let digits = [whole, fraction].concat();
+        let is_decimal = !digits.is_empty() && digits.bytes().all(|it| it.is_ascii_digit());
+        let exponent = exponent.parse::<isize>().ok().filter(|_| is_decimal);
+        let exponent = exponent.ok_or("expected a number, found a string")?;
+        if digits.len().max(exponent.unsigned_abs()) > MAXIMUM_DIGITS {
+            return Err(out_of_range());
+        }
+        let twos = exponent - fraction.len().cast_signed();
+        let fives = twos
+            - if text.contains(['p', 'P']) {
+                exponent
+            } else {
+                0
+            };
+        let mantissa: BigUint = digits.parse().map_err(|_| out_of_range())?;
+        let scale = power(5, fives.unsigned_abs());
+        let number = match fives < 0 {
+            true => Self::ratio(&mantissa, &scale, twos, PARSED),
+            false => Self::new(false, mantissa * scale, twos, PARSED),
+        };
+        super::limit::spend(number.cost())?;
+        number.finish(text.starts_with('-'))
+    }
+
+    fn ratio(dividend: &BigUint, divisor: &BigUint, exponent: isize, precision: usize) -> Self {
+        let extra = precision + divisor.bits() + 2;
+        let dividend = dividend << extra;
+        let quotient = &dividend / divisor;
+        // One more bit keeps an inexact quotient from passing for a tie.
+        let rest = u32::from(&quotient * divisor != dividend);
+        Self::new(
+            false,
+            (quotient << 1) + rest,
+            exponent - extra.cast_signed() - 1,
+            precision,
+        )
+    }
+
+    /// What it costs to compute with this number, or to print it.
+    pub(super) fn cost(&self) -> usize {
+        match self.is_exact_integer() {
+            true => self.mantissa.bits() + self.exponent.unsigned_abs(),
+            false => 16 * (self.precision + self.exponent.unsigned_abs()),
+        }
+    }
+
+    pub(crate) fn is_zero(&self) -> bool {
+        self.mantissa.bits() == 0
+    }
+
+    pub(crate) fn is_negative(&self) -> bool {
+        self.is_negative
+    }
+
+    pub(crate) fn is_integer(&self) -> bool {
+        self.exponent >= 0
+    }
+
+    fn is_exact_integer(&self) -> bool {
+        self.is_integer() && self.mantissa.bits() + self.exponent.unsigned_abs() <= self.precision
+    }
+
+    /// The integer part, without the sign.
+    pub(crate) fn magnitude(&self) -> BigUint {
+        shift(&self.mantissa, self.exponent)
+    }
+
+    pub(crate) fn to_i64(&self) -> Option<i64> {
+        self.is_integer()
+            .then(|| self.scaled(0).to_string().parse().ok())?
+    }
+
+    /// The mantissa that the number would have with a smaller exponent.
+    fn scaled(&self, exponent: isize) -> BigInt {
+        let sign = if self.is_negative {
+            Sign::Minus
+        } else {
+            Sign::Plus
+        };
+        BigInt::from_biguint(sign, shift(&self.mantissa, self.exponent - exponent))
+    }
+
+    pub(crate) fn compare(&self, other: &Self) -> Ordering {
+        let exponent = self.exponent.min(other.exponent);
+        self.scaled(exponent).cmp(&other.scaled(exponent))
+    }
+
+    pub(crate) fn abs(&self) -> Self {
+        Self {
+            is_negative: false,
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn negate(&self) -> Result<Self> {
+        self.clone().finish(!self.is_negative)
+    }
+
+    /// The nearest integer above or below.
+    pub(crate) fn round(&self, is_up: bool) -> Self {
+        let step = u32::from(!self.is_integer() && is_up != self.is_negative);
+        Self::new(self.is_negative, self.magnitude() + step, 0, self.precision)
+    }
+
+    pub(crate) fn add(&self, other: &Self) -> Self {
+        let exponent = self.exponent.min(other.exponent);
+        let [a, b] = [self, other].map(|it| shift(&it.mantissa, it.exponent - exponent));
+        let (is_negative, sum) = match self.is_negative == other.is_negative {
+            true => (self.is_negative, a + b),
+            false if a > b => (self.is_negative, a - b),
+            false => (other.is_negative, b - a),
+        };
+        Self::new(
+            is_negative,
+            sum,
+            exponent,
+            self.precision.max(other.precision),
+        )
+    }
+
+    pub(super) fn subtract(&self, other: &Self) -> Self {
+        self.add(&Self {
+            is_negative: !other.is_negative,
+            ..other.clone()
+        })
+    }
+
+    pub(super) fn multiply(&self, other: &Self) -> Result<Self> {
+        let mut product = self.product(other, PARSED);
+        product.precision = self
+            .precision
+            .max(other.precision)
+            .max(product.mantissa.bits());
+        product.finish(self.is_negative != other.is_negative)
+    }
+
+    /// The product, with the sign of `self`.
+    fn product(&self, other: &Self, precision: usize) -> Self {
+        Self::new(
+            self.is_negative,
+            &self.mantissa * &other.mantissa,
+            self.exponent + other.exponent,
+            precision,
+        )
+    }
+
+    pub(crate) fn divide(&self, other: &Self) -> Result<Self> {
+        match (self.is_zero(), other.is_zero()) {
+            (true, true) => return Err("cannot divide zero by zero".into()),
+            (false, true) => return Err(unsupported("a division by zero")),
+            _ => {}
+        }
+        let (exponent, precision) = (
+            self.exponent - other.exponent,
+            self.precision.max(other.precision),
+        );
+        Self::ratio(&self.mantissa, &other.mantissa, exponent, precision)
+            .finish(self.is_negative != other.is_negative)
+    }
+
+    pub(super) fn remainder(&self, other: &Self) -> Result<Self> {
+        if self.is_zero() || other.is_zero() {
+            return Ok(self.clone());
+        }
+        let times = Self::new(
+            self.is_negative,
+            self.divide(other)?.magnitude(),
+            0,
+            self.precision,
+        );
+        Ok(self.subtract(&times.product(other, self.precision)))
+    }
+
+    /// The text to which the number converts. It has no exponent.
+    pub(crate) fn text(&self) -> String {
+        self.shortest().positional(self.is_negative)
+    }
+
+    /// Go's `%f`, without the sign.
+    pub(crate) fn fixed(&self, places: usize) -> String {
+        let scaled = shift(&(&self.mantissa * power(10, places)), self.exponent.max(0));
+        let digits = shift_rounding(scaled, self.exponent.min(0).unsigned_abs()).to_string();
+        let mut text = format!("{digits:0>width$}", width = places + 1);
+        if places > 0 {
+            text.insert(text.len() - places, '.');
+        }
+        text
+    }
+
+    /// Go's `%g`, with at most this many digits, or with as many as identify the number.
+    pub(crate) fn general(&self, digits: Option<usize>) -> String {
+        let mut decimal = match digits {
+            Some(digits) => Decimal::new(&self.mantissa, self.exponent).rounded(digits),
+            None => self.shortest(),
+        };
+        let exponent = decimal.point - 1;
+        if (-4..digits.unwrap_or(6).cast_signed()).contains(&exponent) {
+            return decimal.positional(self.is_negative);
+        }
+        decimal.point = 1;
+        format!("{}e{exponent:+03}", decimal.positional(self.is_negative))
+    }
+
+    /// The fewest digits that are within half a unit of the last bit.
+    fn shortest(&self) -> Decimal {
+        let exact = Decimal::new(&self.mantissa, self.exponent);
+        if self.is_exact_integer() {
+            return exact;
+        }
+        let spare = self.precision + 1 - self.mantissa.bits();
+        let (middle, is_even) = (&self.mantissa << spare, spare > 1);
+        let [low, high] = [&middle - 1_u32, &middle + 1_u32]
+            .map(|it| Decimal::new(&it, self.exponent - spare.cast_signed()));
+        for length in 1..=exact.digits.len() {
+            let [below, digit, above] = [&low, &exact, &high].map(|it| it.at(length - 1));
+            let may_fall = below != digit || is_even && length == low.digits.len();
+            let may_rise =
+                above != digit && (is_even || digit + 1 < above || length < high.digits.len());
+            match (may_fall, may_rise) {
+                (true, true) => return exact.rounded(length),
+                (false, false) => {}
+                _ => return exact.cut(length, may_rise),
+            }
+        }
+        exact
+    }
+}
+
+/// As in OpenTofu, two fractions are equal if their text is.
+impl PartialEq for Number {
+    fn eq(&self, other: &Self) -> bool {
+        match self.precision == other.precision || self.is_integer() || other.is_integer() {
+            _ if self.is_zero() => other.is_zero(),
+            true => {
+                (self.is_negative, self.exponent, &self.mantissa)
+                    == (other.is_negative, other.exponent, &other.mantissa)
+            }
+            false => self.text() == other.text(),
+        }
+    }
+}
+
+impl From<i64> for Number {
+    fn from(integer: i64) -> Self {
+        Self::integer(integer < 0, integer.unsigned_abs().into())
+    }
+}
+
+/// 0.`digits` × 10^`point`, without trailing zeros.
+struct Decimal {
+    digits: Vec<u8>,
+    point: isize,
+}
+
+impl Decimal {
+    fn new(mantissa: &BigUint, exponent: isize) -> Self {
+        let scaled = shift(mantissa, exponent.max(0)) * power(5, exponent.min(0).unsigned_abs());
+        let digits = scaled.to_radix_be(10);
+        let point = digits.len().cast_signed() + exponent.min(0);
+        Self { digits, point }.cut(usize::MAX, false)
+    }
+
+    fn at(&self, index: usize) -> u8 {
+        self.digits.get(index).copied().unwrap_or(0)
+    }
+
+    fn rounded(self, length: usize) -> Self {
+        let is_tie = self.digits.get(length..) == Some(&[5]);
+        let is_up = self.at(length) >= 5 && (!is_tie || self.at(length - 1) % 2 == 1);
+        self.cut(length, is_up)
+    }
+
+    fn cut(mut self, length: usize, is_up: bool) -> Self {
+        let is_up = is_up && length < self.digits.len();
+        self.digits.truncate(length);
+        while self.digits.last() == Some(if is_up { &9 } else { &0 }) {
+            self.digits.pop();
+        }
+        match self.digits.last_mut() {
+            Some(last) => *last += u8::from(is_up),
+            None if is_up => (self.digits, self.point) = (vec![1], self.point + 1),
+            None => {}
+        }
+        self
+    }
+
+    fn positional(&self, is_negative: bool) -> String {
+        let mut text = String::from(if is_negative { "-" } else { "" });
+        for index in (self.point - 1).min(0)..self.point.max(self.digits.len().cast_signed()) {
+            text.extend((index == self.point).then_some('.'));
+            text.push(char::from(
+                b'0' + usize::try_from(index).map_or(0, |it| self.at(it)),
+            ));
+        }
+        text
+    }
+}

@@ -1,0 +1,286 @@
+//! OpenTofu's types, which of them convert to which, and the common type of several.
+//! <https://github.com/zclconf/go-cty/blob/main/docs/convert.md>
+
+use std::sync::Arc;
+
+use super::failure::{Failure, Result};
+use super::limit::{STEP, Shared, Size, spend};
+
+/// The contents of an object or map, in the order in which they were written. A component receives
+/// that order, and its keys may depend on it. Expressions must see only the [`sorted`] order.
+pub(crate) type Fields<T> = hcl::Map<Arc<str>, T>;
+
+/// The order in which OpenTofu visits fields.
+pub(crate) fn sorted<T>(fields: &Fields<T>) -> impl Iterator<Item = (&Arc<str>, &T)> {
+    let mut fields = Vec::from_iter(fields);
+    fields.sort_unstable_by_key(|(name, _)| *name);
+    fields.into_iter()
+}
+
+const INCONSISTENT: &str = "the values have no common type";
+
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Type {
+    /// The type of a bare `null`. As a target, it accepts every type.
+    Any,
+    Bool,
+    Number,
+    String,
+    Collection(Collection, Shared<Self>),
+    Tuple(Shared<Vec<Self>>),
+    Object(Shared<Fields<Self>>),
+}
+
+/// A collection whose elements all have one type.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Collection {
+    List,
+    Set,
+    Map,
+}
+
+impl Collection {
+    pub(crate) fn of(self, element: Type) -> Type {
+        Type::Collection(
+            self,
+            Shared::new(Size::from_iter([element.size()]), element),
+        )
+    }
+}
+
+impl Type {
+    pub(crate) fn tuple(elements: Vec<Self>) -> Self {
+        Self::Tuple(Shared::new(
+            elements.iter().map(Self::size).collect(),
+            elements,
+        ))
+    }
+
+    pub(crate) fn object(fields: Fields<Self>) -> Self {
+        let sizes = fields.iter().map(|(name, it)| it.size().plus(name.len()));
+        Self::Object(Shared::new(sizes.collect(), fields))
+    }
+
+    pub(super) fn size(&self) -> Size {
+        match self {
+            Self::Collection(_, element) => element.size(),
+            Self::Tuple(elements) => elements.size(),
+            Self::Object(fields) => fields.size(),
+            _ => Size::flat(0),
+        }
+    }
+
+    pub(crate) fn is(&self, wanted: Collection) -> bool {
+        matches!(self, Self::Collection(collection, _) if *collection == wanted)
+    }
+
+    /// The collection that this type is, or most resembles.
+    pub(crate) fn family(&self) -> Option<Collection> {
+        match self {
+            Self::Collection(collection, _) => Some(*collection),
+            Self::Tuple(_) => Some(Collection::List),
+            Self::Object(_) => Some(Collection::Map),
+            _ => None,
+        }
+    }
+
+    /// The type of the elements of a list, set or map.
+    pub(crate) fn element(&self) -> Option<Self> {
+        match self {
+            Self::Collection(_, element) => Some(Self::clone(element)),
+            _ => None,
+        }
+    }
+
+    fn parts(&self) -> Vec<Self> {
+        match self {
+            Self::Tuple(elements) => elements.to_vec(),
+            Self::Object(fields) => fields.values().cloned().collect(),
+            _ => Vec::from_iter(self.element()),
+        }
+    }
+
+    /// Whether this is a tuple or object that holds collections of different types.
+    pub(super) fn has_mixed_collections(&self) -> bool {
+        self.parts()
+            .windows(2)
+            .any(|it| it[0] != it[1] && it.iter().any(|it| it.family().is_some()))
+    }
+
+    pub(super) fn at(&self, index: usize) -> Option<Self> {
+        match self {
+            Self::Tuple(elements) => elements.get(index).cloned(),
+            _ => self.element(),
+        }
+    }
+
+    pub(super) fn field(&self, name: &str) -> Option<Self> {
+        match self {
+            Self::Object(fields) => fields.get(name).cloned(),
+            _ => self.element(),
+        }
+    }
+
+    pub(crate) fn name(&self) -> &'static str {
+        match (self, self.family()) {
+            (Self::Bool, _) => "true or false",
+            (Self::Number, _) => "a number",
+            (Self::String, _) => "a string",
+            (_, Some(Collection::List)) => "a list",
+            (_, Some(Collection::Set)) => "a set",
+            (_, Some(Collection::Map)) => "an object",
+            _ => "null",
+        }
+    }
+
+    /// The type that a value of this type has once it is converted to `target`.
+    pub(super) fn converted(&self, target: &Self) -> Result<Self> {
+        spend(STEP)?;
+        let mismatch =
+            || Failure::from(format!("expected {}, found {}", target.name(), self.name()));
+        let has_keys = |kind: &Self| kind.family().map(|it| it == Collection::Map);
+        match (self, target) {
+            (_, Self::Any) => Ok(self.clone()),
+            (Self::Any, _)
+            | (Self::Bool | Self::Number, Self::String)
+            | (Self::String, Self::Bool | Self::Number) => Ok(target.clone()),
+            _ if self == target => Ok(target.clone()),
+            _ if has_keys(self) != has_keys(target) => Err(mismatch()),
+            (Self::Tuple(own), Self::Tuple(wanted)) if own.len() == wanted.len() => {
+                let elements = own
+                    .iter()
+                    .zip(wanted.iter())
+                    .map(|(own, it)| own.converted(it));
+                elements.collect::<Result<_>>().map(Self::tuple)
+            }
+            (_, Self::Object(wanted)) => {
+                let fields = wanted.iter().map(|(name, it)| {
+                    Ok((
+                        name.clone(),
+                        self.field(name).ok_or(INCONSISTENT)?.converted(it)?,
+                    ))
+                });
+                fields.collect::<Result<_>>().map(Self::object)
+            }
+            (_, Self::Collection(collection, element)) => {
+                Ok(collection.of(common_element(*collection, &self.parts(), element)?))
+            }
+            _ => Err(mismatch()),
+        }
+    }
+
+    /// Among types that all convert to each other, the lowest rank is chosen.
+    fn rank(&self) -> u8 {
+        match self {
+            Self::String | Self::Collection(Collection::List | Collection::Map, _) => 0,
+            Self::Collection(Collection::Set, _) => 2,
+            Self::Any => 3,
+            _ => 1,
+        }
+    }
+}
+
+/// The type of a collection's elements, which had the types `parts` and must convert to `wanted`.
+fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Result<Type> {
+    if parts.is_empty() {
+        return Ok(wanted.clone());
+    }
+    let convert = |parts: &[Type], target: &Type| {
+        parts
+            .iter()
+            .map(|it| it.converted(target))
+            .collect::<Result<Vec<_>>>()
+    };
+    let parts = convert(parts, wanted)?;
+    let mut parts = convert(&parts, &unify(&parts)?)?;
+    // Only in a map does a bare `null` take the type of the collections beside it.
+    parts.retain(|it| collection != Collection::Map || *it != Type::Any);
+    parts.dedup();
+    let element = parts.pop().unwrap_or(Type::Any);
+    parts
+        .is_empty()
+        .then_some(element)
+        .ok_or_else(|| INCONSISTENT.into())
+}
+
+/// The type to which OpenTofu converts values that must have the same type.
+pub(crate) fn unify(types: &[Type]) -> Result<Type> {
+    types.iter().try_for_each(|it| spend(it.size().bytes))?;
+    let mut types = types.to_vec();
+    types.dedup();
+    if let [only] = &types[..] {
+        return Ok(only.clone());
+    }
+    let has = |test: fn(&Type) -> bool| types.iter().any(test);
+    if has(|it| matches!(it, Type::Tuple(_))) && has(|it| matches!(it, Type::Object(_))) {
+        return Err(INCONSISTENT.into());
+    }
+    let known = || types.iter().filter(|it| **it != Type::Any);
+    let family = known().next().and_then(Type::family);
+    if let Some(family) = family.filter(|_| known().all(|it| it.family() == family)) {
+        let (mut collections, literals): (Vec<_>, Vec<_>) =
+            known().cloned().partition(|it| it.is(family));
+        let has_null = types.contains(&Type::Any);
+        if collections.is_empty() || literals.is_empty() {
+            return if has_null {
+                Ok(Type::Any)
+            } else {
+                unify_alike(family, &types)
+            };
+        }
+        if !has_null && let Ok(merged) = unify_as(family, &literals) {
+            collections.push(merged);
+            if let Ok(common) = unify_as(family, &collections) {
+                return Ok(common);
+            }
+        }
+    }
+    types.sort_by_key(|it| (it.rank(), it.element().map(|it| it.rank())));
+    let common = types
+        .iter()
+        .find(|target| types.iter().all(|it| it.converted(target).is_ok()));
+    common.cloned().ok_or_else(|| INCONSISTENT.into())
+}
+
+/// Unifies tuples or objects of one shape part by part, and anything else as a collection.
+fn unify_alike(family: Collection, types: &[Type]) -> Result<Type> {
+    let across = |part: &dyn Fn(&Type) -> Option<Type>| {
+        unify(&Vec::from_iter(types.iter().filter_map(part)))
+    };
+    let have_one_shape = types.windows(2).all(|pair| match pair {
+        [Type::Tuple(a), Type::Tuple(b)] => a.len() == b.len(),
+        [Type::Object(a), Type::Object(b)] => {
+            a.len() == b.len() && a.keys().all(|it| b.contains_key(it))
+        }
+        _ => false,
+    });
+    match types.first().filter(|_| have_one_shape) {
+        Some(Type::Tuple(first)) => {
+            let elements = (0..first.len()).map(|index| across(&|it| it.at(index)));
+            elements.collect::<Result<_>>().map(Type::tuple)
+        }
+        Some(Type::Object(first)) => {
+            let fields = first
+                .keys()
+                .map(|name| Ok((name.clone(), across(&|it| it.field(name))?)));
+            fields.collect::<Result<_>>().map(Type::object)
+        }
+        _ => unify_as(family, types),
+    }
+}
+
+fn unify_as(family: Collection, types: &[Type]) -> Result<Type> {
+    let element = unify(&Vec::from_iter(types.iter().flat_map(Type::parts)))?;
+    // `Any` leaves each collection to find its own type of elements.
+    for parts in types
+        .iter()
+        .map(Type::parts)
+        .filter(|it| element == Type::Any && !it.is_empty())
+    {
+        let is_open = unify(&parts)? == Type::Any && parts.iter().any(|it| *it != Type::Any);
+        if is_open && family != Collection::Map {
+            return Err(INCONSISTENT.into());
+        }
+    }
+    Ok(family.of(element))
+}

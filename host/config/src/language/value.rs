@@ -1,0 +1,302 @@
+//! A value with OpenTofu's type, and its conversions.
+
+use std::sync::Arc;
+
+use super::failure::{Failure, Result, unsupported};
+use super::limit::{Shared, Size, spend};
+use super::number::Number;
+use super::sets;
+use super::types::{Collection, Fields, Type};
+use crate::convert::parse_bool;
+use crate::nfc;
+
+/// Cloning takes constant time. It has no `Debug`, because it may be secret.
+#[derive(Clone)]
+pub(crate) enum Value {
+    Null(Type),
+    Bool(bool),
+    Number(Arc<Number>),
+    /// In NFC, wherever an expression can see it.
+    String(Arc<str>),
+    /// A tuple, list or set.
+    Sequence(Type, Shared<Vec<Self>>),
+    /// An object or map.
+    Mapping(Type, Shared<Fields<Self>>),
+}
+
+impl Value {
+    pub(crate) const NULL: Self = Self::Null(Type::Any);
+
+    /// The elements must already fit `kind`.
+    pub(crate) fn sequence(kind: Type, elements: Vec<Self>) -> Self {
+        let elements = if kind.is(Collection::Set) {
+            sets::arrange(elements)
+        } else {
+            elements
+        };
+        let size = match elements.is_empty() {
+            true => kind.size(),
+            false => elements.iter().map(Self::size).collect(),
+        };
+        Self::Sequence(kind, Shared::new(size, elements))
+    }
+
+    /// The fields must already fit `kind`.
+    pub(crate) fn mapping(kind: Type, fields: Fields<Self>) -> Self {
+        let size = match fields.is_empty() {
+            true => kind.size(),
+            false => fields
+                .iter()
+                .map(|(name, it)| it.size().plus(name.len()))
+                .collect(),
+        };
+        Self::Mapping(kind, Shared::new(size, fields))
+    }
+
+    pub(crate) fn tuple(elements: Vec<Self>) -> Self {
+        Self::sequence(
+            Type::tuple(elements.iter().map(Self::kind).collect()),
+            elements,
+        )
+    }
+
+    pub(crate) fn object(fields: Fields<Self>) -> Self {
+        let kinds = fields.iter().map(|(name, it)| (name.clone(), it.kind()));
+        Self::mapping(Type::object(kinds.collect()), fields)
+    }
+
+    pub(crate) fn list(element: Type, elements: impl IntoIterator<Item: Into<Self>>) -> Self {
+        Self::sequence(
+            Collection::List.of(element),
+            elements.into_iter().map(Into::into).collect(),
+        )
+    }
+
+    /// Some of this value's elements: a list if they had to have one type, and otherwise a tuple.
+    pub(crate) fn selection(&self, elements: Vec<Self>) -> Self {
+        match self.kind().element() {
+            Some(element) => Self::list(element, elements),
+            None => Self::tuple(elements),
+        }
+    }
+
+    pub(crate) fn kind(&self) -> Type {
+        match self {
+            Self::Bool(_) => Type::Bool,
+            Self::Number(_) => Type::Number,
+            Self::String(_) => Type::String,
+            Self::Null(kind) | Self::Sequence(kind, _) | Self::Mapping(kind, _) => kind.clone(),
+        }
+    }
+
+    pub(crate) fn size(&self) -> Size {
+        match self {
+            Self::Null(kind) => kind.size(),
+            Self::Bool(_) => Size::flat(0),
+            Self::Number(number) => Size::flat(number.cost()),
+            Self::String(text) => Size::flat(text.len()),
+            Self::Sequence(_, elements) => elements.size(),
+            Self::Mapping(_, fields) => fields.size(),
+        }
+    }
+
+    pub(crate) fn is_null(&self) -> bool {
+        matches!(self, Self::Null(_))
+    }
+
+    pub(crate) fn as_str(&self) -> Option<&str> {
+        match self {
+            Self::String(text) => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn mismatch(&self, wanted: &str) -> Failure {
+        let found = if self.is_null() {
+            "null"
+        } else {
+            self.kind().name()
+        };
+        format!("expected {wanted}, found {found}").into()
+    }
+
+    pub(crate) fn text(&self) -> Result<Arc<str>> {
+        let text = match self {
+            Self::String(text) => text.clone(),
+            Self::Number(number) => number.text().into(),
+            Self::Bool(flag) => flag.to_string().into(),
+            _ => return Err(self.mismatch("a string")),
+        };
+        spend(self.size().bytes).map(|()| text)
+    }
+
+    pub(crate) fn number(&self) -> Result<Arc<Number>> {
+        match self {
+            Self::Number(number) => spend(self.size().bytes)
+                .and(self.refuse_negative_zero())
+                .map(|()| number.clone()),
+            Self::String(_) => Self::from(Number::parse(&self.text()?)?).number(),
+            _ => Err(self.mismatch("a number")),
+        }
+    }
+
+    /// In OpenTofu, it equals zero for some functions and collections, but not for others.
+    fn refuse_negative_zero(&self) -> Result<()> {
+        match self {
+            Self::Number(it) if it.is_zero() && it.is_negative() => {
+                Err(unsupported("negative zero"))
+            }
+            Self::Sequence(_, elements) => elements.iter().try_for_each(Self::refuse_negative_zero),
+            Self::Mapping(_, fields) => fields.values().try_for_each(Self::refuse_negative_zero),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn integer(&self) -> Result<i64> {
+        Ok(self
+            .number()?
+            .to_i64()
+            .ok_or("expected an integer of up to 64 bits")?)
+    }
+
+    pub(crate) fn count(&self) -> Result<usize> {
+        usize::try_from(self.integer()?).map_err(|_| "the number must not be negative".into())
+    }
+
+    pub(crate) fn flag(&self) -> Result<bool> {
+        match self {
+            Self::Bool(flag) => Ok(*flag),
+            _ => self
+                .as_str()
+                .and_then(parse_bool)
+                .ok_or_else(|| self.mismatch("true or false")),
+        }
+    }
+
+    pub(crate) fn elements(&self) -> Result<&[Self]> {
+        match self {
+            Self::Sequence(_, elements) => Ok(elements),
+            _ => Err(self.mismatch("a list")),
+        }
+    }
+
+    /// As [`Value::elements`], but not for a set, which has no positions.
+    pub(crate) fn ordered(&self) -> Result<&[Self]> {
+        match self.kind().is(Collection::Set) {
+            true => Err(self.mismatch("a list")),
+            false => self.elements(),
+        }
+    }
+
+    pub(crate) fn fields(&self) -> Result<&Fields<Self>> {
+        match self {
+            Self::Mapping(_, fields) => Ok(fields),
+            _ => Err(self.mismatch("an object")),
+        }
+    }
+
+    pub(crate) fn convert(&self, target: &Type) -> Result<Self> {
+        spend(self.size().bytes)?;
+        let kind = self.kind().converted(target)?;
+        if kind.element().is_some() {
+            self.refuse_negative_zero()?;
+        }
+        self.cast(kind)
+    }
+
+    /// Converts to a result of [`Type::converted`].
+    fn cast(&self, kind: Type) -> Result<Self> {
+        Ok(match (self, &kind) {
+            _ if kind == Type::Any || kind == self.kind() => self.clone(),
+            (Self::Null(_), _) => Self::Null(kind),
+            (_, Type::String) => Self::String(self.text()?),
+            (_, Type::Number) => Self::Number(self.number()?),
+            (_, Type::Bool) => Self::Bool(self.flag()?),
+            (Self::Mapping(_, fields), _) => {
+                if matches!(&kind, Type::Object(wanted) if wanted.keys().any(|it| !fields.contains_key(it)))
+                {
+                    return Err("the object lacks an attribute".into());
+                }
+                let kept = fields
+                    .iter()
+                    .filter_map(|(name, it)| Some((name, it, kind.field(name)?)));
+                let fields = kept.map(|(name, it, kind)| Ok((name.clone(), it.cast(kind)?)));
+                Self::mapping(kind.clone(), fields.collect::<Result<_>>()?)
+            }
+            _ => {
+                let elements = self.elements()?.iter().enumerate();
+                let elements =
+                    elements.map(|(index, it)| it.cast(kind.at(index).unwrap_or(Type::Any)));
+                Self::sequence(kind.clone(), elements.collect::<Result<_>>()?)
+            }
+        })
+    }
+
+    /// The value without its type, for decoding blocks. A number that 64 bits would change becomes
+    /// its text, which converts to the same string or number, unless `may_round` is set.
+    pub(crate) fn plain(&self, may_round: bool) -> hcl::Value {
+        match self {
+            Self::Null(_) => hcl::Value::Null,
+            Self::Bool(flag) => (*flag).into(),
+            Self::String(text) => (**text).into(),
+            Self::Number(number) => {
+                let exact = hcl::Value::from(number.text());
+                let rounded = crate::convert::number(&exact).map(hcl::Value::from);
+                let is_same = |it: &_| crate::convert::text(it).as_deref() == exact.as_str();
+                rounded
+                    .filter(|it| may_round || is_same(it))
+                    .unwrap_or(exact)
+            }
+            Self::Sequence(_, elements) => elements.iter().map(|it| it.plain(may_round)).collect(),
+            Self::Mapping(_, fields) => fields
+                .iter()
+                .map(|(name, it)| (&**name, it.plain(may_round)))
+                .collect(),
+        }
+    }
+}
+
+/// OpenTofu's `==`: nulls are equal, and other values only if their types are too.
+impl PartialEq for Value {
+    fn eq(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Null(_), Self::Null(_)) => true,
+            (Self::Bool(a), Self::Bool(b)) => a == b,
+            (Self::Number(a), Self::Number(b)) => a == b,
+            (Self::String(a), Self::String(b)) => a == b,
+            (Self::Sequence(kind, a), Self::Sequence(other, b)) => kind == other && **a == **b,
+            (Self::Mapping(kind, a), Self::Mapping(other, b)) => kind == other && **a == **b,
+            _ => false,
+        }
+    }
+}
+
+impl From<bool> for Value {
+    fn from(flag: bool) -> Self {
+        Self::Bool(flag)
+    }
+}
+
+impl From<Number> for Value {
+    fn from(number: Number) -> Self {
+        Self::Number(number.into())
+    }
+}
+
+impl From<usize> for Value {
+    fn from(count: usize) -> Self {
+        Number::integer(false, count.into()).into()
+    }
+}
+
+impl From<&str> for Value {
+    fn from(text: &str) -> Self {
+        Self::String(nfc::shared(text))
+    }
+}
+
+impl From<String> for Value {
+    fn from(text: String) -> Self {
+        text.as_str().into()
+    }
+}
