@@ -115,7 +115,7 @@ fn rekey_honours_required_version_for_an_unencrypted_remote_state() {
         "terraform { required_version = \">= 1.99\" }\n",
     );
     world.save();
-    assert_refused(&mut world, &operation.command(), &["required_version"]);
+    assert_refused(&mut world, &operation.command(), &["version constraint"]);
 }
 
 #[test]
