@@ -121,6 +121,16 @@ def transcript_jobs(tiers: list[str], prysk: list[str]) -> list[Job]:
     return [Job(path.name, [*prysk, str(path)]) for path in paths]
 
 
+def differential_jobs(tiers: list[str], cache: str) -> list[Job]:
+    environment = ["env", f"PATH={Path('target/debug').resolve()}:{os.environ['PATH']}", f"KEYHOST_CACHE_DIR={cache}"]
+    keys = [*environment, sys.executable, "-B", "host/cli/tests/differential/keys.py"]
+    by_tier = {
+        "test-all": Job("keys compared with OpenTofu's, a sample", [*keys, "--sample", "--jobs=1"]),
+        "endurance": Job("keys compared with OpenTofu's", keys),
+    }
+    return [by_tier[tier] for tier in tiers if tier in by_tier]
+
+
 def run(job: Job) -> Result:
     start = time.monotonic()
     # Not a pipe, which a leftover server would keep open.
@@ -146,7 +156,8 @@ def main() -> int:
     parser.add_argument("prysk", nargs="+", help="the command that runs a transcript")
     arguments = parser.parse_args()
     tiers = arguments.tier
-    jobs = rust_jobs(tiers) + component_jobs(tiers, arguments.cache) + transcript_jobs(tiers, arguments.prysk)
+    jobs = rust_jobs(tiers) + differential_jobs(tiers, arguments.cache)
+    jobs += component_jobs(tiers, arguments.cache) + transcript_jobs(tiers, arguments.prysk)
 
     # The tests send these signals, which `nohup` and `&` make every descendant ignore. A handler is
     # not inherited.
