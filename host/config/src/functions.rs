@@ -197,7 +197,9 @@ pub(super) fn call(name: &str, arguments: &[Value], is_in_try: bool) -> Result<V
     if matches!(name, "element" | "length" | "lookup") {
         return function(arguments);
     }
-    arguments.iter().try_for_each(|it| spend(it.size().bytes))?;
+    if name != "keys" {
+        arguments.iter().try_for_each(|it| spend(it.size().bytes))?;
+    }
     let is_null_object = |it: &Value| matches!(it, Value::Null(Type::Object(_)));
     let result = match (name, is_in_try) {
         ("contains", true) if matches!(arguments, [Value::Sequence(..), Value::Null(_)]) => {

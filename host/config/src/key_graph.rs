@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use keyhost_policy::kind::PluginKind;
 
 use crate::config::Config;
+use crate::decode::KeySource;
 use crate::document::Attribute;
 use crate::reference::{self, Address};
 use crate::source::ConfigError;
@@ -18,7 +19,7 @@ impl Config {
         while let Some(address) = pending.pop() {
             if found.insert(address.clone()) {
                 let attributes = self.attributes(&address);
-                pending.extend(attributes.filter_map(|it| reference::address(&it.value)));
+                pending.extend(attributes.flat_map(|it| self.chosen_providers(&address, it)));
             }
         }
         found
@@ -91,13 +92,14 @@ impl Config {
         attributes.any(|it| it.name == name && self.evaluator().has_variable(&it.value, variable))
     }
 
-    /// The addresses of the blocks that take their keys directly from a provider.
+    /// The addresses of the blocks that may take their keys directly from a provider.
     pub fn users_of(&self, provider: &Address) -> Vec<String> {
         let plugins = (self.blocks.iter()).map(|(address, it)| (address.to_string(), &it.block));
         let methods = (self.encryption.iter()).map(|(name, (block, _))| (name.clone(), block));
         let users = plugins.chain(methods).filter(|(_, block)| {
             let mut attributes = block.body.attributes.iter();
-            attributes.any(|it| reference::address(&it.value).as_ref() == Some(provider))
+            attributes
+                .any(|it| reference::possible_addresses(&it.value.expression).contains(provider))
         });
         users.map(|(name, _)| name).collect()
     }
@@ -118,6 +120,20 @@ impl Config {
             users.peek().is_some() && users.all(|address| !used.contains(address))
         };
         (self.scope.variable_names().filter(is_only_for_members)).collect()
+    }
+
+    /// The provider that an attribute refers to, or all candidates if its condition has no value.
+    fn chosen_providers(&self, user: &Address, attribute: &Attribute) -> Vec<Address> {
+        let possible = reference::possible_addresses(&attribute.value.expression);
+        let block = self.blocks.get(user).filter(|_| !possible.is_empty());
+        match block.map(|it| {
+            self.decoder(user.to_string(), &it.block)
+                .key(&attribute.value)
+        }) {
+            Some(Ok(KeySource::Provider(address))) => vec![address],
+            Some(Ok(KeySource::Literal(_))) => Vec::new(),
+            _ => possible,
+        }
     }
 
     fn attributes(&self, address: &Address) -> impl Iterator<Item = &Attribute> + use<'_> {

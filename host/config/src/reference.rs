@@ -128,7 +128,20 @@ fn path_of(expression: &Expression, allows_string: bool) -> Option<Vec<String>> 
 
 /// The key provider that an expression refers to. Parentheses and strings are accepted too.
 pub(super) fn address(value: &document::Expression) -> Option<Address> {
-    let mut expression = &value.expression;
+    address_of(&value.expression)
+}
+
+/// Like [`address`], for every result of a conditional.
+pub(super) fn possible_addresses(expression: &Expression) -> Vec<Address> {
+    match expression.as_conditional() {
+        Some(it) => [&it.true_expr, &it.false_expr]
+            .map(possible_addresses)
+            .concat(),
+        None => Vec::from_iter(address_of(expression)),
+    }
+}
+
+fn address_of(mut expression: &Expression) -> Option<Address> {
     while let Expression::Parenthesis(inner) = expression {
         expression = inner.inner();
     }

@@ -68,7 +68,7 @@ fn is_disputed(syntax: &str, is_in_try: bool, has_anchors: bool) -> bool {
             .take_while(|it| !it.starts_with('#'));
         let mut anchors =
             words.filter_map(|it| it.trim_start_matches(['[', '{']).strip_prefix('&'));
-        is_in_try && start.starts_with(['\t', '|', '>', ':'])
+        is_in_try && (start.starts_with(['\t', ':']) || line.trim_start().starts_with(['|', '>']))
             || (is_in_try || has_anchors) && anchors.any(is_odd)
     }) || is_in_try && syntax.trim_start().starts_with("...")
 }

@@ -83,4 +83,6 @@ fn a_table_of_two_thousand_accounts_is_within_the_limit() {
         module.evaluate(&format!("length(toset(flatten({names})))")),
         Ok(4000.into())
     );
+    let known = r#"alltrue([for i in range(200) : contains(keys(local.all), "team-${i}")])"#;
+    assert_eq!(module.evaluate(known), Ok(true.into()));
 }

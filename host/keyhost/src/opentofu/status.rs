@@ -92,6 +92,7 @@ impl Module<'_> {
         let session = self.runner.agent().session(&unit.loaded);
         let mut status = self.compare(workspace, &session)?;
         let providers = session.providers();
+        self.warn_about_inputs(providers);
         let address = providers.decide(&TargetName::State)?.team;
         // The secret may have been unlocked for another environment, earlier in this command.
         if let (Some(team), Some(_)) = (&address, &status.team)

@@ -60,6 +60,9 @@ pub(super) fn run(
             };
             if let (Some(states), Some(file)) = (&states, written) {
                 states.check_write(file, &config, &global.workspace())?;
+                if let (Sealed::Envelope(_), Some(module)) = (&sealed, states.module_of(file)) {
+                    targets.providers.check_inputs_in(module)?;
+                }
             }
             if outcome.changed
                 && let Sealed::Envelope(envelope) = &sealed

@@ -12,7 +12,7 @@ use crate::cli::{Global, StateFiles};
 /// Selects the target for each of a command's files.
 pub(super) struct Targets<'a> {
     config: &'a Config,
-    providers: KeyProviders<'a>,
+    pub(super) providers: KeyProviders<'a>,
     /// The target from `--target`, which applies to all files regardless of their contents.
     chosen: Option<&'a TargetName>,
 }

@@ -29,22 +29,44 @@ pub(crate) struct Comparison<'a> {
     pub(crate) theirs: &'a Environment,
     /// The variables whose `TF_VAR_` value keyhost removes from its commands' environment.
     pub(crate) hidden: Vec<String>,
-    /// The module and the command, if the client is `tofu`.
-    pub(crate) tofu: Option<(&'a Path, &'a CommandLine)>,
 }
 
-impl Comparison<'_> {
+/// The module and the command, if the client is `tofu`.
+type Tofu<'a> = Option<(&'a Path, &'a CommandLine)>;
+
+impl<'a> Comparison<'a> {
+    /// For a `tofu` that has the same environment as keyhost.
+    pub(crate) fn within(providers: &'a KeyProviders<'a>, environment: &'a Environment) -> Self {
+        Self {
+            providers,
+            own: environment,
+            theirs: environment,
+            hidden: Vec::new(),
+        }
+    }
+
+    /// The differences that a plain `tofu apply` or `tofu plan` in `module` would have.
+    pub(crate) fn with_usual_commands(&self, module: &Path, addresses: &[Address]) -> Vec<Message> {
+        // A `tofu` that keyhost starts does not inherit `TF_CLI_ARGS…`.
+        let both = self.theirs.iter().chain(self.own.iter()).collect();
+        let mut each = ["apply", "plan"].into_iter().map(|name| {
+            let command = CommandLine::new(vec![name.to_owned()], &both);
+            self.differences(Some((module, &command)), addresses)
+        });
+        each.find(|it| !it.is_empty()).unwrap_or_default()
+    }
+
     /// Describes each input of these providers that differs, with advice. No value is shown, because
     /// a passphrase need not be marked as sensitive.
-    pub(crate) fn differences(&self, addresses: &[Address]) -> Vec<Message> {
+    pub(crate) fn differences(&self, tofu: Tofu<'_>, addresses: &[Address]) -> Vec<Message> {
         let selection = self.providers.selection(addresses);
-        let variables = (selection.variables.iter()).filter_map(|name| self.variable(name));
+        let variables = (selection.variables.iter()).filter_map(|name| self.variable(tofu, name));
         let mut settings = selection.settings.iter();
         let setting = settings.find_map(|(address, setting)| self.setting(address, setting));
         variables.chain(setting).collect()
     }
 
-    fn variable(&self, name: &str) -> Option<Message> {
+    fn variable(&self, tofu: Tofu<'_>, name: &str) -> Option<Message> {
         let (config, variable) = (self.providers.config, format!("TF_VAR_{name}"));
         let own = config.variable_origin(name);
         let own = own.filter(|it| !matches!(it, Origin::Given(_)))?;
@@ -53,7 +75,7 @@ impl Comparison<'_> {
         let inherited = self.own.value(&variable);
         let value = self.their_value(&variable);
         let value = value.or(inherited.filter(|_| is_hidden));
-        let theirs = match self.tofu {
+        let theirs = match tofu {
             Some((_, command)) if let Some(doubt) = command.doubt() => {
                 Origin::Unknown(format!("its command line, where {doubt}"))
             }
@@ -72,9 +94,19 @@ impl Comparison<'_> {
             Origin::Unknown(_) => "may have",
             _ => "has",
         };
+        let theirs = match theirs == *own {
+            true => format!("the {theirs} that a wrapper or Terragrunt set"),
+            false => theirs.to_string(),
+        };
+        // Other users can see a command line.
+        let option = match config.sensitive_variables().any(|it| it == name) {
+            true => "--var-file".to_owned(),
+            false => format!("--var {name}=VALUE"),
+        };
         Some(message!(
             "keyhost has var.{name} from {own}, but tofu {verb} another value from {theirs}",
-            help = "give keyhost the value that you mean, with `--var {name}=VALUE` or `KEYHOST_VAR_{name}`"
+            help = "give keyhost the value that you mean, with `{option}` or `KEYHOST_VAR_{name}`",
+            help = "that applies to every state of the command; to give each its own, use `var_files` in the `states` block"
         ))
     }
 

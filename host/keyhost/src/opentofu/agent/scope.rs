@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 
 use super::difference::Comparison;
 use super::protocol::{Operation, Request};
@@ -72,9 +73,14 @@ impl Agent {
             let all = loaded.config.addresses(PluginKind::KeyProvider);
             let used = all.filter(|it| !session.providers().is_only_member(it));
             let comparison = self.comparison(session.providers(), environment);
-            !comparison
-                .differences(&Vec::from_iter(used.cloned()))
-                .is_empty()
+            let differs = !comparison.differences(None, &Vec::from_iter(used.cloned())).is_empty();
+            if differs && self.needs_agent_inputs(loaded, false) {
+                self.warn_once(&message!(
+                    "an inner keyhost command selects another key, so it does not get the variables of this `exec`",
+                    help = "give it those variables too, or run the outer `exec` with --keep-env"
+                ).to_string());
+            }
+            differs
         })
     }
 
@@ -89,7 +95,6 @@ impl Agent {
             own: self.environment(),
             theirs,
             hidden: self.secret_variables(),
-            tofu: None,
         }
     }
 

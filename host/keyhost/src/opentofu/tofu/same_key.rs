@@ -3,18 +3,23 @@
 //! If the two have different inputs, switching keys would strand the existing states. So a state
 //! that already has keyhost's key keeps it, and no other state gets it.
 
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::slice;
 use std::time::Duration;
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_secrets::message::{Explain, Message, message};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::encryption::Encryption;
 use super::module::Module;
 use super::runner::{Launch, Runner};
 use crate::error::Result;
 use crate::keys::key_provider::KeyProviders;
+use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::key_version::CurrentVersions;
 use crate::keys::key_provider::selection::BAO_NAMESPACE;
 use crate::keys::migration::Migration;
@@ -24,22 +29,31 @@ use crate::opentofu::agent::{Agent, Options, Server};
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::backend::Backend;
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::{module_name, shown};
 use crate::opentofu::unit::loader::Variant;
 use crate::opentofu::unit::location::Location;
 use crate::opentofu::unit::resolver::Unit;
 
+const KEY_IS_KEPT: &str =
+    "an existing state keeps keyhost's key; to change that, make it a fallback first";
+
+/// The parts of a state that an apply fills.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Contents {
+    resources: Vec<IgnoredAny>,
+    outputs: BTreeMap<String, IgnoredAny>,
+}
+
 impl Agent {
     /// Checks a call that `tofu` makes when it starts, before it has changed anything.
     pub(crate) fn check_first_call(&self, unit: &Unit, caller: &Caller, call: &Call) -> Result<()> {
         let session = self.session(&unit.loaded);
-        let writer = |name| {
-            let decision = session.providers().decide(&name).ok()?;
-            decision.writer().own_provider().cloned()
-        };
-        let state = writer(TargetName::State);
-        let plan = writer(TargetName::Plan).filter(|_| caller.command.has("out"));
+        let state = writer(session.providers(), &TargetName::State);
+        let plan =
+            writer(session.providers(), &TargetName::Plan).filter(|_| caller.command.has("out"));
         let exported = match (&call.role, &call.target) {
             (Role::Write { .. }, TargetName::State) => None,
             (Role::Write { .. }, _) if state.is_none() => None,
@@ -63,14 +77,19 @@ impl Agent {
         let Some(theirs) = &caller.environment else {
             return Ok(());
         };
+        let is_own = lock(&self.resolver.scratch).contains_key(caller.directory());
+        // That only saves or restores a spare copy. The rewrite itself is checked.
+        if is_own && caller.command.words().starts_with(&["state", "push"]) {
+            return Ok(());
+        }
         let session = self.session(&unit.loaded);
         let providers = session.providers();
         self.log_selection(unit, providers, addresses);
-        let comparison = Comparison {
-            tofu: Some((&unit.site.working, &caller.command)),
-            ..self.comparison(providers, theirs)
+        let (comparison, module) = (self.comparison(providers, theirs), &unit.site.working);
+        let mut causes = match is_own {
+            true => comparison.with_usual_commands(module, addresses),
+            false => comparison.differences(Some((module, &caller.command)), addresses),
         };
-        let mut causes = comparison.differences(addresses);
         if let Some(exported) = exported {
             causes.extend((*exported != unit.loaded.variant).then(|| {
                 message!(
@@ -83,47 +102,41 @@ impl Agent {
         if causes.is_empty() {
             return Ok(());
         }
-        let (module, workspace) = (module_name(unit.site.source()), &unit.workspace);
-        let message = message!(
-            "keyhost and tofu select different keys in {module}",
-            causes = causes
-        );
+        let message = different_keys(unit.site.source(), causes);
         let obstacle = match written_backend(unit, caller) {
             None => None,
             Some(_) if exported.is_some() => {
                 Some(message!("the migration could use the wrong key"))
             }
-            Some(backend) => match self.has_own_key(unit, backend, theirs) {
-                Ok(true) => None,
-                Ok(false) => Some(message!(
-                    "the state of the workspace {workspace} does not have keyhost's key yet"
-                )),
+            Some(backend) => match self.read_with_own_key(unit, &backend, theirs) {
+                Ok(state) => obstacle(state, &unit.workspace, &caller.command),
                 Err(error) => Some(error.explain().without_help()),
             },
         };
         if let Some(obstacle) = obstacle {
             return Err(UnitError::DifferentInputs(message.cause(&obstacle)).into());
         }
-        let advice =
-            "keyhost keeps using its key; if that is the wrong one, make it a fallback first";
-        self.warn_once(&message.help(advice).to_string());
+        // Commands such as `init` and `output` rarely get the variables, even in a correct setup.
+        if plans_or_writes(&caller.command) {
+            self.warn_once(&message.help(KEY_IS_KEPT).to_string());
+        }
         Ok(())
     }
 
-    /// Whether the method that encrypts also decrypts the state. It is read with the `environment`
-    /// of the calling `tofu`, which has the backend's credentials.
-    fn has_own_key(
+    /// The state, if the method that encrypts also decrypts it. It is read with the `environment` of
+    /// the calling `tofu`, which has the backend's credentials.
+    fn read_with_own_key(
         &self,
         unit: &Unit,
         backend: &Backend,
         environment: &Environment,
-    ) -> Result<bool> {
+    ) -> Result<Option<Contents>> {
         if backend.is_local() && !backend.has_local_state(&unit.workspace) {
-            return Ok(false);
+            return Ok(None);
         }
         if self.socket.get().is_none() {
             let server = Server::start(Self::new(self.options.clone())?)?;
-            return server.agent().has_own_key(unit, backend, environment);
+            return server.agent().read_with_own_key(unit, backend, environment);
         }
         let program = self.callback_program.get().cloned().map(Encryption::new);
         let runner = Runner {
@@ -138,14 +151,18 @@ impl Agent {
         launch.environment = environment.clone();
         let mut site = unit.site.clone();
         (site.backend, site.next_backend) = (backend.clone(), None);
-        let module = Module::at(runner, Location::new(site), launch)?.lock_timeout(Duration::ZERO);
-        let read = module.read(&unit.workspace, &module.read_only())?;
+        let module = Module::at(runner, Location::new(site), launch)?;
+        let read = module.observe(
+            &unit.workspace,
+            &module.read_only(),
+            &["state", "pull"],
+            Duration::ZERO,
+        )?;
+        let is_answered = read.process.succeeded || read.reached_agent();
         match read.method {
-            Some((_, is_current)) => Ok(is_current),
-            None if read.reached_agent() || read.has_no_state() || read.has_unencrypted_state() => {
-                Ok(false)
-            }
-            None => Err(read.error("tofu failed to read the state").into()),
+            Some((_, true)) => Ok(serde_json::from_slice(&read.process.stdout).ok()),
+            _ if is_answered || read.has_no_state() || read.has_unencrypted_state() => Ok(None),
+            _ => Err(read.error("tofu failed to read the state").into()),
         }
     }
 
@@ -174,7 +191,38 @@ impl Agent {
     }
 }
 
+impl Module<'_> {
+    /// Warns if the user's own commands in this module would select another key.
+    pub(crate) fn warn_about_inputs(&self, providers: &KeyProviders<'_>) {
+        let (agent, site) = (self.runner.agent(), &self.location.site);
+        let comparison = agent.comparison(providers, &self.launch.environment);
+        let address = writer(providers, &TargetName::State);
+        let causes = comparison.with_usual_commands(&site.working, address.as_slice());
+        if !causes.is_empty() {
+            agent.warn_once(
+                &different_keys(site.source(), causes)
+                    .help(KEY_IS_KEPT)
+                    .to_string(),
+            );
+        }
+    }
+}
+
 impl KeyProviders<'_> {
+    /// Checks that these providers may encrypt a state file of `module`.
+    ///
+    /// # Errors
+    /// [`UnitError::DifferentInputs`] if `tofu` would select another key there.
+    #[doc(hidden)]
+    pub fn check_inputs_in(&self, module: &Path) -> Result<()> {
+        let (address, environment) = (writer(self, &TargetName::State), Environment::current());
+        match Comparison::within(self, &environment).with_usual_commands(module, address.as_slice())
+        {
+            causes if causes.is_empty() => Ok(()),
+            causes => Err(UnitError::DifferentInputs(different_keys(module, causes)).into()),
+        }
+    }
+
     /// Applies the agent's comparison of inputs to the `tofu` that started this process. `options`
     /// describe this configuration.
     ///
@@ -188,14 +236,11 @@ impl KeyProviders<'_> {
     ) -> Result<()> {
         let (addresses, environment) = (slice::from_ref(address), Environment::current());
         let caller = Caller::started_by_tofu(&environment).with_environment(&environment);
-        let comparison = Comparison {
-            providers: self,
-            own: &environment,
-            theirs: &environment,
-            hidden: Vec::new(),
-            tofu: Some((caller.directory(), &caller.command)),
-        };
-        if comparison.differences(addresses).is_empty() {
+        let tofu = Some((caller.directory(), &caller.command));
+        if Comparison::within(self, &environment)
+            .differences(tofu, addresses)
+            .is_empty()
+        {
             return Ok(());
         }
         let agent = Agent::new(options()?.context(self.config.context().clone()))?;
@@ -203,10 +248,52 @@ impl KeyProviders<'_> {
     }
 }
 
+fn writer(providers: &KeyProviders<'_>, target: &TargetName) -> Option<Address> {
+    providers
+        .decide(target)
+        .ok()?
+        .writer()
+        .own_provider()
+        .cloned()
+}
+
+fn different_keys(module: &Path, causes: Vec<Message>) -> Message {
+    let module = module_name(module);
+    message!(
+        "keyhost and tofu may select different keys in {module}",
+        causes = causes
+    )
+}
+
+fn plans_or_writes(command: &CommandLine) -> bool {
+    !command.only_reads_state() || command.words() == ["plan"]
+}
+
+/// Why a command must not go on with keyhost's key. `state` is what that key decrypts.
+fn obstacle(state: Option<Contents>, workspace: &str, command: &CommandLine) -> Option<Message> {
+    let Some(state) = state else {
+        return Some(message!(
+            "the state of the workspace {workspace} does not have keyhost's key yet"
+        ));
+    };
+    // `init` and `workspace new` can create an empty state, and rarely get the variables.
+    let adds_nothing = matches!(
+        command.words()[..],
+        ["destroy" | "force-unlock", ..] | ["state", "rm", ..]
+    ) || !plans_or_writes(command);
+    (state.resources.is_empty() && state.outputs.is_empty() && !adds_nothing).then(|| {
+        message!(
+            "the state of the workspace {workspace} is empty, but already has keyhost's key",
+            help = "before you select another key, delete that state, for example with `tofu workspace delete`"
+        )
+    })
+}
+
 /// The backend whose state a command may encrypt, or plans to. `None` if it encrypts nothing.
-fn written_backend<'a>(unit: &'a Unit, caller: &Caller) -> Option<&'a Backend> {
+fn written_backend(unit: &Unit, caller: &Caller) -> Option<Backend> {
     let (site, command) = (&unit.site, &caller.command);
     let next = site.next_backend.as_ref().unwrap_or(&site.backend);
+    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
     let writes = match command.words()[..] {
         ["init", ..] => {
             let copies =
@@ -214,19 +301,30 @@ fn written_backend<'a>(unit: &'a Unit, caller: &Caller) -> Option<&'a Backend> {
             let saved = Backend::saved(&site.working, &caller.data_directory());
             copies || site.next_backend.is_none() && saved.is_none()
         }
-        ["plan", ..] => true,
         ["workspace", ..] => command.has("state"),
         _ => false,
     };
-    if writes || !command.only_reads_state() {
-        return Some(&site.backend);
+    if writes || plans_or_writes(command) {
+        let file = [command.values("state"), command.values("state-out")]
+            .concat()
+            .pop();
+        let Some(file) = file.filter(|_| site.backend.is_local()) else {
+            return Some(site.backend.clone());
+        };
+        // Only the default workspace has a `path`. In another one, no state is found.
+        let name = if is_default { "path" } else { "workspace_dir" };
+        let settings = [(name.to_owned(), file.into())];
+        return Some(Backend::new(
+            "local",
+            settings.into_iter().collect(),
+            &site.working,
+        ));
     }
     // Most backends write an empty state when they open a missing one.
-    let is_default = unit.workspace == keyhost_config::workspace::DEFAULT;
     match next.kind.as_str() {
         "http" | "local" => None,
         "consul" | "s3" if is_default => None,
-        _ => Some(next),
+        _ => Some(next.clone()),
     }
 }
 

@@ -90,6 +90,11 @@ impl StatePaths {
         )))
     }
 
+    /// The module whose state or backup a file is.
+    pub fn module_of(&self, file: &Path) -> Option<&Path> {
+        self.owners(file).next().map(|(site, _)| &*site.working)
+    }
+
     /// Whether a backend that is in use has this file.
     pub(super) fn is_state(&self, file: &Path) -> bool {
         self.owners(file)
