@@ -225,6 +225,12 @@ impl Decoder<'_> {
                     Ok(text)
                 }
             }
+            // OpenTofu may take this tab for indentation.
+            ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. }
+                if text.trim_start_matches('\n').starts_with('\t') =>
+            {
+                Err(unusual())
+            }
             // The library adds a line break if the input does not end with one.
             ScalarStyle::Literal { .. } | ScalarStyle::Folded { .. }
                 if place.end == self.text.len() =>

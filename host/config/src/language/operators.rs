@@ -111,9 +111,11 @@ pub(super) fn conditional(scope: &Interpreter<'_>, written: &Conditional) -> Res
         (Some(a), Some(b)) => Some(unify(&[a, b]).map_err(|it| it.of("conditional"))?),
         _ => None,
     };
-    let value = condition
-        .and(chosen)
-        .map_err(|it| it.with_type(common.clone()))?;
+    condition.map_err(|it| it.with_type(common.clone()))?;
+    let value = chosen.map_err(|failure| {
+        let kinds = failure.kind().zip(common.as_ref());
+        failure.with_type(kinds.and_then(|(own, common)| own.converted(common).ok()))
+    })?;
     // OpenTofu may fail to convert a literal with mixed elements to a list or map of another type.
     if scope.is_in_try
         && !value.is_null()

@@ -107,6 +107,10 @@ impl Type {
             .any(|it| it[0] != it[1] && it.iter().any(|it| it.family().is_some()))
     }
 
+    fn is_concrete(&self) -> bool {
+        *self != Self::Any && self.parts().iter().all(Self::is_concrete)
+    }
+
     pub(super) fn at(&self, index: usize) -> Option<Self> {
         match self {
             Self::Tuple(elements) => elements.get(index).cloned(),
@@ -192,7 +196,17 @@ fn common_element(collection: Collection, parts: &[Type], wanted: &Type) -> Resu
             .collect::<Result<Vec<_>>>()
     };
     let parts = convert(parts, wanted)?;
-    let mut parts = convert(&parts, &unify(&parts)?)?;
+    let common = unify(&parts)?;
+    let mut parts = convert(&parts, &common)?;
+    // An `Any` inside the common type leaves differences, which OpenTofu may unify once more.
+    let is_repeated = match collection {
+        Collection::List => true,
+        Collection::Map => matches!(common, Type::Collection(..) | Type::Object(_)),
+        Collection::Set => false,
+    };
+    if is_repeated && *wanted == Type::Any && !common.is_concrete() {
+        parts = convert(&parts, &unify(&parts)?)?;
+    }
     // Only in a map does a bare `null` take the type of the collections beside it.
     parts.retain(|it| collection != Collection::Map || *it != Type::Any);
     parts.dedup();
@@ -271,6 +285,12 @@ fn unify_alike(family: Collection, types: &[Type]) -> Result<Type> {
 
 fn unify_as(family: Collection, types: &[Type]) -> Result<Type> {
     let element = unify(&Vec::from_iter(types.iter().flat_map(Type::parts)))?;
+    if element.is_concrete() {
+        types
+            .iter()
+            .flat_map(Type::parts)
+            .try_for_each(|it| it.converted(&element).map(drop))?;
+    }
     // `Any` leaves each collection to find its own type of elements.
     for parts in types
         .iter()

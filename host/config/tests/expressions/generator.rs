@@ -39,8 +39,14 @@ pub(crate) fn expressions(seed: u64, count: usize, functions: &[String]) -> Vec<
         let random = &mut generator.random;
         let form = match index % 8 {
             1 => {
-                let arguments = vec!["‹ANY›"; random.random_range(0..4)].join(", ");
-                format!("{}({arguments})", functions[index / 8 % functions.len()])
+                let name = &functions[index / 8 % functions.len()];
+                let hole = if name == "indent" {
+                    "‹INDEX›"
+                } else {
+                    "‹ANY›"
+                };
+                let arguments = vec![hole; random.random_range(0..4)].join(", ");
+                format!("{name}({arguments})")
             }
             3 | 5 | 7 => format!("‹{}›", RICH.choose(random).expect("symbol")),
             _ => forms[index / 2 % forms.len()].clone(),
@@ -100,7 +106,7 @@ impl Generator {
     }
 
     fn expand(&mut self, mut symbol: &str, depth: usize, in_loop: bool) -> String {
-        // An arbitrary width could exhaust the memory of `tofu`.
+        // An arbitrary width for `indent` could exhaust the memory of `tofu`.
         if is_expression(symbol) && symbol != "INDEX" {
             match self.random.random_range(0..20) {
                 0 => symbol = "ANY",
