@@ -307,7 +307,7 @@ fn each_faulty_guest_fails_only_its_expected_check() {
         );
     }
     let mut arguments: Vec<_> = expected.keys().map(String::as_str).collect();
-    arguments.extend(["--jobs", "2", "--format", "json"]);
+    arguments.extend(["--jobs", "2", "--format", "json", "--time-limit=30m"]);
     arguments.extend(["--grant", "secrets", "--grant", "network"]);
     let run = run_compliance(&arguments);
     assert_eq!(run.code, Some(1), "{}", run.stderr);

@@ -109,14 +109,14 @@ impl Decoder<'_> {
                 .ok_or(INVALID)?
                 .map_err(|error| match error.kind() {
                     ErrorKind::UnclosedFlowCollection { .. }
-                    | ErrorKind::UnclosedQuotedScalar { .. }
-                    | ErrorKind::UnknownAnchor { .. }
+                    | ErrorKind::UnclosedQuotedScalar
+                    | ErrorKind::UnknownAnchor
                     | ErrorKind::UnexpectedCharacter { .. }
-                    | ErrorKind::SimpleKeyExpected { .. }
-                    | ErrorKind::ExpectedBlockMappingKey { .. }
-                    | ErrorKind::BlockSequenceEntryNotAllowed { .. }
-                    | ErrorKind::InvalidColonPlacement { .. }
-                    | ErrorKind::MappingValueNotAllowed { .. } => INVALID.into(),
+                    | ErrorKind::SimpleKeyExpected
+                    | ErrorKind::ExpectedBlockMappingKey
+                    | ErrorKind::BlockSequenceEntryNotAllowed
+                    | ErrorKind::InvalidColonPlacement
+                    | ErrorKind::MappingValueNotAllowed => INVALID.into(),
                     _ => unusual(),
                 })?;
             let tag = event.tag().map_or(Ok(String::new()), tag_name)?;

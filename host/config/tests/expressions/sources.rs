@@ -67,13 +67,13 @@ fn a_given_value_keeps_its_type_and_digits_in_another_process() {
     let mut given = Inputs::default();
     given.values.push((
         "ports".to_owned(),
-        "[98765432109876543210, { a = 1, a = 2 }.a]"
-            .to_owned()
-            .into(),
+        "[98765432109876543210, { a = 1, a = 2 }.a]".to_owned(),
     ));
     let expression = "jsonencode([for k, v in var.ports : k])";
-    let mut passed = Inputs::default();
-    passed.read = own_file("1", &given).and_then(|it| it.read_variables().ok());
+    let passed = Inputs {
+        read: own_file("1", &given).and_then(|it| it.read_variables().ok()),
+        ..Inputs::default()
+    };
     for inputs in [given, passed] {
         assert_eq!(
             own_file(expression, &inputs).and_then(word).as_deref(),

@@ -77,6 +77,14 @@ const fn aws(variables: &'static [&'static str], attributes: &'static [&'static 
     }
 }
 
+/// Whether an environment variable belongs to any provider's [`Setting`].
+pub(crate) fn is_setting(name: &str) -> bool {
+    OPENBAO
+        .iter()
+        .chain(AWS_ALIAS)
+        .any(|it| it.variables.contains(&name))
+}
+
 /// The inputs that select some keys.
 #[derive(Default)]
 pub(crate) struct Selection<'a> {

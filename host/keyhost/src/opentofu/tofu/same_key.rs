@@ -110,7 +110,7 @@ impl Agent {
             }
             Some(backend) => match self.read_with_own_key(unit, &backend, theirs) {
                 Ok(state) => obstacle(state, &unit.workspace, &caller.command),
-                Err(error) => Some(error.explain().without_help()),
+                Err(error) => Some(error.explain()),
             },
         };
         if let Some(obstacle) = obstacle {

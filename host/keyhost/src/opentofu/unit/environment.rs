@@ -11,13 +11,17 @@ use keyhost_config::workspace;
 use keyhost_secrets::sha256::Digest;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::keys::key_provider::selection::is_setting;
+
 /// The prefix of the variable that marks another as set by `exec --env`.
 const LEASED_PREFIX: &str = "KEYHOST_RUN_SET_";
 
 /// Gives a command an ephemeral value, and marks it as one that does not select a key.
 pub fn set_leased(command: &mut Command, name: &str, value: &str) {
     command.env(name, value);
-    command.env(format!("{LEASED_PREFIX}{name}"), mark(name, value));
+    if name.starts_with("TF_VAR_") || is_setting(name) {
+        command.env(format!("{LEASED_PREFIX}{name}"), mark(name, value));
+    }
 }
 
 /// A wrapper may replace a leased identity with another, so its mark identifies the value. Other
