@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
 /// How long a program may run before it is killed. This is long enough for a heavily loaded
 /// machine.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(1200);
 
 /// The end of every prompt from `tofu` and `terraform`.
 const PROMPT: &str = "Enter a value:";
