@@ -54,7 +54,13 @@ pub fn values(
             .fault
             .map_or(Ok(variable.value), Err)
             .and_then(|it| {
-                serde_json::to_value(it.map(|it| it.plain(false))).map_err(|_| {
+                // A number with too many digits would be rounded, or become a string.
+                let [exact, rounded] =
+                    [false, true].map(|rounds| it.as_ref().map(|it| it.plain(rounds)));
+                let json = serde_json::to_value(&exact)
+                    .ok()
+                    .filter(|_| exact == rounded);
+                json.ok_or_else(|| {
                     ConfigError::new(format!("the variable {name} cannot be passed to tofu"))
                 })
             });
