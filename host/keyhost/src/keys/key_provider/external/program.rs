@@ -120,7 +120,10 @@ impl<T> Protocol<T> {
             Ok(status) => Err(ProgramError::Failed(name, status)),
             // A word that is neither a path nor a program may be the secret itself.
             Err(Failure::Start(cause))
-                if !name.starts_with(['.', '/']) && !program::is_installed(&name) =>
+                if ![".", "/", "[redacted"]
+                    .iter()
+                    .any(|it| name.starts_with(it))
+                    && !program::is_installed(&name) =>
             {
                 Err(ProgramError::Start(
                     "that the block names".to_owned(),
