@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{bail, ensure};
-use keyhost::inventory::{Entry, Location, Schedule, Verdict};
+use keyhost::inventory::{Entry, Inventory, Location, Schedule, Verdict};
 use keyhost::tofu::{Encryption, Migration, Module};
 use keyhost_config::workspace;
 use keyhost_secrets::message::message;
@@ -85,17 +85,13 @@ impl Label {
     }
 }
 
-/// Runs `work` on the states in parallel, and passes the results to `report` in the order of the
-/// directories. A failure does not stop the others.
-pub(crate) fn visit<T: Send>(
-    global: &Global,
+/// Creates the inventory for the modules on the command line.
+pub(crate) fn select<'a>(
+    global: &'a Global,
     arguments: &Modules,
-    purpose: Purpose,
     encryption: Encryption,
     migration: Migration,
-    work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
-    mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
-) -> anyhow::Result<Gaps> {
+) -> anyhow::Result<Inventory<'a>> {
     crate::error::text::set_command_prefix(global.keyhost());
     let mut inventory = inventory(global, encryption, migration)?;
     if let Some(program) = &arguments.tofu {
@@ -104,7 +100,20 @@ pub(crate) fn visit<T: Send>(
     if let Some(path) = &arguments.key_file {
         inventory = inventory.key_file(path.clone());
     }
-    let (entries, mut gaps) = scan(global, &mut inventory, arguments, purpose)?;
+    Ok(inventory)
+}
+
+/// Runs `work` on the states in parallel, and passes the results to `report` in the order of the
+/// directories. A failure does not stop the others.
+pub(crate) fn visit<T: Send>(
+    global: &Global,
+    arguments: &Modules,
+    purpose: Purpose,
+    inventory: &mut Inventory<'_>,
+    work: impl Fn(&Module<'_>, &str) -> keyhost::Result<T> + Sync,
+    mut report: impl FnMut(&Place<'_>, anyhow::Result<T>) -> anyhow::Result<()> + Send,
+) -> anyhow::Result<Gaps> {
+    let (entries, mut gaps) = scan(global, inventory, arguments, purpose)?;
     defer_interrupts()?;
     let schedule = Schedule {
         jobs: arguments.jobs,
@@ -185,4 +194,13 @@ pub(crate) fn check_interrupt() -> anyhow::Result<()> {
 /// Formats a number of states, as in `1 state` or `2 states`.
 pub(crate) fn count(states: usize) -> String {
     format!("{states} state{}", if states == 1 { "" } else { "s" })
+}
+
+/// Ends a command's totals, because an absent state may only be somewhere else.
+pub(crate) fn and_empty(locations: usize) -> String {
+    match locations {
+        0 => String::new(),
+        1 => "; 1 location had no state".to_owned(),
+        _ => format!("; {locations} locations had no state"),
+    }
 }

@@ -56,6 +56,9 @@ pub(crate) struct Status {
     /// Fail unless every state matches the configuration
     #[arg(long)]
     pub(crate) check: bool,
+    /// Also fail unless this person has lost all access: a member's name or public key (repeatable)
+    #[arg(long, value_name = "WHO", requires = "check", conflicts_with_all = ["key_file", "migrate_from"])]
+    pub(crate) without: Vec<String>,
     /// Output format
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub(crate) format: Format,

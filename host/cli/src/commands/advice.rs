@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use keyhost::team::TeamKey;
+use keyhost::team::{Selector, TeamKey};
 use keyhost::tofu::Module;
 use keyhost_config::lookup::{relative, relative_to};
 
@@ -25,10 +25,13 @@ impl<'a> Prefixes<'a> {
 
     /// A command line for a state's key file, up to the word `team`.
     pub(super) fn of(&self, module: &Module<'_>, workspace: &str) -> String {
+        let key = module.key_selector(workspace);
+        key.map_or_else(|| self.global.keyhost(), |key| self.select(&key))
+    }
+
+    /// A command line for a key file, up to the word `team`.
+    pub(super) fn select(&self, key: &Selector) -> String {
         let global = self.global;
-        let Some(key) = module.key_selector(workspace) else {
-            return global.keyhost();
-        };
         let (mut words, mut here) = (String::new(), resolve(Path::new(".")));
         // `--config` would apply the configuration to the modules of every other one too.
         if global.named_config().is_none() && self.found != Some(resolve(&key.config)) {

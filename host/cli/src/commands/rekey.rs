@@ -19,6 +19,8 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let (mut backups, mut guards) = (BTreeSet::new(), BTreeSet::new());
     // The commands that retire something, and whether each has to remove a fallback.
     let mut retirements = BTreeMap::<String, bool>::new();
+    // Whether each location is without a state in all its workspaces.
+    let mut is_empty = BTreeMap::new();
     let mut key_versions = KeyVersions::default();
     let migration = command.migrate_to.clone().map(Migration::To);
     let migration = migration.unwrap_or_else(|| command.modules.migration());
@@ -39,6 +41,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             backups.extend(unencrypted);
             result
         });
+        *is_empty.entry(number).or_insert(true) &= matches!(result, Ok(None));
         match result {
             Ok(None) => progress("no state"),
             Ok(Some((result, prefix))) => {
@@ -76,8 +79,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         global,
         &command.modules,
         Purpose::Rewrite,
-        encryption,
-        migration,
+        &mut modules::select(global, &command.modules, encryption, migration)?,
         work,
         report,
     )?;
@@ -92,9 +94,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         "rekeyed"
     };
     stderr::note(&format!(
-        "{} {would}{verb}, {} failed",
+        "{} {would}{verb}, {} failed{}",
         modules::count(rekeyed),
-        errors.len()
+        errors.len(),
+        modules::and_empty(is_empty.into_values().filter(|it| *it).count())
     ));
     errors.extend(gaps.errors);
     if rekeyed > 0 && !command.dry_run && command.migrate_to.is_none() {

@@ -1,8 +1,11 @@
 mod findings;
 mod text;
+mod without;
 
 use anyhow::bail;
+use keyhost::team::Access;
 use keyhost::tofu;
+use keyhost_secrets::message::message;
 use keyhost_secrets::terminal;
 use serde_json::{Value, json};
 
@@ -10,7 +13,7 @@ use self::findings::Findings;
 use self::text::Keys;
 use super::advice::Prefixes;
 use crate::cli::{Format, Global, Status};
-use crate::error;
+use crate::error::{self, UsageError};
 use crate::modules::{self, Place, Purpose};
 use crate::{files, stderr};
 
@@ -19,6 +22,16 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     // With `--recovery-identity`, this is a recovery drill: it tests whether that identity decrypts
     // every state.
     let is_drill = global.recovery_identity.is_some();
+    let (who, mut access) = (super::team::identify(&command.without)?, Access::default());
+    let purpose = match (command.check, who.is_empty()) {
+        (false, _) => Purpose::Show,
+        (true, true) => Purpose::Check,
+        (true, false) if is_drill || global.allow_retired => {
+            let text = "--without cannot be used with --recovery-identity or --allow-retired";
+            return Err(UsageError::new(text).into());
+        }
+        (true, false) => Purpose::Prove,
+    };
     let (mut entries, mut errors, mut findings) = (Vec::new(), Vec::new(), Findings::default());
     let prefixes = Prefixes::new(global);
     let status = |module: &tofu::Module<'_>, workspace: &str| {
@@ -27,28 +40,30 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         // nothing about the state.
         let is_cancelled =
             terminal::is_interrupted() && status.encrypted && status.method.is_none();
-        Ok((!is_cancelled).then(|| (status, prefixes.of(module, workspace))))
+        let access = match purpose {
+            Purpose::Prove => module.access(workspace, &status)?,
+            _ => Access::default(),
+        };
+        Ok((!is_cancelled).then(|| (status, prefixes.of(module, workspace), access)))
     };
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
+    let migration = command.modules.migration();
+    let mut inventory = modules::select(global, &command.modules, encryption, migration)?;
     let mut keys = Keys::default();
     let gaps = modules::visit(
         global,
         &command.modules,
-        if command.check {
-            Purpose::Check
-        } else {
-            Purpose::Show
-        },
-        encryption,
-        command.modules.migration(),
+        purpose,
+        &mut inventory,
         status,
         |place, result| {
             let Some(result) = result.transpose() else {
                 return Ok(());
             };
-            entries.push(json(place, result.as_ref().map(|(status, _)| status)));
+            entries.push(json(place, result.as_ref().map(|(status, ..)| status)));
             match result {
-                Ok((mut status, prefix)) => {
+                Ok((mut status, prefix, own)) => {
+                    access.add(&place.name(), place.directory, own);
                     // `--check` ends with better advice, which names the module.
                     if command.check {
                         text::drop_retired_advice(&mut status);
@@ -72,17 +87,34 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         Format::Json => files::print_json(&entries)?,
         Format::Text => files::print(keys.summary())?,
     }
-    findings.note();
-    // This advice precedes that for outdated states, because it includes their `rekey`.
-    match findings.key_versions.outdated() {
-        Some(message) if command.check && errors.is_empty() => bail!(message),
-        Some(message) => stderr::warning(&message),
-        None => {}
+    if purpose != Purpose::Prove {
+        return findings.conclude(global, command, &errors);
     }
-    error::fail_if_any(&errors)?;
-    findings
-        .failure(global, command)
-        .map_or(Ok(()), |message| bail!(message))
+    for directory in &command.modules.directories {
+        access.search(&mut inventory, directory);
+    }
+    let report = access.report(&who)?;
+    let print = |text: String| match command.format {
+        Format::Text => files::print(text),
+        Format::Json => {
+            stderr::note(text.trim());
+            Ok(())
+        }
+    };
+    print(without::describe(global, command, &report))?;
+    for gap in report.gaps.into_iter().map(anyhow::Error::from) {
+        stderr::error(&gap);
+        errors.push(gap);
+    }
+    if !report.findings.is_empty() {
+        bail!(message!(
+            "the person still has access",
+            help = "follow the steps above, then repeat this check"
+        ));
+    }
+    findings.conclude(global, command, &errors)?;
+    let states = modules::count(report.states);
+    print(format!("\nno access found; {states} checked\n"))
 }
 
 fn json(place: &Place<'_>, result: Result<&tofu::Status, &anyhow::Error>) -> Value {

@@ -7,12 +7,12 @@ mod setup;
 
 use std::path::{Path, PathBuf};
 
-use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, TeamKey};
+use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, Retirement, TeamKey, Who};
 use keyhost::{KeyProviders, unit};
 use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{message, shell_word};
 use zeroize::Zeroizing;
 
 use super::advice::command_prefix;
@@ -51,8 +51,12 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             }
         }
         TeamCommand::Remove { names, revoked } => {
-            let names = identify(names)?;
-            edit(&|key| key.remove(&names, &|shared| confirm(revoked, shared)))
+            let names = Vec::from_iter(identify(names)?.iter().map(Who::word));
+            with_key(global, team, |key| {
+                let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
+                report(global, team, key, &outcome)?;
+                report_remaining_access(global, key, &names)
+            })
         }
         TeamCommand::Rotate => edit(&|key| key.rotate()),
         TeamCommand::Merge { other, revoked } => {
@@ -161,6 +165,28 @@ forged it. Review such a state, then move it, naming only its module:
     files::print(format!("{}{others}\n{next}", changes(key, outcome)))
 }
 
+fn report_remaining_access(
+    global: &Global,
+    key: &TeamKey<'_>,
+    names: &[String],
+) -> anyhow::Result<()> {
+    let mut check = format!("{} status --check", command_prefix(global, key));
+    check.extend(
+        names
+            .iter()
+            .map(|it| format!(" --without {}", shell_word(it))),
+    );
+    let top = Retirement::repository(&global.config_path(), true);
+    if global.named_config().is_none() && top != Path::new(".") {
+        check += &format!(" {}", files::in_shell(&top));
+    }
+    files::print(format!(
+        "Finally, check that no access is left:\n  {check}\n"
+    ))?;
+    (key.removed_but_listed_elsewhere().iter()).for_each(stderr::warning);
+    Ok(())
+}
+
 /// The `rekey` command line that covers the key file's states below the configuration's directory.
 fn rekey_command(global: &Global, key: Option<&TeamKey<'_>>, keyhost: &str) -> String {
     let (config, mut command) = (global.config_path(), format!("{keyhost} rekey"));
@@ -217,14 +243,18 @@ fn is_key(text: &str) -> bool {
     text.contains(" AAAA") || text.starts_with("age1") && !text.contains('.')
 }
 
-/// Replaces public keys and `.pub` files by their fingerprints.
-fn identify(arguments: &[String]) -> anyhow::Result<Vec<String>> {
+/// Tells public keys and `.pub` files from names.
+pub(super) fn identify(arguments: &[String]) -> anyhow::Result<Vec<Who>> {
     let mut names = Vec::new();
     for text in arguments {
         let is_file = text.ends_with(".pub") && Path::new(text).is_file();
         match is_file || is_key(text) {
-            true => names.extend(members(&[text.into()])?.iter().map(NewMember::id)),
-            false => names.push(text.clone()),
+            true => names.extend(
+                members(&[text.into()])?
+                    .into_iter()
+                    .map(|it| Who::Key(it.id())),
+            ),
+            false => names.push(Who::Name(text.clone())),
         }
     }
     Ok(names)

@@ -54,14 +54,18 @@ pub(crate) fn note_skipped(entry: &Entry) -> bool {
 /// The gaps of a command's scan. Each has been reported.
 #[must_use]
 pub(crate) struct Gaps {
-    /// Whether a gap that no correct setup has is an error.
-    are_mistakes_errors: bool,
+    purpose: Purpose,
     pub(crate) errors: Vec<anyhow::Error>,
 }
 
 impl Gaps {
     pub(super) fn report(&mut self, gap: Gap) {
-        if !(self.are_mistakes_errors && gap.is_mistake()) {
+        let is_error = match self.purpose {
+            Purpose::Show => false,
+            Purpose::Check | Purpose::Rewrite => gap.is_mistake(),
+            Purpose::Prove => true,
+        };
+        if !is_error {
             return stderr::warning(&gap);
         }
         let error = gap.into();
@@ -75,6 +79,8 @@ impl Gaps {
 pub(crate) enum Purpose {
     Show,
     Check,
+    /// Shows that someone has no access to any state.
+    Prove,
     Rewrite,
 }
 
@@ -87,7 +93,7 @@ pub(super) fn scan(
 ) -> anyhow::Result<(Vec<Entry>, Gaps)> {
     let mut entries = inventory.scan(&arguments.directories);
     let mut gaps = Gaps {
-        are_mistakes_errors: purpose != Purpose::Show,
+        purpose,
         errors: Vec::new(),
     };
     if purpose == Purpose::Rewrite && global.allow_retired {

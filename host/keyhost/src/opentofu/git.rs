@@ -23,6 +23,21 @@ pub(super) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8
     run(directory, &arguments)
 }
 
+/// Every version of the file at an absolute path that this clone has, on any branch or in a reflog.
+pub(super) fn versions(file: &Path) -> Option<Vec<Vec<u8>>> {
+    let (directory, name) = (directory_of(file), file.file_name()?);
+    let list = "--literal-pathspecs rev-list --all --reflog --full-history --objects --missing=allow-any --";
+    let arguments = Vec::from_iter(list.split(' ').map(OsStr::new).chain([name]));
+    let objects = run(&directory, &arguments)?;
+    let lines = objects.split(|byte| *byte == b'\n');
+    let own = lines.filter(|line| line.ends_with(name.as_bytes()));
+    let ids = own.filter_map(|line| str::from_utf8(line.split(|byte| *byte == b' ').next()?).ok());
+    Some(
+        ids.filter_map(|id| run(&directory, &["cat-file", "blob", id]))
+            .collect(),
+    )
+}
+
 /// Whether a `git revert` is in progress in the file's repository.
 pub(super) fn is_reverting(file: &Path) -> bool {
     let arguments = ["rev-parse", "--quiet", "--verify", "REVERT_HEAD"];

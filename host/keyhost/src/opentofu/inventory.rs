@@ -160,6 +160,12 @@ impl<'a> Inventory<'a> {
         Module::at(self.runner(*server), inner.clone(), launch.clone())
     }
 
+    /// The agent that serves a directory.
+    pub(crate) fn agent(&mut self, directory: &Path) -> Result<&Agent> {
+        let server = self.server(directory)?;
+        Ok(self.servers[server].agent())
+    }
+
     fn runner(&self, server: usize) -> Runner<'_> {
         Runner {
             agent: self.servers[server].agent(),

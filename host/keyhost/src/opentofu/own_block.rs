@@ -115,7 +115,7 @@ fn is_accepted(
     let readers = decide(providers, name, &unit, &Migration::None)
         .ok()?
         .readers;
-    let forgeable = fallbacks::forgeable_in(providers, name).unwrap_or_default();
+    let forgeable = fallbacks::forgeable_in(providers, name);
     Some(readers.iter().any(|key| {
         let is_forgeable = matches!(key, Key::Own(it) if forgeable.contains(&it.address));
         !is_forgeable && provider.map_or(key.is_plaintext(), |it| key.own_provider() == Some(it))

@@ -205,8 +205,7 @@ impl Module<'_> {
             |team: &Arc<Team>| team.member_versions(providers, &self.runner.key_versions);
         Ok(Rekeyed {
             member_versions: team.as_ref().map(versions).unwrap_or_default(),
-            has_forgeable_fallback: team.is_some()
-                && fallbacks::forgeable(providers).is_ok_and(|found| !found.is_empty()),
+            has_forgeable_fallback: team.is_some() && !fallbacks::forgeable(providers).is_empty(),
             needs_retire: team.is_some_and(|it| it.file.contents.accepted().next().is_some()),
             before: before.readers,
             after,

@@ -117,7 +117,7 @@ impl Module<'_> {
         // Report forgeable fallbacks even if the workspace has no state, because an attacker could
         // plant one there.
         if !self.runner.encryption.is_drill {
-            let forgeable = fallbacks::forgeable(providers)?;
+            let forgeable = fallbacks::forgeable(providers);
             let mut problems: Vec<_> = forgeable.iter().map(fallbacks::describe).collect();
             problems
                 .extend(own_block::problem(self.runner.agent(), &unit).map(|it| it.to_string()));

@@ -1,11 +1,13 @@
 //! The workflows of `keyhost team`. They exist for that command, and are not part of the stable
 //! API.
 
+mod access;
 mod changes;
 mod cleanup;
 mod draft;
 mod edit;
 mod history;
+mod key_files;
 mod merge;
 mod new_member;
 mod remove;
@@ -34,6 +36,7 @@ use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::key_provider::team::keys::PrivateKeys;
 use crate::keys::key_provider::team::metadata::GenerationRef;
 
+pub use access::{Access, AccessReport, Step, Who};
 pub use changes::Outcome;
 pub use cleanup::Cleanup;
 pub use new_member::NewMember;

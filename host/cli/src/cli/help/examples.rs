@@ -109,6 +109,8 @@ pub(super) const EXAMPLES: &[(&str, &str, &str)] = &[
         "keyhost status"),
     ("status", "In CI, fail if a state does not match the configuration",
         "keyhost status --check"),
+    ("status", "Check that a removed member has no access left",
+        "keyhost status --check --without bob"),
     ("team", "Create a team key for two people",
         "keyhost team init alice.pub bob.pub"),
     ("team", "Show its members",

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use anyhow::bail;
 use keyhost::team::recovery_advice;
 use keyhost::tofu;
 use keyhost_secrets::message::{Message, message};
@@ -10,11 +11,11 @@ use crate::cli::values::method_name;
 use crate::cli::{Global, Status};
 use crate::commands::key_versions::KeyVersions;
 use crate::modules::{self, Place};
-use crate::stderr;
+use crate::{error, stderr};
 
 #[derive(Default)]
 pub(super) struct Findings {
-    pub(super) key_versions: KeyVersions,
+    key_versions: KeyVersions,
     /// The key files that accept earlier generations, each with the prefix of its commands.
     unretired: BTreeSet<(String, String)>,
     /// The prefixes of the key files that a fallback bypasses.
@@ -48,7 +49,26 @@ impl Findings {
         }
     }
 
-    pub(super) fn note(&self) {
+    /// Prints the closing notes, and fails if the command does. `errors` have been printed.
+    pub(super) fn conclude(
+        &self,
+        global: &Global,
+        command: &Status,
+        errors: &[anyhow::Error],
+    ) -> anyhow::Result<()> {
+        self.note();
+        // This advice precedes that for outdated states, because it includes their `rekey`.
+        match self.key_versions.outdated() {
+            Some(message) if command.check && errors.is_empty() => bail!(message),
+            Some(message) => stderr::warning(&message),
+            None => {}
+        }
+        error::fail_if_any(errors)?;
+        self.failure(global, command)
+            .map_or(Ok(()), |message| bail!(message))
+    }
+
+    fn note(&self) {
         for (file, keyhost) in &self.unretired {
             stderr::note(&format!(
                 "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{keyhost} team retire` for it"
@@ -58,7 +78,7 @@ impl Findings {
     }
 
     /// Why `--check` or a recovery drill fails.
-    pub(super) fn failure(&self, global: &Global, command: &Status) -> Option<Message> {
+    fn failure(&self, global: &Global, command: &Status) -> Option<Message> {
         let (keyhost, states) = (global.keyhost(), modules::count(self.outdated));
         if global.recovery_identity.is_some() && self.outdated > 0 {
             return Some(message!(

@@ -127,7 +127,7 @@ fn key_rows(status: &Status) -> String {
     text
 }
 
-fn format_row(label: &str, value: &str) -> String {
+pub(super) fn format_row(label: &str, value: &str) -> String {
     let value = shown_text::lines(value).replace('\n', &format!("\n{:13}", ""));
     format!("  {label:9}  {value}\n")
 }

@@ -47,7 +47,8 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
         modules::check_interrupt()?;
     }
     let states = modules::count(retirement.check()?);
-    files::print(format!("{states} on the current generation\n"))?;
+    let empty = modules::and_empty(retirement.empty_locations());
+    files::print(format!("{states} on the current generation{empty}\n"))?;
     let mut changed = Vec::new();
     if let Some(edited) = edited {
         let (cleanup, name) = (key.remove_fallbacks(&edited.text)?, files::shown(&config));
@@ -74,6 +75,9 @@ fn describe(cleanup: &Cleanup, config: &str) -> String {
             "removed {}, which old backups still need\n",
             cleanup.deleted.join(" and ")
         );
+    }
+    if cleanup.affects_remote_states {
+        text += "a data source whose state has no team key now needs its own `remote_state_data_source` block\n";
     }
     for file in &cleanup.recipients_files {
         text += &format!("{file} no longer decides who can read: delete it\n");

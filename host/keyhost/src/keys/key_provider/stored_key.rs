@@ -118,12 +118,6 @@ impl KeyProviders<'_> {
         }
     }
 
-    /// Whether an attacker who has only public keys can forge data that this provider
-    /// accepts. This is the case if any provider in its chain uses public keys.
-    pub(crate) fn is_forgeable(&self, address: &Address) -> Result<bool> {
-        Ok(self.chain(address)?.forgeable_provider().is_some())
-    }
-
     fn shared_provider_key(
         &self,
         address: &Address,

@@ -1,6 +1,8 @@
 //! Finds the settings through which data from outside a team would be accepted.
 
-use keyhost_config::method::Method;
+use std::collections::BTreeSet;
+
+use keyhost_config::reference::Address;
 use keyhost_config::target::{NamedMethod, TargetName};
 use keyhost_secrets::shown_text::sanitize;
 
@@ -9,41 +11,63 @@ use crate::keys::key_provider::KeyProviders;
 
 /// Returns each fallback method that lets a target with a team key accept data from outside the
 /// team, together with that target.
-pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Result<Vec<(TargetName, String)>> {
+pub(crate) fn forgeable(providers: &KeyProviders<'_>) -> Vec<(TargetName, String)> {
     let mut found = Vec::new();
     for name in providers.config.targets() {
-        let methods = forgeable_in(providers, &name)?.into_iter();
+        let methods = forgeable_in(providers, &name).into_iter();
         found.extend(methods.map(|method| (name.clone(), method)));
     }
-    Ok(found)
+    found
 }
 
 /// Like [`forgeable`], for one target.
-pub(crate) fn forgeable_in(providers: &KeyProviders<'_>, name: &TargetName) -> Result<Vec<String>> {
+pub(crate) fn forgeable_in(providers: &KeyProviders<'_>, name: &TargetName) -> Vec<String> {
     // An invalid target accepts nothing, and is reported when it is used.
     let decision = providers.decide(name).ok().filter(|it| it.team.is_some());
     let Some(decision) = decision else {
-        return Ok(Vec::new());
+        return Vec::new();
     };
-    let mut found = Vec::new();
-    for named in decision.own().skip(1) {
-        let is_foreign = match name {
-            // A remote state's fallbacks exist to read other teams' states, so another team key is
-            // allowed.
-            TargetName::Remote(_) => is_forgeable_method(providers, named)?,
-            _ => providers.blocks.team_of_method(named) != decision.team,
-        };
-        found.extend(is_foreign.then(|| named.address.clone()));
-    }
-    Ok(found)
+    let is_foreign = |named: &&NamedMethod| match providers.blocks.team_of_method(named) {
+        // A remote state's fallbacks exist to read other teams' states.
+        Some(_) if matches!(name, TargetName::Remote(_)) => false,
+        team => team != decision.team,
+    };
+    let foreign = decision.own().skip(1).filter(is_foreign);
+    foreign.map(|named| named.address.clone()).collect()
 }
 
-fn is_forgeable_method(providers: &KeyProviders<'_>, named: &NamedMethod) -> Result<bool> {
-    match named.method.key_provider() {
-        Some(address) if providers.blocks.team_behind(address).is_some() => Ok(false),
-        Some(address) => providers.is_forgeable(address),
-        None => Ok(matches!(named.method, Method::Unencrypted)),
+/// The blocks that only the [`forgeable`] fallbacks use.
+pub(crate) struct Obsolete {
+    pub(crate) methods: Vec<String>,
+    /// Only `age` blocks. Removing a recipient from one that stayed would appear to revoke access.
+    pub(crate) providers: BTreeSet<Address>,
+}
+
+pub(crate) fn obsolete(providers: &KeyProviders<'_>) -> Result<Obsolete> {
+    let (config, mut kept, mut unused) = (providers.config, BTreeSet::new(), Vec::new());
+    for name in config.targets() {
+        let forgeable = forgeable_in(providers, &name);
+        for named in config.target(&name)?.methods {
+            match forgeable.contains(&named.address) {
+                true => unused.push(named),
+                false => kept.extend([named.address]),
+            }
+        }
     }
+    unused.retain(|named| kept.insert(named.address.clone()));
+    let methods = Vec::from_iter(unused.iter().map(|named| named.address.clone()));
+    let is_unused = |it: &&Address| {
+        providers.blocks.is_age(it)
+            && config
+                .users_of(it)
+                .iter()
+                .all(|user| methods.contains(user))
+    };
+    let all = unused.iter().filter_map(|it| it.method.key_provider());
+    Ok(Obsolete {
+        providers: all.filter(is_unused).cloned().collect(),
+        methods,
+    })
 }
 
 /// Describes a fallback that [`forgeable`] returned.

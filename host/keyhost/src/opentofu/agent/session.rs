@@ -47,7 +47,7 @@ impl Session {
         }
     }
 
-    pub(super) fn loaded(&self) -> &Arc<Loaded> {
+    pub(crate) fn loaded(&self) -> &Arc<Loaded> {
         self.cell.borrow_owner()
     }
 

@@ -27,11 +27,7 @@ impl Inventory<'_> {
     /// generates Terragrunt stacks and has Terragrunt download the sources of units, but changes no
     /// state.
     pub fn scan(&mut self, directories: &[PathBuf]) -> Vec<Entry> {
-        let environment = Environment::current();
-        let mut searches: Vec<_> = directories
-            .iter()
-            .map(|top| self.search(&environment, top))
-            .collect();
+        let mut searches: Vec<_> = directories.iter().map(|top| self.search(top)).collect();
         self.allow_module_values(&searches);
         for searched in &mut searches {
             self.generate_stacks(searched);
@@ -58,15 +54,21 @@ impl Inventory<'_> {
         entries
     }
 
-    fn search<'a>(&self, environment: &Environment, top: &'a Path) -> Searched<'a> {
-        let lookup = match (self.options)(top, self.inputs.clone()) {
-            Ok(options) => Lookup::new(environment.clone(), Some(&options.path), options.lookup),
-            // The search continues without a starting configuration, because the modules below
-            // `top` may have their own.
-            Err(_) => Lookup::new(environment.clone(), None, true),
-        };
+    fn search<'a>(&self, top: &'a Path) -> Searched<'a> {
+        let lookup = self.lookup(top);
         let found = search(&lookup, top);
         Searched { top, lookup, found }
+    }
+
+    /// The rules for finding the configurations below `top`.
+    pub(crate) fn lookup(&self, top: &Path) -> Lookup {
+        let environment = Environment::current();
+        match (self.options)(top, self.inputs.clone()) {
+            Ok(options) => Lookup::new(environment, Some(&options.path), options.lookup),
+            // The search continues without a starting configuration, because the modules below
+            // `top` may have their own.
+            Err(_) => Lookup::new(environment, None, true),
+        }
     }
 
     /// Lets `--var` name a variable that only a module declares, for its backend or for the method

@@ -29,8 +29,8 @@ pub(crate) enum Use {
 }
 
 impl Inventory<'_> {
-    /// How any workspace of an entry uses the key file at `path`.
-    pub(crate) fn use_of(&mut self, entry: &Entry, path: &Path) -> Use {
+    /// How any workspace of an entry uses a key file.
+    pub(crate) fn use_of(&mut self, entry: &Entry, file: KeyFile<'_>) -> Use {
         let mut find = || -> Result<Use> {
             let (server, unit) = match &entry.verdict {
                 Verdict::Covered(location) => (location.server, self.resolve(location)?),
@@ -46,7 +46,7 @@ impl Inventory<'_> {
                 && entry.gaps.is_empty()
                 && config.depends_on_location()
                 && !config.depends_on_workspace();
-            Ok(KeyFile(path).use_by(agent, &unit, !is_fixed))
+            Ok(file.use_by(agent, &unit, !is_fixed))
         };
         find().unwrap_or(Use::Own)
     }
@@ -57,7 +57,7 @@ impl Inventory<'_> {
         };
         for entry in entries {
             let is_skipped = matches!(entry.verdict, Verdict::Skipped(_)) && entry.gaps.is_empty();
-            if !is_skipped && self.use_of(entry, &path) != Use::Own {
+            if !is_skipped && self.use_of(entry, KeyFile::at(&path)) != Use::Own {
                 entry.verdict = Verdict::Skipped(Skipped::OtherKey);
                 entry.gaps.clear();
             }
@@ -65,19 +65,29 @@ impl Inventory<'_> {
     }
 }
 
-/// The path of a team key file.
+/// The team key file that a command works on.
 #[derive(Clone, Copy)]
-pub(crate) struct KeyFile<'a>(pub(crate) &'a Path);
+pub(crate) struct KeyFile<'a> {
+    pub(crate) path: &'a Path,
+    /// The identity of a configuration that the command edits too. The edit affects all users of
+    /// that configuration, so they count whichever key file it selects for them.
+    pub(crate) edited: Option<&'a Path>,
+}
 
-impl KeyFile<'_> {
+impl<'a> KeyFile<'a> {
+    pub(super) fn at(path: &'a Path) -> Self {
+        Self { path, edited: None }
+    }
+
     /// How a unit uses this key file. With `in_any_variant`, a `file` attribute that depends on the
     /// workspace or a variable counts as a use, because another value could select this file.
     pub(crate) fn use_by(self, agent: &Agent, unit: &Unit, in_any_variant: bool) -> Use {
         let own = agent.session(&unit.loaded);
         let is_used = |session: &Session, methods: &[NamedMethod]| {
-            methods
-                .iter()
-                .any(|named| self.is_used_by(session, named, in_any_variant))
+            self.edited == Some(session.identity())
+                || methods
+                    .iter()
+                    .any(|named| self.is_used_by(session, named, in_any_variant))
         };
         // An invalid configuration might use the file.
         let decision = own.providers().decide(&TargetName::State);
@@ -108,7 +118,7 @@ impl KeyFile<'_> {
     }
 
     pub(crate) fn has_path(self, path: &Path) -> bool {
-        path.canonicalize().ok() == self.0.canonicalize().ok()
+        path.canonicalize().ok() == self.path.canonicalize().ok()
     }
 
     /// Whether a method takes its keys from this key file. Returns `true` if that is unknown.

@@ -67,7 +67,7 @@ impl Inventory<'_> {
             slots: Slots::new(jobs),
             runners,
             jobs,
-            key_file: self.key_file.as_deref().map(KeyFile),
+            key_file: self.key_file.as_deref().map(KeyFile::at),
             is_cancelled: AtomicBool::new(false),
             output: Mutex::new((InOrder::new(), &mut report)),
             work: &work,

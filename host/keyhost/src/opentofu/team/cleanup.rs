@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 
 use keyhost_config::encryption_editor::EncryptionEditor;
-use keyhost_config::reference::Address;
-use keyhost_config::target::NamedMethod;
+use keyhost_config::target::TargetName;
 use keyhost_secrets::shown_text::sanitize;
 
 use super::TeamKey;
 use super::setup::recipients;
 use crate::error::Result;
 use crate::keys::key_provider::team::file::KeyFile;
-use crate::keys::state::fallbacks;
+use crate::keys::state::fallbacks::{self, Obsolete};
 
 /// A configuration without its forgeable fallbacks: the fallback methods that accept data from
 /// outside the team.
@@ -27,6 +26,8 @@ pub struct Cleanup {
     /// someone may have removed a recipient from that block while the conversion to a team key made
     /// that recipient a member.
     pub other_members: Vec<String>,
+    /// Whether one of the fallbacks was for remote states.
+    pub affects_remote_states: bool,
 }
 
 impl TeamKey<'_> {
@@ -35,41 +36,43 @@ impl TeamKey<'_> {
     /// # Errors
     /// If a target or one of its providers is invalid.
     pub fn forgeable_fallbacks(&self) -> Result<Vec<String>> {
-        let found = fallbacks::forgeable(self.providers)?;
+        let found = fallbacks::forgeable(self.providers);
         Ok(found.iter().map(fallbacks::describe).collect())
     }
 
-    /// Removes the forgeable fallbacks from the configuration's `text`, and the methods that only
-    /// they used. Unused `age` blocks are deleted too, since removing one of their recipients would
-    /// otherwise appear to revoke access.
+    /// Removes the forgeable fallbacks from the configuration's `text`, and the methods and `age`
+    /// blocks that only they used.
     ///
     /// # Errors
     /// If the text cannot be edited.
     pub fn remove_fallbacks(&self, text: &str) -> Result<Cleanup> {
         let (config, mut editor) = (self.providers.config, EncryptionEditor::new(text));
-        let forgeable = fallbacks::forgeable(self.providers)?;
-        let (mut kept, mut unused) = (BTreeSet::new(), Vec::<NamedMethod>::new());
+        let mut affects_remote_states = false;
         for name in config.targets() {
-            let methods = config.target(&name)?.methods.into_iter();
-            let (removed, methods): (Vec<_>, Vec<_>) =
-                methods.partition(|it| forgeable.contains(&(name.clone(), it.address.clone())));
+            let removed = fallbacks::forgeable_in(self.providers, &name);
             if !removed.is_empty() {
-                let others = methods.iter().skip(1).map(|it| it.address.as_str());
-                editor.set_fallbacks(&name, &Vec::from_iter(others))?;
+                let methods = config.target(&name)?.methods;
+                let kept = methods[1..]
+                    .iter()
+                    .filter(|it| !removed.contains(&it.address));
+                editor.set_fallbacks(&name, &Vec::from_iter(kept.map(|it| it.address.as_str())))?;
+                affects_remote_states |= matches!(name, TargetName::Remote(_));
             }
-            unused.extend(removed);
-            kept.extend(methods.into_iter().map(|named| named.address));
         }
-        unused.retain(|named| kept.insert(named.address.clone()));
-        let mut deleted: Vec<_> = unused.iter().map(|named| named.address.clone()).collect();
+        let Obsolete {
+            methods: mut deleted,
+            providers,
+        } = fallbacks::obsolete(self.providers)?;
         let (file, mut recipients_files) = (KeyFile::read(self.path())?, Vec::new());
+        // The configuration may select other key files, which need their members' blocks too.
+        let others = Vec::from_iter(self.other_files().map(|(_, contents)| contents));
         let mut other_members = BTreeSet::new();
-        let providers = unused.iter().filter_map(|it| it.method.key_provider());
-        for address in providers.collect::<BTreeSet<&Address>>() {
-            if self.providers.blocks.is_age(address)
-                && (config.users_of(address).iter()).all(|user| deleted.contains(user))
-                && file.contents.providers().all(|it| it.address != *address)
-            {
+        for address in &providers {
+            let mut members = others
+                .iter()
+                .chain([&file.contents])
+                .flat_map(|it| it.providers());
+            if members.all(|it| it.address != *address) {
                 let attributes = self.providers.blocks.plain_attributes(address)?;
                 let path = attributes.get("recipients_file").and_then(|it| it.as_str());
                 recipients_files.extend(path.map(sanitize));
@@ -87,6 +90,7 @@ impl TeamKey<'_> {
         Ok(Cleanup {
             text: editor.finish(),
             deleted,
+            affects_remote_states,
             recipients_files,
             other_members: other_members.into_iter().collect(),
         })

@@ -14,7 +14,7 @@ use super::{TeamKey, history};
 use crate::error::Result;
 use crate::keys::key_provider::team::error::refused;
 use crate::opentofu::git;
-use crate::opentofu::inventory::users::Use;
+use crate::opentofu::inventory::users::{KeyFile, Use};
 use crate::opentofu::inventory::{Entry, Gap, Inventory, Verdict};
 use crate::opentofu::unit::caller::{canonical, identity};
 use crate::opentofu::unit::environment::Environment;
@@ -37,6 +37,7 @@ pub struct Retirement<'a> {
     /// The texts of `fallbacks`, which [`Retirement::remaining_fallbacks`] lends out.
     fallback_texts: Vec<String>,
     states: usize,
+    absent: usize,
 }
 
 impl<'a> TeamKey<'a> {
@@ -59,6 +60,7 @@ impl<'a> TeamKey<'a> {
             fallbacks: Vec::new(),
             fallback_texts: Vec::new(),
             states: 0,
+            absent: 0,
         })
     }
 }
@@ -83,20 +85,7 @@ impl Retirement<'_> {
 
     /// Blocks the retirement if a directory that will be searched may lack some of its modules.
     pub fn require_complete(&mut self, directory: &Path) {
-        match git::missing_module(directory) {
-            Ok(Some(file)) => self.blockers.push(message!(
-                "the sparse checkout lacks {}",
-                sanitize(&file),
-                help = "run `git sparse-checkout disable`, or use a full clone"
-            )),
-            Err(git::Unavailable) if Self::is_in_repository(directory) => {
-                self.blockers.push(message!(
-                    "Git cannot list the repository's files, so some modules may not be checked out",
-                    help = "check that `git ls-files` works here"
-                ))
-            }
-            Ok(None) | Err(git::Unavailable) => {}
-        }
+        self.blockers.extend(incomplete_checkout(directory));
     }
 
     /// Examines the states of one inventory entry, if they might use this team key. Returns a
@@ -106,10 +95,7 @@ impl Retirement<'_> {
             return None;
         }
         let source = canonical(&entry.directory);
-        let (name, usage) = (
-            module_name(&source),
-            inventory.use_of(&entry, self.key.path()),
-        );
+        let (name, usage) = (module_name(&source), inventory.use_of(&entry, self.file()));
         let (mut gaps, mut failure) = (entry.gaps, None);
         match entry.verdict {
             _ if usage == Use::None => return None,
@@ -149,6 +135,11 @@ impl Retirement<'_> {
         }
     }
 
+    /// The number of the key file's locations in which no workspace has a state.
+    pub fn empty_locations(&self) -> usize {
+        self.absent
+    }
+
     /// Describes the fallbacks that still accept data from outside the team. Returns `None` if an
     /// earlier generation is not retired yet, in which case [`Retirement::finish`] reports the
     /// fallbacks as an error.
@@ -175,6 +166,13 @@ impl Retirement<'_> {
         self.key.commit(&self.lock, &old, &self.draft)
     }
 
+    fn file(&self) -> KeyFile<'_> {
+        KeyFile {
+            path: self.key.path(),
+            edited: self.edited.as_deref(),
+        }
+    }
+
     fn refusal(&self, summary: &str, causes: &[Message]) -> crate::Error {
         let causes = causes.iter().cloned().map(Message::nested);
         refused(message!(
@@ -182,5 +180,21 @@ impl Retirement<'_> {
             self.key.block.name(),
             causes = causes
         ))
+    }
+}
+
+/// Why a directory may lack some of its modules, if it may.
+pub(super) fn incomplete_checkout(directory: &Path) -> Option<Message> {
+    match git::missing_module(directory) {
+        Ok(Some(file)) => Some(message!(
+            "the sparse checkout lacks {}",
+            sanitize(&file),
+            help = "run `git sparse-checkout disable`, or use a full clone"
+        )),
+        Err(_) if Retirement::is_in_repository(directory) => Some(message!(
+            "Git cannot list the repository's files, so some modules may not be checked out",
+            help = "check that `git ls-files` works here"
+        )),
+        Ok(None) | Err(_) => None,
     }
 }

@@ -2,16 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
 use keyhost_secrets::message::shell_word;
 
 use super::TeamKey;
+use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::tofu::Module;
 use crate::opentofu::unit::error::shown;
 
 /// The inputs that select a key file.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Selector {
     /// The absolute path of its configuration.
@@ -24,6 +26,8 @@ pub struct Selector {
     pub var_files: Vec<PathBuf>,
     /// The names of the command's `--var` values that choose the file.
     pub variables: Vec<String>,
+    /// The block, if it is not the one that a `team` command takes by default.
+    pub key: Option<Address>,
 }
 
 impl Module<'_> {
@@ -32,25 +36,34 @@ impl Module<'_> {
     pub fn key_selector(&self, name: &str) -> Option<Selector> {
         let (agent, unit) = (self.runner.agent(), self.unit(name).ok()?);
         let session = agent.session(&unit.loaded);
-        let (providers, config) = (session.providers(), session.config());
+        let providers = session.providers();
         let key =
             TeamKey::new(providers, &providers.decide(&TargetName::State).ok()?.team?).ok()?;
+        Some(Selector::of(agent, &session, &key))
+    }
+}
+
+impl Selector {
+    /// Selects a team key of one of the agent's configurations.
+    pub(super) fn of(agent: &Agent, session: &Session, key: &TeamKey<'_>) -> Self {
+        let (config, variant) = (session.config(), &session.loaded().variant);
         let sets = |file: &Path| config.context().variables_in(file).unwrap_or_default();
-        let mut var_files = unit.site.variables.files.clone();
+        let mut var_files = variant.variables.files.clone();
         var_files.retain(|file| sets(file).iter().any(|it| key.depends_on(it)));
         let given = agent.resolver.loader.inputs.values.iter().map(|it| &it.0);
         let is_used = |it: &&String| {
             key.depends_on(it) && !var_files.iter().any(|file| sets(file).contains(it))
         };
-        let has_workspace =
-            key.varies() && config.depends_on_workspace() && name != workspace::DEFAULT;
-        Some(Selector {
+        let default = TeamKey::find(key.providers, None).map(|it| it.block.address);
+        Self {
+            key: Some(key.block.address.clone()).filter(|it| default.ok().as_ref() != Some(it)),
             config: session.identity().to_owned(),
             varies: key.varies(),
-            workspace: has_workspace.then(|| name.to_owned()),
+            workspace: (variant.workspace.clone())
+                .filter(|it| key.varies() && it != workspace::DEFAULT),
             variables: given.filter(is_used).cloned().collect(),
             var_files,
-        })
+        }
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) struct Declared {
 
 impl Declared {
     /// Whether one of the module's `states` blocks excludes the file at an absolute path.
-    pub(super) fn excludes(&self, file: &Path) -> bool {
+    pub(crate) fn excludes(&self, file: &Path) -> bool {
         let mut blocks = self.blocks.iter();
         blocks.any(|(top, states)| file.strip_prefix(top).is_ok_and(|it| states.excludes(it)))
     }

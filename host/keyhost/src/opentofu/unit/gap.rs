@@ -33,6 +33,12 @@ pub(crate) enum Sign {
     },
     /// The module encrypts a state or has declared backend settings, but has no backend or state.
     NoBackend(Suggestion),
+    /// A location of the local backend has no state in this checkout.
+    NoLocalState {
+        path: PathBuf,
+        /// How to say that there is no such state.
+        advice: String,
+    },
     /// A Terragrunt stack has no unit.
     EmptyStack(Suggestion),
     /// Another module has the same location. `variable` is the environment variable that supplies it.
@@ -88,6 +94,10 @@ impl Gap {
             Sign::NoBackend(_) => format!(
                 "{module} may have a state that keyhost cannot find\n  it is set up for encryption, but has no backend and no local state"
             ),
+            Sign::NoLocalState { path, .. } => format!(
+                "{module} may have a state that keyhost cannot find\n  its backend is local, and this checkout lacks {}",
+                shown(path)
+            ),
             Sign::EmptyStack(_) => format!(
                 "{module} may have states that keyhost cannot find\n  Terragrunt generated no unit for its stack"
             ),
@@ -126,6 +136,7 @@ impl Gap {
                 "if its backend block is generated, generate it first; if its state is local, use the checkout that has it".to_owned(),
                 suggestion.exclude(),
             ],
+            Sign::NoLocalState { advice, .. } => vec!["use the checkout that has the state".to_owned(), advice.clone()],
             Sign::EmptyStack(suggestion) => vec![suggestion.exclude()],
             Sign::SharedLocation {
                 variable: Some(name),

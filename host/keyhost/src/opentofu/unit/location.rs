@@ -34,6 +34,8 @@ pub(crate) struct Location {
     /// Whether only `.terraform` names this location, so that `tofu` has to confirm that it is
     /// current.
     pub(crate) may_be_stale: bool,
+    /// The gap of a local state that this checkout lacks. It concerns only this location's keys.
+    pub(crate) absence: Option<Gap>,
 }
 
 impl Location {
@@ -44,6 +46,7 @@ impl Location {
             is_declared: false,
             with_saved: None,
             may_be_stale: false,
+            absence: None,
         }
     }
 }
@@ -104,6 +107,7 @@ impl Evidence<'_> {
         if let Some(saved) = &saved {
             self.apply_saved(&mut locations, saved);
         }
+        let is_chosen = inferred.chosen.is_some();
         let is_covered = |saved: &Backend| {
             (locations.iter()).any(|it| it.site.backend.is_at(saved, self.environment))
         };
@@ -127,6 +131,9 @@ impl Evidence<'_> {
             inferred.uncertainty.get_or_insert_with(|| cause.to_owned());
         }
         let mut gaps = self.unused_files(&locations);
+        if declared.is_empty() && !is_chosen {
+            gaps.extend(self.undeclared_file(&locations));
+        }
         if let Some(cause) = inferred.uncertainty {
             if locations.is_empty() {
                 return Err(self.unknown(cause, self.suggestion()).into());
@@ -136,8 +143,15 @@ impl Evidence<'_> {
                 gaps.push(self.other_locations(&locations, cause));
             }
         }
-        gaps.extend(self.missing_backend());
-        locations.extend(self.unmigrated(&locations, saved.is_some())?);
+        let missing_backend = self.missing_backend();
+        let unmigrated = self.unmigrated(&locations, saved.is_some())?;
+        if missing_backend.is_none() && unmigrated.is_none() {
+            for location in &mut locations {
+                location.absence = self.absence(location);
+            }
+        }
+        gaps.extend(missing_backend);
+        locations.extend(unmigrated);
         Ok((locations, gaps))
     }
 

@@ -87,9 +87,14 @@ impl Suggestion {
         format!("declare each location in a `states` block of {config}: `{declaration}`{settings}")
     }
 
+    /// Whether the module is in the configuration's own directory.
+    pub(super) fn is_top(&self) -> bool {
+        self.directory == "."
+    }
+
     pub(super) fn exclude(&self) -> String {
         // Excluding the configuration's own directory would exclude every module below it.
-        let advice = match self.directory == "." {
+        let advice = match self.is_top() {
             true => format!(
                 "add `module \".\" {{}}` to a `states` block of {}",
                 shown(&self.config)

@@ -17,7 +17,7 @@ use crate::error::{Result, failure, plain_failure};
 /// The largest key file, in bytes.
 pub const MAXIMUM_SIZE: usize = 8 << 20;
 
-pub(super) const HEADER: &str = "keyhost team key v1";
+pub(crate) const HEADER: &str = "keyhost team key v1";
 const COMMENT: &str = "# Change this file only with `keyhost team`.";
 
 /// A parsed file. Nothing in it is authentic until [`KeyFile::open`] succeeds.

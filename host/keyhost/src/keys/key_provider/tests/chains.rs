@@ -112,8 +112,8 @@ fn a_chain_is_forgeable_if_one_of_its_providers_encrypts_to_public_keys() {
             ("static.it", false),
             ("hkdf.of_static", false),
         ] {
-            let is_forgeable = providers.is_forgeable(&address(name)).expect(name);
-            assert_eq!(is_forgeable, expected, "{name}");
+            let chain = providers.chain(&address(name)).expect(name);
+            assert_eq!(chain.forgeable_provider().is_some(), expected, "{name}");
         }
     });
 }

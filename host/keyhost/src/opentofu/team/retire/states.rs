@@ -8,9 +8,10 @@ use keyhost_secrets::shown_text::sanitize;
 use super::Retirement;
 use crate::error::Result;
 use crate::keys::key_provider::team::TeamBlock;
+use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::state::fallbacks;
 use crate::opentofu::agent::Session;
-use crate::opentofu::inventory::users::{KeyFile, Use};
+use crate::opentofu::inventory::users::Use;
 use crate::opentofu::inventory::{Gap, Inventory, Location};
 use crate::opentofu::own_block;
 use crate::opentofu::team::recovery_advice;
@@ -26,21 +27,29 @@ impl Retirement<'_> {
     ) -> Result<Option<Gap>> {
         let module = inventory.open(location)?;
         let (workspaces, gap) = module.list_workspaces()?;
+        let mut found = Vec::new();
         for workspace in workspaces {
             let name = match workspace.as_str() {
                 workspace::DEFAULT => name.to_owned(),
                 other => format!("{name} (workspace {})", sanitize(other)),
             };
-            self.examine_state(&module, &workspace, &name)?;
+            found.extend(self.examine_state(&module, &workspace, &name)?);
         }
+        self.absent += usize::from(!found.is_empty() && !found.contains(&true));
         Ok(gap)
     }
 
-    fn examine_state(&mut self, module: &Module<'_>, workspace: &str, name: &str) -> Result<()> {
+    /// Returns whether the state exists, or `None` if the retirement does not affect it.
+    fn examine_state(
+        &mut self,
+        module: &Module<'_>,
+        workspace: &str,
+        name: &str,
+    ) -> Result<Option<bool>> {
         let (agent, unit) = (module.runner.agent(), module.unit(workspace)?);
-        let file = KeyFile(self.key.path());
+        let file = self.file();
         if file.use_by(agent, &unit, false) == Use::None {
-            return Ok(());
+            return Ok(None);
         }
         let session = agent.session(&unit.loaded);
         let (status, providers) = (module.compare(workspace, &session)?, session.providers());
@@ -48,14 +57,24 @@ impl Retirement<'_> {
         let team = team
             .map(|it| TeamBlock::evaluate(&providers.blocks, &it))
             .transpose()?;
-        if !team.is_some_and(|block| file.has_path(&block.path)) {
-            if self.needs_retiring_key(&status, &session)? {
+        if !team
+            .as_ref()
+            .is_some_and(|block| file.has_path(&block.path))
+        {
+            if file.edited == Some(session.identity()) && may_need_fallback(&status, team.as_ref())
+            {
+                self.blockers.push(message!(
+                    "{name}: the state in {} may still need a fallback",
+                    status.location,
+                    help = "all key files of a configuration share its fallbacks, so have a member of that state's team run `rekey` first"
+                ));
+            } else if self.needs_retiring_key(&status, &session)? {
                 self.blockers.push(message!(
                     "{name}: it has not moved to its own key",
                     help = "run `keyhost rekey --migrate-from parent` there"
                 ));
             }
-            return Ok(());
+            return Ok(Some(status.exists));
         }
         self.states += usize::from(status.exists);
         for problem in &status.problems {
@@ -68,7 +87,7 @@ impl Retirement<'_> {
         }
         if self.edited.as_deref() != Some(session.identity()) {
             let config = shown(session.path());
-            for fallback in fallbacks::forgeable(providers)? {
+            for fallback in fallbacks::forgeable(providers) {
                 self.add_fallback(message!(
                     "{config}: {}",
                     fallbacks::describe(&fallback),
@@ -83,7 +102,7 @@ impl Retirement<'_> {
                 then = problem
             ));
         }
-        Ok(())
+        Ok(Some(status.exists))
     }
 
     /// For a module that is configured with another key: whether its state is still encrypted with
@@ -110,4 +129,14 @@ impl Retirement<'_> {
             self.fallbacks.push(problem);
         }
     }
+}
+
+/// For a state that is configured for another key file, which this user may be unable to unlock.
+fn may_need_fallback(status: &Status, team: Option<&TeamBlock>) -> bool {
+    let Some(team) = team.filter(|_| status.exists) else {
+        return false;
+    };
+    let has_generation =
+        |file: KeyFile| (status.readers.generation).is_some_and(|it| file.contents.has(&it));
+    status.has_other_key || !KeyFile::read(&team.path).is_ok_and(has_generation)
 }

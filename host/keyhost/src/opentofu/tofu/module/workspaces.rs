@@ -28,7 +28,7 @@ impl Module<'_> {
         Ok(names)
     }
 
-    /// Like [`Module::workspaces`], but returns the gap of an incomplete list.
+    /// Like [`Module::workspaces`], but returns the gap of an incomplete list or an absent state.
     pub(crate) fn list_workspaces(&self) -> Result<(Vec<String>, Option<Gap>)> {
         let (known, backend_type) = (&self.runner.agent().without_workspaces, self.backend_type());
         if lock(known).contains(&backend_type) {
@@ -58,7 +58,10 @@ impl Module<'_> {
                 names.push(name);
             }
         }
-        Ok((names, is_incomplete.then(gap)))
+        Ok((
+            names,
+            is_incomplete.then(gap).or(self.location.absence.clone()),
+        ))
     }
 
     fn backend_type(&self) -> BackendType {

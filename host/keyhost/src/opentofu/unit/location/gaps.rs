@@ -9,6 +9,7 @@ use keyhost_config::states::Declaration;
 use super::{Evidence, Location, cause_of};
 use crate::error::Error;
 use crate::opentofu::unit::backend::Backend;
+use crate::opentofu::unit::caller::directory_of;
 use crate::opentofu::unit::error::UnitError;
 use crate::opentofu::unit::gap::{Gap, Sign};
 use crate::opentofu::unit::site::Module;
@@ -37,6 +38,42 @@ impl Evidence<'_> {
             && matches!(BackendBlock::read(self.module.working), Ok(None));
         let sign = || Sign::NoBackend(self.suggest(Block::Empty));
         is_missing.then(|| Gap::new(self.module.source, sign()))
+    }
+
+    /// A local state exists only in some checkouts, so its absence proves nothing. Many modules
+    /// leave the default workspace unused, so a state in any workspace is enough, unless one is
+    /// declared.
+    pub(super) fn absence(&self, location: &Location) -> Option<Gap> {
+        let (backend, suggestion) = (&location.site.backend, self.suggest(Block::Empty));
+        let workspaces = backend.local_workspaces();
+        let has_none = !workspaces.iter().any(|it| backend.has_local_state(it));
+        let expected = (location.workspaces.iter()).chain(workspaces.last().filter(|_| has_none));
+        let absent = expected.filter(|it| !backend.has_local_state(it));
+        let path = (absent.filter_map(|it| backend.state_path(it)))
+            .find(|it| !self.declared.excludes(it))?;
+        // `Suggestion::exclude` says with a declaration that the top module has no state.
+        let is_waived = location.is_declared && suggestion.is_top();
+        let is_root = self.is_unit
+            || self.module.has_block()
+            || workspaces.len() + location.workspaces.len() > 1;
+        let advice = if !is_root && (is_waived || !location.is_declared) {
+            return None;
+        } else if !self.is_unit && path.starts_with(directory_of(&suggestion.config)) {
+            format!(
+                "if there is no such state, {}",
+                suggestion.exclude_file(&path)
+            )
+        } else if self.declared.locations.len() > 1 || !location.workspaces.is_empty() {
+            "if there is no such state, leave it out of the `states` block".to_owned()
+        } else if is_waived {
+            return None;
+        } else {
+            suggestion.exclude()
+        };
+        Some(Gap::new(
+            self.module.source,
+            Sign::NoLocalState { path, advice },
+        ))
     }
 
     pub(super) fn other_locations(&self, locations: &[Location], cause: String) -> Gap {

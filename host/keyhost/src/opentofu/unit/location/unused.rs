@@ -55,6 +55,29 @@ impl Evidence<'_> {
         files.filter(leads_elsewhere).map(gap).collect()
     }
 
+    /// For a module without a declaration, the first backend file that contradicts the location
+    /// with which the module is initialized.
+    pub(super) fn undeclared_file(&self, locations: &[Location]) -> Option<Gap> {
+        let leads_elsewhere = |file: &&String| {
+            let mut declaration = Declaration::default();
+            declaration.backend_config.push((*file).clone());
+            !(self.module.backend(&declaration)).is_ok_and(|(other, _)| {
+                locations
+                    .iter()
+                    .any(|it| other.is_part_of(&it.site.backend))
+            })
+        };
+        let sign = Sign::UnusedFile {
+            file: absolute(
+                self.module.source,
+                self.backend_files.iter().find(leads_elsewhere)?,
+            ),
+            kind: FileKind::Backend,
+            suggestion: self.suggestion(),
+        };
+        Some(Gap::new(self.module.source, sign))
+    }
+
     /// The module's own files beside its declared `var_files` that set a variable of the backend.
     fn unused_variables_files(&self, first: &Declaration) -> Vec<String> {
         let (source, context) = (self.module.source, self.module.context);

@@ -1,0 +1,91 @@
+//! The output of `keyhost status --check --without`.
+
+use std::path::{Path, PathBuf};
+
+use keyhost::team::{AccessReport, Retirement, Selector, Step};
+use keyhost_config::lookup::relative;
+use keyhost_secrets::message::shell_word;
+
+use super::text::format_row;
+use crate::cli::{Global, Status};
+use crate::commands::advice::Prefixes;
+use crate::files;
+
+/// What no search of a checkout can show.
+const LIMITS: [&str; 2] = [
+    "backups, bucket versions, saved plans and copies that they kept",
+    "directories that were skipped or not searched, and commits that this clone lacks",
+];
+
+pub(super) fn describe(global: &Global, command: &Status, report: &AccessReport) -> String {
+    let mut text = "\nthe person\n".to_owned();
+    text.extend(report.keys.iter().map(|it| format_row("key", it)));
+    text.extend(report.findings.iter().map(|it| format_row("access", it)));
+    text += "\nkeyhost cannot judge\n";
+    let limits = report.limits.iter().map(String::as_str).chain(LIMITS);
+    text.extend(limits.map(|it| format!("  {it}\n")));
+    if !report.steps.is_empty() {
+        text += "\nThese steps remain:\n";
+        let lines = report.steps.iter().map(|it| line(global, command, it));
+        text.extend(lines.map(|it| format!("  {it}\n")));
+    }
+    text
+}
+
+/// A step as a line of a shell script.
+fn line(global: &Global, command: &Status, step: &Step) -> String {
+    let keyhost = global.keyhost();
+    let team = |selector: &Selector, arguments: String| {
+        let key = selector.key.as_ref().map(|it| format!(" --key {it}"));
+        let prefix = Prefixes::new(global).select(selector);
+        match format!("{prefix} team{arguments}{}", key.unwrap_or_default()) {
+            line if line.starts_with("cd ") => format!("({line})"),
+            line => line,
+        }
+    };
+    // `rekey` has to cover what `retire` examines.
+    let (rekeyed, retired) = match global.named_config() {
+        Some(_) => (
+            command.modules.directories.clone(),
+            paths(&command.modules.directories),
+        ),
+        None => (
+            vec![Retirement::repository(&global.config_path(), true)],
+            String::new(),
+        ),
+    };
+    let unless_here = |all: &[PathBuf]| match all == [Path::new(".")] {
+        true => String::new(),
+        false => paths(all),
+    };
+    match step {
+        Step::Manual(text) => format!("# {text}"),
+        Step::Team(selector, arguments) => team(selector, words(arguments)),
+        Step::Retire(selector, options) => {
+            team(selector, format!(" retire{}{retired}", words(options)))
+        }
+        Step::RekeyFile(file) => {
+            let file = files::in_shell(&relative(file));
+            format!("{keyhost} rekey --key-file {file}{}", unless_here(&rekeyed))
+        }
+        Step::RekeyModule(directory, options) => {
+            format!(
+                "{keyhost} rekey{} {}",
+                words(options),
+                files::in_shell(directory)
+            )
+        }
+    }
+}
+
+fn words(all: &[impl AsRef<str>]) -> String {
+    all.iter()
+        .map(|it| format!(" {}", shell_word(it.as_ref())))
+        .collect()
+}
+
+fn paths(all: &[PathBuf]) -> String {
+    all.iter()
+        .map(|it| format!(" {}", files::in_shell(it)))
+        .collect()
+}

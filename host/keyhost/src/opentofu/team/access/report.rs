@@ -1,0 +1,358 @@
+//! Finds one person's access in what was collected, and the steps that end it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::relative;
+use keyhost_secrets::message::{Explain, Message, message};
+
+use super::person::{Person, Who};
+use super::{Access, State};
+use crate::error::{Error, Result};
+use crate::keys::key_provider::team::contents::{Contents, Holder};
+use crate::keys::key_provider::team::error::TeamError;
+use crate::keys::key_provider::team::file::KeyFile;
+use crate::keys::key_provider::team::metadata::Id;
+use crate::opentofu::git;
+use crate::opentofu::team::Selector;
+use crate::opentofu::unit::error::shown;
+use crate::opentofu::unit::tree::repository;
+
+/// What a person can still do. It proves something only if every state also matches its
+/// configuration, and the search for states had no gap.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct AccessReport {
+    /// Describes each of the person's keys.
+    pub keys: Vec<String>,
+    /// Each way in which the person may decrypt or forge a state.
+    pub findings: Vec<String>,
+    /// What could not be examined.
+    pub gaps: Vec<Message>,
+    /// What keyhost cannot judge.
+    pub limits: Vec<String>,
+    /// What remains to be done, in order.
+    pub steps: Vec<Step>,
+    /// The number of states that were decrypted.
+    pub states: usize,
+}
+
+/// One step towards ending a person's access.
+#[derive(PartialEq)]
+pub enum Step {
+    /// Something that no keyhost command does.
+    Manual(String),
+    /// `keyhost team` with these arguments, which starts a generation.
+    Team(Selector, Vec<String>),
+    /// `keyhost rekey` for the states of a key file.
+    RekeyFile(PathBuf),
+    /// `keyhost rekey` for a module, with these options.
+    RekeyModule(PathBuf, &'static [&'static str]),
+    /// `keyhost team retire` with these options.
+    Retire(Selector, &'static [&'static str]),
+}
+
+impl Access {
+    /// Reports the access of one or more people.
+    ///
+    /// # Errors
+    /// If no key file has recorded one of the names.
+    pub fn report(&self, who: &[Who]) -> Result<AccessReport> {
+        let mut report = AccessReport::default();
+        (self.gaps.iter().cloned()).for_each(|gap| push_new(&mut report.gaps, gap));
+        let (files, committed) = self.read_key_files(&mut report.gaps);
+        let versions = Vec::from_iter(files.values().chain(&committed));
+        let recipients = Vec::from_iter(self.lists.iter().flat_map(|it| &it.keys));
+        let person = match Person::find(who, &versions, &recipients) {
+            // The name may be in a file that could not be read.
+            Err(error) if !report.gaps.is_empty() => {
+                report.gaps.push(error.explain());
+                return Ok(report);
+            }
+            person => person?,
+        };
+        // Generations are compared by ID across all files, because one may be a copy of another.
+        let mut known = BTreeSet::from_iter(versions.iter().flat_map(|it| person.generations(it)));
+        // A state's metadata is the only trace of a member from a branch that this clone lacks.
+        for readers in self.states.iter().map(|it| &it.status.readers) {
+            if readers
+                .split_team()
+                .0
+                .recipients
+                .iter()
+                .any(|it| person.is(it))
+            {
+                known.extend(readers.generation.map(|it| it.id));
+            }
+        }
+        let mut check = Check {
+            access: self,
+            files: &files,
+            person,
+            known,
+            report,
+            rekeys: Vec::new(),
+            retirements: Vec::new(),
+        };
+        check.configurations();
+        files.iter().for_each(|(path, it)| check.key_file(path, it));
+        self.states.iter().for_each(|state| check.state(state));
+        Ok(check.finish())
+    }
+
+    /// Returns the key files, and their versions in Git. Those reveal a member who was added on
+    /// another branch, or in a commit that was reverted.
+    fn read_key_files(
+        &self,
+        gaps: &mut Vec<Message>,
+    ) -> (BTreeMap<PathBuf, Contents>, Vec<Contents>) {
+        let (mut files, mut committed) = (BTreeMap::new(), Vec::new());
+        for path in BTreeSet::from_iter(self.teams.iter().map(|it| &it.file).chain(&self.found)) {
+            match KeyFile::read(&relative(path)) {
+                Ok(file) => files.extend([(path.clone(), file.contents)]),
+                // It accepts nothing, and a state that needs it is reported as unreadable.
+                Err(Error::Team(TeamError::Missing(_))) => continue,
+                Err(error) => gaps.push(error.explain()),
+            }
+            match repository(path).map_or(Some(Vec::new()), |_| git::versions(path)) {
+                Some(texts) => {
+                    let parsed = texts.iter().flat_map(|it| KeyFile::parse(it, ""));
+                    committed.extend(parsed.map(|it| it.contents));
+                }
+                None => gaps.push(message!(
+                    "Git cannot list the earlier versions of {}",
+                    shown(path),
+                    help = "check that `git log --all` works there"
+                )),
+            }
+        }
+        (files, committed)
+    }
+}
+
+struct Check<'a> {
+    access: &'a Access,
+    files: &'a BTreeMap<PathBuf, Contents>,
+    person: Person,
+    /// The generations that the person may know.
+    known: BTreeSet<Id>,
+    /// Its steps are those that have to be committed before `rekeys`.
+    report: AccessReport,
+    rekeys: Vec<Step>,
+    retirements: Vec<Step>,
+}
+
+impl Check<'_> {
+    fn configurations(&mut self) {
+        for list in &self.access.lists {
+            for key in Vec::from_iter(list.keys.iter().filter(|it| self.person.is(it))) {
+                self.find(format!("{} lists {key}", list.name));
+                if !list.is_obsolete {
+                    self.advise(format!("Remove {key} from {}.", list.name));
+                }
+            }
+        }
+        for (config, blocks) in &self.access.shared {
+            let config = shown(config);
+            for block in blocks {
+                if self.person.has(block) {
+                    self.find(format!("{config} accepts data for {block}"));
+                } else {
+                    self.cannot_judge(block, &config);
+                }
+            }
+        }
+    }
+
+    fn key_file(&mut self, path: &Path, contents: &Contents) {
+        let name = shown(path);
+        let changes = self.holders(&name, contents);
+        let mut is_exposed = !changes.is_empty();
+        for generation in contents.accepted().map(|it| it.reference) {
+            if changes.is_empty() && self.known.contains(&generation.id) {
+                let number = generation.number;
+                self.find(format!(
+                    "{name} accepts generation {number}, whose secret they may know"
+                ));
+                is_exposed = true;
+            }
+        }
+        let users = Vec::from_iter(self.access.teams.iter().filter(|it| it.file == path));
+        let Some(user) = users.iter().min_by_key(|it| !it.is_for_states) else {
+            if is_exposed {
+                self.advise(format!(
+                    "No state uses {name}. Delete or exclude it, or select it with --var or TF_WORKSPACE and run `team remove` and `team retire`."
+                ));
+            }
+            return;
+        };
+        for arguments in changes {
+            if arguments.iter().any(|it| it == "--revoked") {
+                let shared = contents.providers().map(|it| it.address.to_string());
+                let shared = Vec::from_iter(shared.filter(|it| !self.person.has(it)));
+                self.advise(format!("Revoke their access to {}.", shared.join(" and ")));
+            }
+            (self.report.steps).push(Step::Team(user.selector.clone(), arguments));
+            if (self.access.states.iter()).any(|it| it.file.as_deref() == Some(path)) {
+                push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
+            }
+        }
+        let mut bypassed = BTreeSet::new();
+        for other in users.iter().filter(|it| !it.fallbacks.is_empty()) {
+            let config = &other.selector.config;
+            for fallback in &other.fallbacks {
+                self.find(format!("{}: {fallback}", shown(config)));
+            }
+            if bypassed.insert(config) {
+                (self.retirements).push(Step::Retire(
+                    other.selector.clone(),
+                    &["--remove-fallbacks"],
+                ));
+            }
+        }
+        if is_exposed && bypassed.is_empty() {
+            self.retirements
+                .push(Step::Retire(user.selector.clone(), &[]));
+        }
+    }
+
+    /// Finds the person among a file's holders. Returns the arguments of the `team` commands that
+    /// lead to a generation without them.
+    fn holders(&mut self, file: &str, contents: &Contents) -> Vec<Vec<String>> {
+        let (mut add, mut remove) = (vec!["add".to_owned()], vec!["remove".to_owned()]);
+        let (own, others): (Vec<_>, Vec<_>) =
+            contents.holders().partition(|it| self.person.has(&it.id()));
+        for holder in &own {
+            self.find(format!("{file} lists {holder}"));
+            let is_ambiguous = others.iter().any(|it| it.name() == holder.name());
+            push_new(
+                &mut remove,
+                if is_ambiguous {
+                    holder.id()
+                } else {
+                    holder.name()
+                },
+            );
+        }
+        for holder in &others {
+            let Holder::Provider(provider) = holder else {
+                continue;
+            };
+            if self.person.is_behind(provider) {
+                self.find(format!(
+                    "{file} lists {holder}, which has them as a recipient"
+                ));
+                add.push(holder.id());
+            } else {
+                self.cannot_judge(&holder.id(), file);
+            }
+            if own.iter().any(|it| contents.member(&it.id()).is_some()) {
+                push_new(&mut remove, "--revoked".to_owned());
+            }
+        }
+        if (contents.members.iter()).all(|it| self.person.has(&it.holder.id())) {
+            self.advise(format!(
+                "Have them add another member to {file}, or replace it like a lost key file."
+            ));
+        }
+        // `remove` fails while a provider's block differs from its entry.
+        let mut changes = Vec::from_iter([add, remove].into_iter().filter(|it| it.len() > 1));
+        if changes.is_empty() && self.known.contains(&contents.current().reference.id) {
+            self.find(format!(
+                "they may know the current secret of {file}, from another branch, commit or copy of it"
+            ));
+            changes.push(vec!["rotate".to_owned()]);
+        }
+        changes
+    }
+
+    fn state(&mut self, state: &State) {
+        let (name, status, readers) = (&state.name, &state.status, &state.status.readers);
+        if !status.exists {
+            return (self.report.limits).push(format!("{name}, which has no state"));
+        }
+        self.report.states += usize::from(status.method.is_some());
+        let is_readable = !status.encrypted
+            || (readers.recipients.iter().chain(&readers.recovery)).any(|it| self.person.is(it))
+            || readers
+                .generation
+                .is_some_and(|it| self.known.contains(&it.id));
+        if is_readable {
+            self.find(format!("they can read the state of {name}"));
+        }
+        let has_generation = |it: &Contents| readers.generation.is_some_and(|own| it.has(&own));
+        let own = state.file.as_ref().and_then(|it| self.files.get(it));
+        let options: &[&str] = if state.is_meant_to_be_plaintext {
+            return self.advise(format!(
+                "Encrypt the state of {name}, or exclude its module."
+            ));
+        } else if !status.encrypted {
+            &["--migrate-from", "unencrypted"]
+        } else if status.is_retired() {
+            &["--allow-retired"]
+        } else if status.method.is_some() {
+            &[]
+        } else if !own.is_some_and(has_generation) && self.files.values().any(has_generation) {
+            &["--migrate-from", "parent"]
+        } else {
+            return self.advise(format!(
+                "Get the key of {name}, or have someone who has it do this."
+            ));
+        };
+        let module = Step::RekeyModule(state.directory.clone(), options);
+        if !options.is_empty() {
+            // A plain `rekey` fails for this state, so this one comes first.
+            self.advise(format!(
+                "Review the state of {name}, which they could have forged."
+            ));
+            self.rekeys.retain(|it| *it != module);
+            self.rekeys.insert(0, module);
+        } else if is_readable || status.needs_rekey() {
+            push_new(
+                &mut self.rekeys,
+                state.file.clone().map_or(module, Step::RekeyFile),
+            );
+        }
+    }
+
+    fn finish(self) -> AccessReport {
+        let (mut report, commit) = (self.report, || {
+            Step::Manual("Commit and merge the changes.".to_owned())
+        });
+        let has_generation = report.steps.iter().any(|it| matches!(it, Step::Team(..)));
+        report.steps.extend(has_generation.then(commit));
+        report.steps.extend(self.rekeys);
+        let last = (!self.retirements.is_empty()).then(commit);
+        report
+            .steps
+            .extend(self.retirements.into_iter().chain(last));
+        report.limits.extend(self.access.limits.iter().cloned());
+        for (id, names) in self.person.0 {
+            report.keys.push(match Vec::from_iter(names).join(", ") {
+                names if names.is_empty() => format!("{id}, which no key file has recorded"),
+                names if names == id => id,
+                names => format!("{id} ({names})"),
+            });
+        }
+        report
+    }
+
+    fn find(&mut self, finding: String) {
+        push_new(&mut self.report.findings, finding);
+    }
+
+    fn advise(&mut self, text: String) {
+        push_new(&mut self.report.steps, Step::Manual(text));
+    }
+
+    fn cannot_judge(&mut self, block: &str, file: &str) {
+        let limit = format!("who has the passphrase or permissions for {block} in {file}");
+        self.report.limits.push(limit);
+    }
+}
+
+fn push_new<T: PartialEq>(list: &mut Vec<T>, item: T) {
+    if !list.contains(&item) {
+        list.push(item);
+    }
+}

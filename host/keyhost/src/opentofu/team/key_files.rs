@@ -1,0 +1,117 @@
+//! Finds the key files in a directory tree.
+//!
+//! They are recognized by their contents, because a variable can give one any name.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use keyhost_config::lookup::FILE_NAME;
+use keyhost_secrets::message::{Explain, Message};
+use memchr::memmem;
+
+use super::TeamKey;
+use crate::error::Error;
+use crate::keys::key_provider::team::contents::Contents;
+use crate::keys::key_provider::team::file::{HEADER, KeyFile};
+use crate::opentofu::unit::UnitError;
+use crate::opentofu::unit::caller::canonical;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::error::shown;
+use crate::opentofu::unit::lookup::Lookup;
+use crate::opentofu::unit::tree::{Listing, repository};
+
+/// Leaves room for a byte order mark or a conflict marker before the header.
+const HEAD_LENGTH: u64 = 64;
+
+/// The files in a directory tree that decide who has access, with absolute paths.
+#[derive(Default)]
+pub(super) struct Found {
+    pub(super) key_files: Vec<PathBuf>,
+    pub(super) configs: Vec<PathBuf>,
+    /// Why there may be others.
+    pub(super) errors: Vec<Message>,
+}
+
+/// Like the search for states, this skips downloads, other repositories and excluded paths.
+pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
+    let (mut found, top) = (Found::default(), canonical(top));
+    let is_included = |path: &Path| {
+        let declared = lookup.declared(path.parent().unwrap_or(path));
+        !declared.is_ok_and(|it| it.excludes(path))
+    };
+    let unreadable = |path: &Path, error| {
+        is_included(path).then(|| Error::from(UnitError::unreadable(path, &error)).explain())
+    };
+    let mut pending = vec![top.clone()];
+    while let Some(directory) = pending.pop() {
+        let listing = match Listing::read(&directory) {
+            Ok(it) if directory != top && (it.is_download() || it.is_repository) => continue,
+            Ok(listing) => listing,
+            Err(error) => {
+                found.errors.extend(unreadable(&directory, error));
+                continue;
+            }
+        };
+        for path in listing.files.iter().map(|name| directory.join(name)) {
+            match has_header(&path) {
+                _ if path.ends_with(FILE_NAME) && is_included(&path) => found.configs.push(path),
+                Ok(true) if is_included(&path) => found.key_files.push(resolved(&path)),
+                Err(error) if path.extension() == Some("team".as_ref()) => {
+                    found.errors.extend(unreadable(&path, error));
+                }
+                _ => {}
+            }
+        }
+        pending.extend(listing.directories.into_iter().rev());
+    }
+    found.key_files.sort();
+    found.key_files.dedup();
+    found
+}
+
+fn has_header(path: &Path) -> io::Result<bool> {
+    let mut head = Vec::new();
+    // Opening a pipe would block.
+    if path.is_file() {
+        File::open(path)?.take(HEAD_LENGTH).read_to_end(&mut head)?;
+    }
+    Ok(memmem::find(&head, HEADER.as_bytes()).is_some())
+}
+
+/// The one path of a key file that links may share.
+pub(super) fn resolved(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
+impl TeamKey<'_> {
+    /// The unauthenticated contents of the repository's other key files.
+    pub(super) fn other_files(&self) -> impl Iterator<Item = (PathBuf, Contents)> {
+        let (own, directory) = (
+            resolved(self.path()),
+            canonical(self.providers.config.directory()),
+        );
+        let lookup = Lookup::new(Environment::current(), None, true);
+        let all = search(&lookup, repository(&directory).unwrap_or(&directory)).key_files;
+        let others = all.into_iter().filter(move |path| *path != own);
+        others.filter_map(|path| KeyFile::read(&path).ok().map(|file| (path, file.contents)))
+    }
+
+    /// One line for each key in another key file that has the fingerprint or the name of a holder
+    /// whom the current generation removed.
+    pub fn removed_but_listed_elsewhere(&self) -> Vec<String> {
+        let own = KeyFile::read(self.path());
+        let removed = own
+            .as_ref()
+            .map_or(&[][..], |it| &it.contents.current().removed);
+        let mut lines = Vec::new();
+        for (path, contents) in self.other_files() {
+            for holder in contents.holders() {
+                if (removed.iter()).any(|it| it.id == holder.id() || it.name == holder.name()) {
+                    lines.push(format!("{} still lists {holder}", shown(&path)));
+                }
+            }
+        }
+        lines
+    }
+}
