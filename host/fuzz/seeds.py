@@ -95,6 +95,9 @@ ssh_file = b"openssh-key-v1\0" + ssh_strings(b"none", b"none", b"") + b"\0\0\0\1
 ssh_file = base64.b64encode(ssh_file + ssh_strings(ssh_public, ssh_private)).decode()
 for label in ("OPENSSH PRIVATE KEY", "PRIVATE KEY"):
     seed("age_keys", f"-----BEGIN {label}-----\n{ssh_file}\n-----END {label}-----\n")
+for start, end in [("302e020100", ""), ("3053020101", "a123032100" + "07" * 32)]:
+    pkcs8 = base64.b64encode(bytes.fromhex(f"{start}300506032b657004220420{'07' * 32}{end}")).decode()
+    seed("age_keys", "-----BEGIN {0}-----\n{1}\n-----END {0}-----\n".format("PRIVATE KEY", pkcs8))
 authorized = f'command="a b" ssh-ed25519 {base64.b64encode(ssh_public).decode()} é\n'
 seed("age_keys", authorized)
 seed("age_keys", authorized.encode("utf-16"))

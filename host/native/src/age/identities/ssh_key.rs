@@ -9,7 +9,10 @@ use age_core::format::{FileKey, Stanza};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use keyhost_secrets::sha256::Digest;
-use pkcs8::{ObjectIdentifier, PrivateKeyInfo};
+use pkcs8::der::asn1::{AnyRef, OctetStringRef};
+use pkcs8::der::{self, Decode, Reader};
+use pkcs8::{AlgorithmIdentifierRef, ObjectIdentifier, Version};
+use ring::signature::{Ed25519KeyPair, KeyPair};
 use zeroize::Zeroizing;
 
 use super::key_file::{PrivateKey, Prompt};
@@ -21,6 +24,9 @@ use crate::prompter::Prompter;
 
 /// `rsaEncryption`, from RFC 8017, appendix A.1.
 const RSA: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.2.840.113549.1.1.1");
+
+/// `id-Ed25519`, from RFC 8410, section 3.
+const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 
 const DAMAGED: &str = "the SSH private key is truncated or damaged";
 
@@ -35,8 +41,16 @@ pub(super) fn parse(
     let block = block.trim_start_matches("-----BEGIN ");
     let (label, rest) = block.split_once("-----").ok_or(DAMAGED)?;
     let (body, _) = rest.split_once("-----END ").ok_or(DAMAGED)?;
-    if label == "ENCRYPTED PRIVATE KEY" || body.contains("Proc-Type:") {
-        return Err(convert("passphrase-protected PEM and PKCS#8 keys"));
+    if label == "ENCRYPTED PRIVATE KEY" {
+        // Not every `ssh-keygen` reads an Ed25519 key in this format.
+        let advice =
+            "decrypt the key with `openssl pkey -in FILE`, and protect the result with `age -p`";
+        return Err(format!(
+            "passphrase-protected PKCS#8 keys are not supported; {advice}"
+        ));
+    }
+    if body.contains("Proc-Type:") {
+        return Err(convert("passphrase-protected PEM keys"));
     }
     // Accept spaces and a literal `\n` as line breaks, because CI systems convert line breaks to
     // those.
@@ -45,9 +59,13 @@ pub(super) fn parse(
     let der = Zeroizing::new(der.map_err(|_| DAMAGED)?);
     let key = match label {
         "OPENSSH PRIVATE KEY" | "RSA PRIVATE KEY" => decode(label, &der)?,
-        "PRIVATE KEY" => match PrivateKeyInfo::try_from(&der[..]).map_err(|_| DAMAGED)? {
-            info if info.algorithm.oid == RSA => decode("RSA PRIVATE KEY", info.private_key)?,
-            _ => return Err(convert("PKCS#8 keys other than RSA")),
+        "PRIVATE KEY" => match read_pkcs8(&der).map_err(|_| DAMAGED)? {
+            (oid, key) if oid == RSA => decode("RSA PRIVATE KEY", key)?,
+            (oid, key) if oid == ED25519 => decode(
+                "OPENSSH PRIVATE KEY",
+                &ed25519_as_openssh(key).ok_or(DAMAGED)?,
+            )?,
+            _ => return Err(unsupported_type(label).to_owned()),
         },
         _ if label.ends_with("PUBLIC KEY") => {
             return Err("it is a public key, not a private key".to_owned());
@@ -77,6 +95,45 @@ pub(super) fn parse(
         }
         Identity::Unsupported(_) => Err(convert("keys protected with this cipher")),
     }
+}
+
+/// Returns the algorithm and the private key. Like the `age` program, this ignores the optional
+/// fields after them, because some password managers give the public key an invalid tag.
+fn read_pkcs8(bytes: &[u8]) -> der::Result<(ObjectIdentifier, &[u8])> {
+    AnyRef::from_der(bytes)?.sequence(|fields| {
+        Version::decode(fields)?;
+        let algorithm = AlgorithmIdentifierRef::decode(fields)?;
+        let key = OctetStringRef::decode(fields)?;
+        fields.read_slice(fields.remaining_len())?;
+        Ok((algorithm.oid, key.as_bytes()))
+    })
+}
+
+/// Converts a `CurvePrivateKey` to the format of OpenSSH's `PROTOCOL.key`, the only one in which
+/// the `age` crate accepts an Ed25519 key.
+fn ed25519_as_openssh(key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    let seed = OctetStringRef::from_der(key).ok()?.as_bytes();
+    let pair = Ed25519KeyPair::from_seed_unchecked(seed).ok()?;
+    let point = pair.public_key().as_ref();
+    let join = |parts: &[&[u8]]| Zeroizing::new(parts.concat());
+    let string = |bytes: &[u8]| {
+        Some(join(&[
+            &u32::try_from(bytes.len()).ok()?.to_be_bytes(),
+            bytes,
+        ]))
+    };
+    let (none, empty) = (string(b"none")?, string(b"")?);
+    let public = join(&[&string(b"ssh-ed25519")?[..], &string(point)?[..]]);
+    let secret = string(&join(&[seed, point]))?;
+    // Two equal check numbers, the key, its comment, and padding to a multiple of 8 bytes.
+    let private = join(&[&[0; 8], &public, &secret, &empty, &[1, 2, 3, 4, 5]]);
+    // No cipher, no key derivation, no options for it, and one key.
+    let header = join(&[b"openssh-key-v1\0", &none, &none, &empty, &[0, 0, 0, 1]]);
+    Some(join(&[
+        &header,
+        &string(&public)?[..],
+        &string(&private)?[..],
+    ]))
 }
 
 /// Encodes the key as PEM again and parses that, because the `age` crate accepts only cleanly
