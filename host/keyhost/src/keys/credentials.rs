@@ -154,7 +154,13 @@ impl<'a> Credentials<'a> {
 
     /// Deletes a host's credentials, if there are any.
     pub fn forget(&self, host: &HostName) -> Result<()> {
-        self.authorize("forget", host, Change::Forget)?;
+        if let Err(refusal) = self.authorize("forget", host, Change::Forget) {
+            // The protocol requires success if there is nothing to forget, even from a read-only
+            // helper.
+            let is_absent = matches!(self.get(host), Ok(None))
+                && !(self.has_encrypted_store() && self.has_token(host)?);
+            return is_absent.then_some(()).ok_or(refusal);
+        }
         if self.has_encrypted_store() {
             self.legacy(legacy::DEFAULT_NAME).delete(host)?;
             let storage = &self.services.storage;

@@ -49,10 +49,9 @@ fn the_helper_is_read_only_and_drains_its_input() {
     let output = run_and_expect_drained(&mut store, &input);
     assert_failure(&output, 1, &["change the token for example.com"]);
     assert!(!leaks(output.stderr.as_bytes(), TOKEN), "{}", output.stderr);
-    for host in ["example.com", "example.org"] {
-        let output = call(&fixture, "t", &["forget", host]);
-        assert_failure(&output, 1, &["change the token", host]);
-    }
+    let output = call(&fixture, "t", &["forget", "example.com"]);
+    assert_failure(&output, 1, &["change the token", "example.com"]);
+    assert_success(&call(&fixture, "t", &["forget", "example.org"]), "");
     assert_success(
         &call(&fixture, TOKEN, &["get", "example.com"]),
         &token_output(),
