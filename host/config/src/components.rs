@@ -24,6 +24,10 @@ pub use edit::ComponentEditor;
 pub use kms::run_token_command;
 pub use source::{ComponentSource, Signer, store_directory, stored_path};
 
+/// The default `deadline` of a component with the `network` grant, in milliseconds. The clients of
+/// OpenBao and Vault wait equally long.
+const NETWORK_DEADLINE: u64 = 60_000;
+
 /// A component, as the operator configured it.
 #[derive(Clone, Debug)]
 pub struct ComponentConfig {
@@ -125,6 +129,9 @@ impl Reader<'_> {
         component.source = source;
         for attribute in nested_attributes(block, "grants") {
             self.grant(attribute, &mut component)?;
+        }
+        if !component.grants.network.is_empty() {
+            component.limits.set(Limit::Deadline, NETWORK_DEADLINE);
         }
         for attribute in nested_attributes(block, "limits") {
             self.limit(attribute, &mut component.limits)?;

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use keyhost::ephemeral::lease::close_timeout;
 use keyhost::{defaults, log_file, unit};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::{Config, workspace};
@@ -35,7 +36,11 @@ fn main() -> ExitCode {
     let result = if is_plugin_start() {
         let mut options = Options::new(PROVIDER);
         options.log = Box::new(|line| log_line(&format!("warning: {line}")));
-        serve(Arc::new(Provider::new(config())), options).map_err(|error| error.to_string())
+        let config = config();
+        let components = config.iter().flat_map(Config::components);
+        let timeouts = components.map(|component| close_timeout(&component.limits));
+        options.close_time_limit = timeouts.fold(options.close_time_limit, Ord::max);
+        serve(Arc::new(Provider::new(config)), options).map_err(|error| error.to_string())
     } else {
         run_command(env::args().nth(1).as_deref())
     };

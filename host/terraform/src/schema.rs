@@ -18,12 +18,26 @@ pub(crate) fn resource_type(component: &str, descriptor: &Descriptor) -> Resourc
     ResourceType {
         name: type_name(component),
         description: format!(
-            "The ephemeral resource of keyhost's component {component}, {} {}.",
-            descriptor.id, descriptor.version
+            "The ephemeral resource of keyhost's component {component}, {} {}.{}",
+            descriptor.id,
+            descriptor.version,
+            after_closing(&descriptor.id)
         ),
         attributes: attributes
             .chain(descriptor.outputs.iter().map(result))
             .collect(),
+    }
+}
+
+/// What outlives the lease of a bundled resource. A descriptor has no field for this.
+fn after_closing(id: &str) -> &'static str {
+    match id {
+        "session" => " Closing it does not revoke the token, which stays valid until it expires.",
+        "derived-key" => " It has no lease, so the key stays valid after the run.",
+        "openbao-lease" => {
+            " Closing it revokes the secret. A secret that the server cannot revoke, such as a batch token, stays valid until it expires."
+        }
+        _ => "",
     }
 }
 

@@ -7,6 +7,7 @@
 mod encryption;
 mod environment;
 mod leases;
+mod orphans;
 mod report;
 mod signal_probe;
 mod signals;
@@ -19,7 +20,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use keyhost::agent::Server;
@@ -28,21 +29,25 @@ use keyhost_config::inputs::TF_ENCRYPTION;
 use keyhost_config::program::not_started;
 use keyhost_secrets::message::message;
 use keyhost_secrets::process::is_output_closed;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal};
 use serde_json::Map;
 
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, StartFailed, UsageError};
-use crate::{background, files};
+use crate::{background, files, stderr};
 use encryption::Setup;
 use environment::Values;
 use leases::LeaseManager;
+use orphans::Mark;
 use signal_probe::SignalProbe;
 pub(crate) use signal_probe::run as run_signal_probe;
 use supervisor::Update;
 
 /// The interval between checks for leases that are due for renewal.
 const TICK: Duration = Duration::from_millis(250);
+
+/// How long the leases stay open for a `tofu` that outlives the command.
+const ORPHAN_MINUTES: u64 = 5;
 
 /// An event for the process that runs the command.
 enum Event {
@@ -99,6 +104,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         .and_then(terraform::intercepting_path);
     let bypass =
         encrypting.and_then(|it| bypass::Check::before(it, &command.command, &setup.migration));
+    let mark = (!command.addresses.is_empty()).then(Mark::new);
     let configure_environment = |child: &mut Command| {
         child.envs(path.iter().map(|path| ("PATH", path)));
         if !setup.keeps_environment {
@@ -109,6 +115,9 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         }
         if let Some(server) = &server {
             server.configure(child);
+        }
+        if let Some(mark) = &mark {
+            mark.apply(child);
         }
     };
     // Start the waiting thread before the command. In the other order, a failure to start the
@@ -122,6 +131,9 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     });
     let child = waiter.and_then(|()| start(command, &values, configure_environment));
     let status = child.and_then(|child| wait(child, &running, &mut probe, &mut leases, &received));
+    if let Some(mark) = &mark {
+        wait_for_orphans(mark, &mut probe, &mut leases, &received);
+    }
     drop(probe);
     drop(values);
     let all_closed = leases.close_all(&received);
@@ -226,14 +238,36 @@ fn wait(
             Ok(Event::CommandExited(status)) => {
                 return status.context("failed to wait for the command");
             }
-            Ok(Event::Signal(signal)) => {
-                if let Some(pid) = pid.filter(|pid| !probe.has_reached(*pid, signal)) {
-                    // Ignore a failure, because the command may have just exited.
-                    let _ = kill_process(pid, signal);
-                }
-            }
+            Ok(Event::Signal(signal)) => probe.forward(signal, pid),
             Ok(Event::LeaseUpdate(update)) => leases.record(update),
             Ok(Event::SupervisorExited) => leases.take_over(),
+        }
+    }
+}
+
+/// Like [`wait`], for each `tofu` that the command has left running.
+fn wait_for_orphans(
+    mark: &Mark,
+    probe: &mut SignalProbe,
+    leases: &mut LeaseManager<'_>,
+    received: &Receiver<Event>,
+) {
+    if mark.clients().is_empty() {
+        return;
+    }
+    stderr::warning(&format!(
+        "the command left tofu or terraform running; its leases stay open for up to {ORPHAN_MINUTES} minutes"
+    ));
+    let deadline = Instant::now() + Duration::from_secs(60 * ORPHAN_MINUTES);
+    while !mark.clients().is_empty() {
+        if Instant::now() >= deadline {
+            return stderr::warning("closing the leases, although they may still be in use");
+        }
+        match received.recv_timeout(TICK) {
+            Ok(Event::Signal(signal)) => probe.forward(signal, mark.clients()),
+            Ok(Event::LeaseUpdate(update)) => leases.record(update),
+            Ok(Event::SupervisorExited) => leases.take_over(),
+            Ok(Event::CommandExited(_)) | Err(_) => leases.renew_due(),
         }
     }
 }

@@ -249,6 +249,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
         "KEYHOST_CONFIG",
         "KEYHOST_RUN",
         "KEYHOST_RUN_INPUTS",
+        "KEYHOST_RUN_LEASES",
         "T",
         "TG_NO_DEPENDENCY_FETCH_OUTPUT_FROM_STATE",
     ];
@@ -354,6 +355,31 @@ fn a_signal_is_delivered_only_once() {
         assert_eq!(fs::read_to_string(&received).expect("read"), "TERM\n");
         fs::remove_file(&received).expect("remove");
     }
+}
+
+#[test]
+fn leases_stay_open_for_a_tofu_that_outlives_its_script() {
+    let fixture = Fixture::new();
+    let file = |name| fixture.0.path().join(name);
+    // This `tofu` survives SIGTERM. The subshell does too, but must not delay `exec`.
+    let mut child = fixture.hold(
+        r#"(trap '' TERM; while [ -e keyhost.hcl ]; do sleep 0.05; done) &
+        ln -s /bin/sh tofu
+        ./tofu -c 'trap "echo TERM >> received" TERM; trap "rm hold" USR1
+            : > hold; while [ -e hold ]; do sleep 0.05; done'"#,
+    );
+    kill_process_group(Pid::from_child(&child), Signal::TERM).expect("sent");
+    fixture
+        .wait_until(|| fixture.stderr().contains("leases stay open") && file("received").exists());
+    assert_eq!(fixture.leases().len(), 1);
+    signal(&child, Signal::USR1);
+    assert_eq!(child.wait().expect("ends").code(), Some(128 + 15));
+    assert_eq!(
+        fs::read_to_string(file("received")).expect("read"),
+        "TERM\n"
+    );
+    assert!(!fixture.stderr().contains("still be in use"));
+    assert_eq!(fixture.leases(), [""; 0]);
 }
 
 #[test]

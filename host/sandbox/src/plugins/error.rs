@@ -3,7 +3,7 @@
 use std::fmt;
 
 use keyhost_policy::descriptor::InvalidDescriptor;
-use keyhost_policy::limits::LimitExceeded;
+use keyhost_policy::limits::{Limit, LimitExceeded};
 use keyhost_secrets::message::{Explain, Message, message};
 use wasmtime::Store;
 
@@ -95,6 +95,9 @@ impl CallError {
         let state = store.data();
         match (error.downcast_ref(), state.meter.exceeded()) {
             (Some(Self::Guest { .. }), Some(exceeded)) => exceeded.clone().into(),
+            (Some(Self::Guest { .. }), None) if state.meter.remaining_time().is_zero() => {
+                state.meter.exceeded_without_value(Limit::Deadline).into()
+            }
             (Some(Self::Guest { kind, message }), None) => {
                 Self::guest(*kind, state.sanitize(message))
             }

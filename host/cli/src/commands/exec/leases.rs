@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use keyhost::clock::WallClock;
 use keyhost::ephemeral::EphemeralResources;
-use keyhost::ephemeral::lease::CLOSE_SECONDS;
 use keyhost::ephemeral::leases::Leases;
 use keyhost_config::Config;
 use keyhost_secrets::message::message;
@@ -15,7 +14,7 @@ use serde_json::{Map, Value};
 
 use super::Event;
 use super::environment::Values;
-use super::supervisor::{LeaseState, Supervisor, Update};
+use super::supervisor::{LeaseState, Supervisor, Update, shutdown_timeout};
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, text};
 use crate::stderr;
@@ -25,8 +24,8 @@ pub(super) struct LeaseManager<'a> {
     global: &'a Global,
     config: &'a Config,
     supervisor: Option<Supervisor>,
-    /// The number of requested resources, which bounds the number of leases.
-    resources: u64,
+    /// How long the supervisor may take to close the leases.
+    timeout: Duration,
     /// The leases in the supervisor's latest update.
     latest: Vec<LeaseState>,
     /// The leases that this process has taken over from the supervisor.
@@ -54,7 +53,7 @@ impl<'a> LeaseManager<'a> {
             global,
             config,
             supervisor,
-            resources: command.addresses.len() as u64,
+            timeout: shutdown_timeout(config, &command.addresses),
             latest: Vec::new(),
             taken_over: None,
             expired: BTreeSet::new(),
@@ -152,10 +151,9 @@ impl<'a> LeaseManager<'a> {
     pub(super) fn close_all(mut self, received: &Receiver<Event>) -> bool {
         if let Some(mut supervisor) = self.supervisor.take() {
             supervisor.release();
-            let timeout = Duration::from_secs(CLOSE_SECONDS * (self.resources + 1));
-            let deadline = Instant::now() + timeout;
+            let released = Instant::now();
             loop {
-                match received.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
+                match received.recv_timeout(self.timeout.saturating_sub(released.elapsed())) {
                     Ok(Event::SupervisorExited) => match supervisor.has_closed_all() {
                         Some(all) => return all,
                         None => break,

@@ -50,8 +50,19 @@ impl SignalProbe {
         Self { process, socket }
     }
 
-    /// Whether the command also received a signal that this process received.
-    pub(super) fn has_reached(&mut self, command: Pid, signal: Signal) -> bool {
+    /// Sends a signal that this process received to those `processes` that it has not reached.
+    pub(super) fn forward(&mut self, signal: Signal, processes: impl IntoIterator<Item = Pid>) {
+        let has_reached_group = self.has_reached_group(signal);
+        for process in processes {
+            // A process may have left the group, as an interactive shell does.
+            if !has_reached_group || process_group::of(process) != process_group::current() {
+                // Ignore a failure, because the process may have just exited.
+                let _ = kill_process(process, signal);
+            }
+        }
+    }
+
+    fn has_reached_group(&mut self, signal: Signal) -> bool {
         let Some(probe) = &mut self.process else {
             return false;
         };
@@ -59,7 +70,7 @@ impl SignalProbe {
         loop {
             let is_last = Instant::now() >= deadline;
             match ask(probe, signal) {
-                Some(true) => break,
+                Some(true) => return true,
                 Some(false) if is_last => return false,
                 Some(false) => thread::sleep(Duration::from_millis(1)),
                 None => {
@@ -68,9 +79,6 @@ impl SignalProbe {
                 }
             }
         }
-        // A signal to this process group reached the command only if the command is still in the
-        // group. An interactive shell, for example, moves to a group of its own.
-        process_group::of(command) == process_group::current()
     }
 }
 

@@ -12,8 +12,10 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use keyhost::clock::WallClock;
 use keyhost::ephemeral::EphemeralResources;
-use keyhost::ephemeral::lease::CLOSE_SECONDS;
+use keyhost::ephemeral::lease::{CLOSE_SECONDS, close_timeout};
 use keyhost::ephemeral::leases::Leases;
+use keyhost_config::Config;
+use keyhost_config::reference::Address;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -139,6 +141,18 @@ impl Supervisor {
     }
 }
 
+/// The time to finish a running call, and then to close each resource.
+pub(super) fn shutdown_timeout(config: &Config, addresses: &[Address]) -> Duration {
+    let timeouts = addresses
+        .iter()
+        .map(|address| match config.component(address) {
+            Ok(component) => close_timeout(&component.limits),
+            Err(_) => Duration::from_secs(CLOSE_SECONDS),
+        });
+    let longest = timeouts.clone().max().unwrap_or_default();
+    timeouts.fold(longest, Duration::saturating_add)
+}
+
 /// The entry point of the supervisor process.
 pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     signals::ignore()?;
@@ -146,16 +160,18 @@ pub(super) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     io::stdin().lock().read_until(b'\n', &mut variables)?;
     let variables = serde_json::from_slice(&variables)?;
     let (shutdown_sender, shutdown) = mpsc::channel::<()>();
-    let resources = command.addresses.len() as u64;
+    let (timeout_sender, timeout) = mpsc::channel();
     background::start(move || {
         // Discard further input: only its end matters.
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
         drop(shutdown_sender);
         // Exit even if the main thread hangs, for example while reading the configuration.
-        thread::sleep(Duration::from_secs(CLOSE_SECONDS * (resources + 2)));
+        thread::sleep(Duration::from_secs(CLOSE_SECONDS));
+        thread::sleep(timeout.try_recv().unwrap_or_default());
         process::exit(1);
     })?;
     let config = global.load_config_with(Some(variables))?;
+    timeout_sender.send(shutdown_timeout(&config, &command.addresses))?;
     let providers = global.key_providers(&config);
     let resources = EphemeralResources::new(providers, global.storage(&config)?);
     let loaded = command.addresses.iter();
@@ -234,5 +250,34 @@ fn send(update: &Update) -> anyhow::Result<()> {
         // The parent has exited. Standard input then ends too, which closes the leases.
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
         written => written.context("failed to pass on the ephemeral values"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use keyhost_config::Config;
+    use keyhost_config::inputs::Inputs;
+
+    use super::shutdown_timeout;
+
+    #[test]
+    fn the_time_to_close_follows_the_deadline() {
+        let network = "grants { network = [\"bao.invalid\"] }";
+        for (grants, limits, seconds) in [
+            ("", "", 10),
+            (network, "", 60),
+            (network, "deadline = \"5m\"", 300),
+            (network, "deadline = \"1s\"", 10),
+        ] {
+            let directory = tempfile::tempdir().expect("directory");
+            let path = directory.path().join("keyhost.hcl");
+            let component =
+                format!("component \"session\" {{\n{grants}\nlimits {{ {limits} }}\n}}");
+            let text = component + "\nephemeral_resource \"session\" \"a\" {}\n";
+            std::fs::write(&path, text).expect("write");
+            let config = Config::load(&path, &Inputs::default()).expect("configuration");
+            let address = "ephemeral_resource.session.a".parse().expect("address");
+            assert_eq!(shutdown_timeout(&config, &[address]).as_secs(), 2 * seconds);
+        }
     }
 }

@@ -5,15 +5,23 @@ use std::thread;
 use std::time::Duration;
 
 use keyhost_config::reference::Address;
+use keyhost_policy::limits::Limits;
 use keyhost_sandbox::plugins::ephemeral_resource::Lease;
 use keyhost_sandbox::plugins::error::CallError;
+use keyhost_secrets::message::message;
 
 use super::outputs::Outputs;
 use crate::error::{Error, Result};
 use crate::keys::configured::Configured;
 
-/// The timeout for closing one resource, in seconds.
+/// The shortest timeout for closing one resource, in seconds.
 pub const CLOSE_SECONDS: u64 = 10;
+
+/// The timeout for closing a resource whose component has these limits.
+#[doc(hidden)]
+pub fn close_timeout(limits: &Limits) -> Duration {
+    limits.deadline().max(Duration::from_secs(CLOSE_SECONDS))
+}
 
 /// A resource whose component is loaded and whose keys are resolved, but which is not open yet.
 #[derive(Clone)]
@@ -94,12 +102,13 @@ impl OpenResource {
         Ok(())
     }
 
-    /// Ends the lease, within [`CLOSE_SECONDS`].
+    /// Ends the lease, within the component's `deadline` or [`CLOSE_SECONDS`], whichever is longer.
     ///
     /// # Errors
     /// If the component fails or times out. The lease may then stay open until it expires.
     pub fn close(self) -> Result<()> {
         let user = self.address().to_string();
+        let timeout = close_timeout(self.resource.0.component.limits());
         let (sender, receiver) = mpsc::channel();
         let started = thread::Builder::new().spawn(move || {
             let closed = self.resource.0.component.close(&self.lease.private);
@@ -112,10 +121,15 @@ impl OpenResource {
                 "{user} failed to close\n  cannot start a thread: {error}"
             ))
         })?;
-        let timed_out = || Error::Lease(format!("{user} failed to close within {CLOSE_SECONDS} s"));
-        receiver
-            .recv_timeout(Duration::from_secs(CLOSE_SECONDS))
-            .unwrap_or_else(|_| Err(timed_out()))
+        receiver.recv_timeout(timeout).unwrap_or_else(|_| {
+            let message = message!(
+                "{user} failed to close within {} s",
+                timeout.as_secs(),
+                help =
+                    "if this is expected, raise `limits {{ deadline = … }}` in the component block"
+            );
+            Err(Error::Lease(message.to_string()))
+        })
     }
 }
 
