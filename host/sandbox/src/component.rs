@@ -164,6 +164,10 @@ impl<'a> Request<'a> {
             if self.is_content_addressed() {
                 return Err(Refused::DamagedDownload(self.path.to_owned()));
             }
+            // Pinning is no remedy for a file that is not WebAssembly, such as an error page.
+            if !bytes.starts_with(imports::MAGIC) {
+                Interface::of(&bytes).map_err(|error| self.refused(error))?;
+            }
             return Err(Refused::Pin {
                 path: self.path.to_owned(),
                 expected,

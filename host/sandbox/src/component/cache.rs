@@ -110,12 +110,7 @@ impl Cache {
     /// Returns the bytes that [`Self::set_note`] stored under `name`, which must not be a
     /// component's digest.
     pub fn note(&self, name: Digest) -> Option<Vec<u8>> {
-        let mut file = self.note_entry(name)?.open().ok()?;
-        let length = file.metadata().ok()?.len() - FOOTER_LENGTH as u64;
-        file.rewind().ok()?;
-        let mut bytes = Vec::new();
-        file.take(length).read_to_end(&mut bytes).ok()?;
-        Some(bytes)
+        contents(&self.note_entry(name)?.open().ok()?).ok()
     }
 
     /// Stores a note, which is data other than code, under `name`. Does nothing if the cache is
@@ -147,6 +142,15 @@ impl Cache {
     }
 }
 
+/// Reads a verified entry, without its footer.
+fn contents(mut file: &File) -> io::Result<Vec<u8>> {
+    let length = file.metadata()?.len().saturating_sub(FOOTER_LENGTH as u64);
+    file.rewind()?;
+    let mut bytes = Vec::new();
+    file.take(length).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
 /// The file name of an entry. It depends on the full wasmtime version, because wasmtime itself
 /// checks only the major version and would load code compiled before a security fix.
 fn entry_name(component: Digest, wasmtime_version: &str) -> String {
@@ -173,7 +177,7 @@ fn compile(_: &[u8]) -> wasmtime::Result<Vec<u8>> {
 
 #[allow(unsafe_code)]
 fn load(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
-    // SAFETY: the caller has just compiled this code.
+    // SAFETY: the caller has just compiled this code, or has read it from a verified entry.
     unsafe { Component::deserialize(engine.native(), code) }
 }
 
@@ -185,7 +189,9 @@ fn load_file(engine: &Engine, path: &Path, file: &File) -> wasmtime::Result<Comp
     // SAFETY: this program wrote the code: the user owns the file and its directory, no other user
     // can write them, and the digest matches. Entries are replaced, never modified, so the mapping
     // cannot change. wasmtime checks the version, settings and CPU.
-    unsafe { Component::deserialize_file(engine.native(), path) }
+    let mapped = unsafe { Component::deserialize_file(engine.native(), path) };
+    // A file on a `noexec` mount cannot be mapped as code.
+    mapped.or_else(|_| load(engine, &contents(file)?))
 }
 
 #[cfg(test)]

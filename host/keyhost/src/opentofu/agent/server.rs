@@ -36,7 +36,7 @@ impl Server {
     /// agent.
     pub fn start(agent: impl Into<Arc<Agent>>) -> Result<Self> {
         let failed = |error: io::Error| failure(format!("failed to start the agent\n  {error}"));
-        let (directory, listener) = listen().map_err(failed)?;
+        let (directory, listener) = listen(|_| Ok(())).map_err(failed)?;
         let server = Self {
             agent: agent.into(),
             directory,
@@ -94,12 +94,14 @@ impl Drop for Server {
 
 /// Listens in a new private directory under `XDG_RUNTIME_DIR`, the temporary directory or `/tmp`,
 /// whichever works first. Socket paths have a short length limit, so not every directory works.
-pub(crate) fn listen() -> io::Result<(TempDir, UnixListener)> {
+/// `check` can reject a new directory too.
+pub(crate) fn listen(check: fn(&Path) -> io::Result<()>) -> io::Result<(TempDir, UnixListener)> {
     let listen_in = |parent: &Path| {
         let directory = tempfile::Builder::new()
             .prefix("keyhost-")
             .permissions(Permissions::from_mode(0o700))
             .tempdir_in(parent)?;
+        check(directory.path())?;
         let listener = UnixListener::bind(directory.path().join(SOCKET_NAME))?;
         Ok((directory, listener))
     };

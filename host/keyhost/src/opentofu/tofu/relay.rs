@@ -6,7 +6,7 @@
 //! unit's providers.
 
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io;
 use std::net::Shutdown;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -15,6 +15,7 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::{env, fs, thread};
 
+use rustix::fs::{Access, access};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -41,6 +42,8 @@ const SEPARATOR: char = '\x1f';
 /// queries.
 pub(super) const PROGRAM: &str = "KEYHOST_RELAYED_PROGRAM";
 
+const SCRIPT_NAME: &str = "tofu";
+
 /// One call from Terragrunt to the script that stands in for `tofu`.
 pub(super) struct Call {
     pub(super) directory: PathBuf,
@@ -64,7 +67,7 @@ impl Relay {
     /// Writes the stand-in script and opens its socket. With `only_final`, only the call with
     /// [`FINAL_CALL`] is relayed, and all others go to the real program.
     pub(super) fn new(encryption: &Encryption, only_final: bool) -> Result<Self> {
-        let (directory, listener) = listen().map_err(TofuError::temporary)?;
+        let (directory, listener) = listen(create_program).map_err(TofuError::temporary)?;
         let relay = Self {
             directory,
             listener,
@@ -87,20 +90,13 @@ esac
 "#,
             shell_words::join(words)
         );
-        let mut options = fs::File::options();
-        let file = options
-            .write(true)
-            .create_new(true)
-            .mode(0o700)
-            .open(relay.program());
-        let written = file.and_then(|mut file| file.write_all(script.as_bytes()));
-        written.map_err(TofuError::temporary)?;
+        fs::write(relay.program(), script).map_err(TofuError::temporary)?;
         Ok(relay)
     }
 
     /// The value for `--tf-path`.
     pub(super) fn program(&self) -> PathBuf {
-        self.directory.path().join("tofu")
+        self.directory.path().join(SCRIPT_NAME)
     }
 
     fn socket(&self) -> PathBuf {
@@ -137,6 +133,18 @@ esac
         });
         Ok(finished?)
     }
+}
+
+/// Creates the stand-in's empty file, and checks that it can be executed there.
+fn create_program(directory: &Path) -> io::Result<()> {
+    let (path, mut options) = (directory.join(SCRIPT_NAME), fs::File::options());
+    options
+        .write(true)
+        .create_new(true)
+        .mode(0o700)
+        .open(&path)?;
+    let cause = "Terragrunt has to run a script there, so TMPDIR must not be on a noexec mount";
+    access(&path, Access::EXEC_OK).map_err(|_| io::Error::other(cause))
 }
 
 fn serve(stream: &UnixStream, respond: &mut impl FnMut(Call) -> Result<Payload>) -> io::Result<()> {
