@@ -1,6 +1,6 @@
 //! A module's `backend` block, evaluated as `tofu init` evaluates it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use hcl_edit::expr::Expression;
@@ -11,7 +11,7 @@ use super::context::Context;
 use super::document::{self, Block, Body};
 use super::evaluate::{Evaluator, Scope};
 use super::inputs::Inputs;
-use super::layout::{BACKEND, BACKEND_FILE};
+use super::layout::{BACKEND, BACKEND_FILE, DATA_FILE};
 use super::locals::locals;
 use super::module::ModuleFiles;
 use super::names::Symbols;
@@ -179,6 +179,44 @@ impl BackendBlock {
         symbols.variables = variables(&self.sources, &body, directory, &files.variables, &inputs)?;
         Ok(symbols)
     }
+}
+
+/// Evaluates the arguments of a module's `terraform_remote_state` data sources, by name. It leaves
+/// out those that cannot be evaluated, or that an override file changes.
+#[doc(hidden)]
+pub fn remote_states(
+    directory: &Path,
+    context: &Context,
+    inputs: &Inputs,
+) -> BTreeMap<String, Evaluated> {
+    const TYPE: &str = "terraform_remote_state";
+    let nth = |path: &Path, position: usize| {
+        let source = Context::default()
+            .read(path)
+            .ok()
+            .filter(|it| it.text().contains(TYPE))?;
+        let mut sources = Sources::new(source.name().to_owned());
+        let body = Syntax::of(path)
+            .parse(sources.add(source), &DATA_FILE)
+            .ok()?;
+        let is_remote = |block: &Block| block.labels.first().is_some_and(|it| it == TYPE);
+        let block = body.blocks.into_iter().filter(is_remote).nth(position)?;
+        Some((
+            block.labels.last()?.clone(),
+            BackendBlock { sources, block },
+        ))
+    };
+    let files = ModuleFiles::list(directory).unwrap_or_default();
+    let mut found = BTreeMap::new();
+    for path in files.primary.iter().chain(&files.overrides) {
+        for (name, block) in (0..).map_while(|position| nth(path, position)) {
+            match block.evaluate(directory, context, inputs, &[]) {
+                Ok(evaluated) if files.primary.contains(path) => found.insert(name, evaluated),
+                _ => found.remove(&name),
+            };
+        }
+    }
+    found
 }
 
 fn evaluate_body(evaluator: Evaluator<'_>, body: &Body) -> Result<Settings, ConfigError> {

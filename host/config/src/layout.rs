@@ -80,6 +80,17 @@ pub(super) static BACKEND_FILE: Layout = Layout {
     blocks: &[block("terraform", &[], false, &TERRAFORM_BACKEND)],
 };
 
+/// A module file, of which only the arguments of `terraform_remote_state` are read.
+pub(super) static DATA_FILE: Layout = Layout {
+    attributes: Attributes::Only(&[]),
+    blocks: &[block("data", &["type", "name"], false, &DATA)],
+};
+
+static DATA: Layout = Layout {
+    attributes: Attributes::Only(&["backend", "config", "count", "for_each", "workspace"]),
+    blocks: &[],
+};
+
 /// A module file, of which only the version constraints are read.
 pub(super) static REQUIREMENTS_FILE: Layout = Layout {
     attributes: Attributes::Only(&[]),

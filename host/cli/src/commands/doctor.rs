@@ -29,7 +29,7 @@ use keyhost_secrets::secret::Secret;
 use keyhost_secrets::shown_text;
 use keyhost_storage::{MemoryStorage, Storage};
 
-use super::init::{own_config, passphrase};
+use super::init::{guard, own_config, passphrase};
 use crate::cli::Global;
 use crate::error::{CommandEnded, exit_code, text};
 use crate::files;
@@ -270,6 +270,13 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),
             _ => report.add("state", Err(anyhow::Error::msg(message))),
+        }
+    }
+    let state = TargetName::State;
+    if config.has_target(&state) && !keyhost::tofu::is_unencrypted(config, &state) {
+        let missing = guard::report_below(&Path::new(".").join(directory));
+        if !missing.is_empty() {
+            report.note("guard", missing.trim_end());
         }
     }
     Ok(())

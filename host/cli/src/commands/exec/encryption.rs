@@ -6,8 +6,10 @@ use keyhost::agent::{Agent, Session};
 use keyhost::tofu::{self, Access, Invocation, Migration, Mode, OtherMethod, guard};
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
+use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
 use keyhost_policy::kind::PluginKind;
+use keyhost_secrets::message::message;
 use keyhost_secrets::threads::side_by_side;
 use zeroize::Zeroizing;
 
@@ -31,6 +33,16 @@ pub(super) struct Setup {
 impl Setup {
     pub(super) fn new(global: &Global, command: &Exec) -> anyhow::Result<Self> {
         let invocation = Invocation::new(&command.command);
+        if let Err(cause) = invocation.directory.join(".").metadata()
+            && !invocation.directory.as_os_str().is_empty()
+        {
+            let directory = files::shown(&invocation.directory);
+            let message = message!(
+                "cannot change to the directory {directory}\n  {cause}",
+                help = "correct the -chdir option"
+            );
+            return Err(ConfigError::from(message).into());
+        }
         let mut inputs = global.inputs()?;
         if invocation.mode == Mode::Stateless {
             // Treat empty variables as unset, because CI systems pass the empty string for a secret
@@ -106,7 +118,10 @@ impl Setup {
         confirmed?;
         match (unlocked, mode, &self.migration) {
             (Ok(()), ..) | (_, _, Migration::To(_)) => {}
-            (Err(_), Mode::ReadOnly, _) => {
+            (Err(_), ..)
+                if mode == Mode::ReadOnly
+                    || self.invocation.only_manages_workspaces(&self.agent) =>
+            {
                 self.variable = self.render(global, command, Access::ReadOnly)?
             }
             (Err(error), Mode::ReadWrite, _) => return Err(error.into()),

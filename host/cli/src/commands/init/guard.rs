@@ -19,23 +19,32 @@ pub(super) fn own_method(config: &Path) -> Option<String> {
 
 /// Writes the guard file beside `config`, unless `--no-guard` is given or that module already
 /// encrypts its state. With `--all-guards`, also writes one in each unguarded root module below
-/// that directory. Returns the report for the user.
+/// that directory, but none in a directory that only holds other modules.
+/// Returns the report for the user.
 pub(crate) fn install_chosen(config: &Path, guards: &Guards) -> anyhow::Result<String> {
     let is_wanted = own_method(config).is_none() && !guards.no_guard;
     let mut report = String::new();
-    if is_wanted {
-        report += &install(config)?;
-    }
     if guards.all_guards {
-        for module in unguarded(&find_root_modules(files::parent(config))?) {
+        let directory = files::parent(config);
+        let (roots, unused) = (
+            find_root_modules(directory)?,
+            guard::find_unused_modules(directory),
+        );
+        let is_empty = roots.is_empty() && unused.is_empty();
+        if is_wanted && (is_empty || Outline::read(directory, &Inputs::default()).is_module) {
+            report += &install(config)?;
+        }
+        for module in unguarded(&roots) {
             report += &install(&module.join(guard::FILE_NAME))?;
         }
+        report += &report_unused(&unused);
         for stack in guard::unguarded_stacks(files::parent(config)) {
             let stack = stack.strip_prefix(".").unwrap_or(&stack).to_owned();
             report += &Finding::UnguardedStack(stack).message("keyhost", files::in_shell);
             report += "\n";
         }
     } else if is_wanted {
+        report += &install(config)?;
         report += &report_missing(&find_root_modules(files::parent(config)).unwrap_or_default());
     }
     Ok(report)
@@ -61,6 +70,28 @@ fn report_missing(modules: &[PathBuf]) -> String {
         true => lines,
         false => lines + "run `keyhost init --all-guards` to write them\n",
     }
+}
+
+/// These modules are only named, because a guard would make `team retire` expect a state in a
+/// child module.
+fn report_unused(modules: &[PathBuf]) -> String {
+    let line = |module| format!("{} has no guard, backend or state\n", files::shown(module));
+    let lines: String = unguarded(modules).map(line).collect();
+    match lines.is_empty() {
+        true => lines,
+        false => format!(
+            "{lines}in each that is a root module, run `keyhost init --print guard > {}`\n",
+            guard::FILE_NAME
+        ),
+    }
+}
+
+/// Lists the modules below `directory` that lack a guard.
+pub(crate) fn report_below(directory: &Path) -> String {
+    let below =
+        |modules: Vec<PathBuf>| Vec::from_iter(modules.into_iter().filter(|it| it != directory));
+    report_missing(&below(find_root_modules(directory).unwrap_or_default()))
+        + &report_unused(&below(guard::find_unused_modules(directory)))
 }
 
 /// Writes the guard file beside `config` unless one is already there, and returns a report.

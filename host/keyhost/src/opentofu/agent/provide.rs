@@ -1,5 +1,7 @@
 //! Responds to the external key providers of the generated `TF_ENCRYPTION`.
 
+use std::collections::BTreeSet;
+
 use keyhost_config::method::Method;
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
@@ -22,6 +24,7 @@ use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::output::{DecryptionKey, Output};
 use crate::opentofu::unit::caller::Caller;
+use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::resolver::Unit;
 
@@ -107,6 +110,7 @@ impl Agent {
                     Some(_) => side_by_side(new, || decryption_key(&address, *decryption)),
                     None => (new(), Ok(None)),
                 };
+                let new = new.inspect_err(|_| self.suggest_workspace(unit, &caller.command));
                 let (old, new) = (old?, new?);
                 let has_other_readers = session.keys_for(target)?.readers.len() > 1
                     || call.plaintext.is_migration
@@ -180,7 +184,13 @@ impl Agent {
     ) {
         let stored =
             stored.filter(|stored| !(stored.is_empty() && matches!(call.role, Role::Copy)));
+        let variables = |it: &Environment| BTreeSet::from_iter(it.inputs().module_environment);
+        let has_own_variables = caller.command.has("var")
+            || caller.command.has("var-file")
+            || (caller.environment.as_ref())
+                .is_some_and(|it| variables(it) != variables(self.environment()));
         self.record(caller, |activity| {
+            activity.has_own_variables |= has_own_variables;
             if let Some(stored) = stored {
                 self.emit(caller, &call.target, EventKind::Stored(stored.clone()));
                 let entry = (call.target.clone(), stored.clone());

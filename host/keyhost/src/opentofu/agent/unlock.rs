@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use keyhost_config::target::TargetName;
+use keyhost_secrets::message::message;
+use keyhost_secrets::shown_text::sanitize;
 use keyhost_secrets::threads::side_by_side;
 
 use super::provide::local_metadata;
@@ -10,6 +12,7 @@ use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
 use crate::keys::key_provider::cache::lock;
+use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::resolver::Unit;
 
 impl Agent {
@@ -49,6 +52,24 @@ impl Agent {
             unlock_identities(&session, local_key.is_some());
         }
         result
+    }
+
+    /// Call this if the unit's key is unavailable. A new checkout starts in the default workspace,
+    /// and the commands that leave it request its key.
+    pub(crate) fn suggest_workspace(&self, unit: &Unit, command: &CommandLine) {
+        let is_on_the_way = match command.words()[..] {
+            ["workspace", _, name] => unit.workspace != name,
+            ["init" | "workspace", ..] => true,
+            _ => false,
+        };
+        if is_on_the_way && unit.loaded.config.depends_on_workspace() {
+            let message = message!(
+                "tofu needs the key of the current workspace, \"{}\"",
+                sanitize(&unit.workspace),
+                help = "to work in another one, set TF_WORKSPACE instead of running `tofu workspace select`"
+            );
+            self.warn_once(&message.to_string());
+        }
     }
 }
 

@@ -57,6 +57,8 @@ pub enum Finding {
     PlaintextBackend(String),
     /// The module requires this variable, and `keyhost exec` hid its `TF_VAR_…` value from `tofu`.
     HiddenVariable(String),
+    /// The `terraform_remote_state` data source of this name rejects its unencrypted state.
+    UnencryptedRemoteState(String),
 }
 
 impl Finding {
@@ -136,6 +138,14 @@ impl Finding {
                 shown(path),
                 help = "delete it once every workspace is migrated"
             ),
+            Self::UnencryptedRemoteState(name) => message!(
+                "the state that data.terraform_remote_state.{name} reads is not encrypted",
+                help = "encrypt that state; or, if you trust everyone who can write it, add this to the `encryption` block of keyhost.hcl:\n  \
+                        method \"unencrypted\" \"{name}\" {{}}\n  \
+                        remote_state_data_sources {{\n    \
+                          remote_state_data_source \"{name}\" {{ method = method.unencrypted.{name} }}\n  \
+                        }}"
+            ),
             Self::HiddenVariable(name) => message!(
                 "the module requires the variable {name}, but tofu did not get TF_VAR_{name}",
                 cause = "keyhost's configuration has a sensitive variable of that name, so keyhost hides its value",
@@ -175,6 +185,14 @@ pub fn after_command(agent: &Agent, migration: &Migration, succeeded: bool) -> V
             .stored
             .iter()
             .any(|(target, _)| *target == TargetName::State);
+        if !succeeded
+            && !activity.was_refused
+            && migration.method() != Some(&OtherMethod::Unencrypted)
+        {
+            let names =
+                plaintext::rejected_sources(agent, &directory, &workspace, &activity, deadline);
+            findings.extend(names.into_iter().map(Finding::UnencryptedRemoteState));
+        }
         if let Some(reason) = activity.failure {
             findings.push(Finding::Unreadable(reason.to_string()));
         } else if succeeded || activity.was_refused {

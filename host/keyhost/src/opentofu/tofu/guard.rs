@@ -10,6 +10,8 @@ use memchr::memmem;
 #[doc(hidden)]
 pub use super::terraform::refuse_terraform;
 use crate::opentofu::unit::caller::canonical;
+#[doc(hidden)]
+pub use crate::opentofu::unit::root_modules::find_unused_modules;
 use crate::opentofu::unit::tree::{Listing, STACK_DIRECTORY, Tree, repository};
 
 /// The file's name. An override file can coexist with the module's own `encryption` block, and

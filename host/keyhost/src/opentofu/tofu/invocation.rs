@@ -71,6 +71,8 @@ impl Invocation {
             true => line.values("chdir").pop(),
             false => arguments.find_map(|word| Some(word.strip_prefix("-chdir=")?.to_owned())),
         };
+        // A wrapper may create the directory, or start `tofu` somewhere else.
+        let directory = directory.filter(|it| mode != Mode::Wrapper || Path::new(it).is_dir());
         Self {
             mode,
             directory: directory.unwrap_or_default().into(),
@@ -134,7 +136,24 @@ impl Invocation {
     /// As for [`Agent::unlock`] and [`Invocation::session`].
     #[doc(hidden)]
     pub fn unlock(&self, agent: &Agent) -> Result<()> {
-        agent.unlock_unit(&self.unit(agent)?)
+        let unit = self.unit(agent)?;
+        agent.unlock_unit(&unit).inspect_err(|_| {
+            if self.is_tofu() && !self.only_manages_workspaces(agent) {
+                agent.suggest_workspace(&unit, &self.command);
+            }
+        })
+    }
+
+    /// Whether the command is a `tofu workspace` that accesses no state. `tofu` still requests the
+    /// current workspace's key for it.
+    #[doc(hidden)]
+    pub fn only_manages_workspaces(&self, agent: &Agent) -> bool {
+        match self.command.words()[..] {
+            _ if !self.is_tofu() => false,
+            ["workspace", "list"] => true,
+            ["workspace", _, name] => self.unit(agent).is_ok_and(|unit| unit.workspace != name),
+            _ => false,
+        }
     }
 
     /// Whether the command is `tofu` itself, working on the state of [`Invocation::directory`].

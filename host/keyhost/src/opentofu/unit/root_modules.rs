@@ -2,14 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use keyhost_config::module::is_module_file;
 use keyhost_secrets::file;
 use memchr::memmem;
 
+use super::caller::canonical;
 use super::discovery::{Candidate, Found, search};
 use super::environment::Environment;
 use super::error::UnitError;
 use super::lookup::Lookup;
-use super::tree::{Listing, UNIT_FILES};
+use super::tree::{Listing, Tree, UNIT_FILES};
 use crate::error::{Error, Result};
 
 /// Returns the result of [`find_root_modules`], and `directory` itself if it has module files.
@@ -56,6 +58,48 @@ pub fn find_root_modules(directory: &Path) -> Result<Vec<PathBuf>> {
     }
     modules.reverse();
     Ok(modules)
+}
+
+/// Returns the modules in or below `directory` that [`find_root_modules`] leaves out, and that no
+/// `source` there names. Each is either a root module whose local state does not exist yet, or a
+/// child module that is used elsewhere.
+#[doc(hidden)]
+pub fn find_unused_modules(directory: &Path) -> Vec<PathBuf> {
+    let lookup = Lookup::new(Environment::current(), None, true);
+    let tree = Tree::read(directory);
+    let sources = Vec::from_iter(tree.listings.iter().flat_map(local_sources));
+    let is_unused = |it: &Candidate| {
+        it.listing.is_module()
+            && !it.listing.is_unit()
+            && !it.is_root_module(&lookup.environment)
+            && !sources.iter().any(|source| it.source.ends_with(source))
+    };
+    let mut found = search(&lookup, directory);
+    found.retain(|_, found| found.candidate().is_some_and(is_unused));
+    found.into_keys().collect()
+}
+
+/// The absolute paths in a directory's `source` arguments. Of a path with an interpolation, which
+/// only Terragrunt could evaluate, this returns the constant end.
+fn local_sources(listing: &Listing) -> Vec<PathBuf> {
+    let mut sources = Vec::new();
+    let names = (listing.files.iter()).filter(|it| is_module_file(it) || it.ends_with(".hcl"));
+    for bytes in names.flat_map(|name| file::read(&listing.path.join(name), 16 << 20)) {
+        let text = String::from_utf8_lossy(&bytes);
+        let lines = text.lines().filter(|line| {
+            !line.trim_start().starts_with(['#', '/'])
+                && line.split([' ', '\t', '"', '=']).any(|it| it == "source")
+        });
+        for string in lines.flat_map(|line| line.split('"')) {
+            if let Some((_, end)) = string.rsplit_once("}/") {
+                let end = end.trim_start_matches(['.', '/']);
+                sources.extend((!end.is_empty()).then(|| PathBuf::from(end)));
+            } else if string.starts_with('.') {
+                sources.push(canonical(&listing.path.join(string)));
+            }
+        }
+    }
+    sources
 }
 
 fn mentions_source(unit: &Path) -> bool {
