@@ -79,6 +79,16 @@ impl Config {
         varying.map(|attribute| attribute.name.as_str()).collect()
     }
 
+    /// Whether a variable or the workspace chooses a method's keys.
+    #[doc(hidden)]
+    pub fn has_varying_keys(&self, method: &str) -> bool {
+        let keys = self
+            .encryption
+            .get(method)
+            .and_then(|(it, _)| it.body.attribute("keys"));
+        keys.is_some_and(|it| self.evaluator().varies(&it.value))
+    }
+
     /// The variables that an attribute depends on. `None` if it may depend on the workspace too.
     #[doc(hidden)]
     pub fn attribute_variables(&self, address: &Address, name: &str) -> Option<BTreeSet<String>> {

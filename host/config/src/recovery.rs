@@ -1,5 +1,6 @@
 //! The `recovery` block: age recipients to which every data key is also encrypted.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use keyhost_policy::descriptor::AttributeType;
@@ -21,6 +22,15 @@ pub struct RecoveryConfig {
 }
 
 impl Config {
+    /// The variables that the `recovery` block depends on. `None` if it may depend on the workspace.
+    #[doc(hidden)]
+    pub fn recovery_variables(&self) -> Option<BTreeSet<String>> {
+        let mut attributes = self.recovery.iter().flat_map(|it| &it.body.attributes);
+        attributes.try_fold(BTreeSet::new(), |all, it| {
+            Some(&all | &self.evaluator().only_variables(&it.value)?)
+        })
+    }
+
     /// The `recovery` block, if there is one.
     ///
     /// # Errors

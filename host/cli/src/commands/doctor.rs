@@ -234,6 +234,9 @@ fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report
             format!("run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`");
         report.note("team", &message!("{fallback}", help = "{help}"));
     }
+    if let Some(advice) = key.missing_recovery_key(&keyhost) {
+        report.note("team", &advice);
+    }
     let generations = key.summary().map(|it| it.generations).unwrap_or_default();
     if generations.iter().any(|it| it.status == "accepted") {
         let help = format!("run `{keyhost} rekey`, then `{keyhost} team retire`");

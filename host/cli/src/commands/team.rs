@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, Retirement, TeamKey, Who};
 use keyhost::{KeyProviders, unit};
 use keyhost_config::Config;
+use keyhost_config::lookup::{FILE_NAME, relative};
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{message, shell_word};
@@ -87,7 +88,10 @@ fn with_key(
     error::text::set_command_prefix(global.keyhost());
     let key = TeamKey::find(&providers, team.key.as_ref())?;
     error::text::set_command_prefix(command_prefix(global, &key));
-    work(&key)
+    work(&match team.command {
+        TeamCommand::List { .. } | TeamCommand::Verify { .. } | TeamCommand::Retire(_) => key,
+        _ => key.with_other_users(&global.config_path(), global.inputs()?, &global.workspace()),
+    })
 }
 
 /// Key providers that bypass the agent, because an enclosing `exec` never reveals a team's secret.
@@ -187,26 +191,41 @@ fn report_remaining_access(
     Ok(())
 }
 
-/// The `rekey` command line that covers the key file's states below the configuration's directory.
+/// The `rekey` command line that covers the key file's states.
 fn rekey_command(global: &Global, key: Option<&TeamKey<'_>>, keyhost: &str) -> String {
     let (config, mut command) = (global.config_path(), format!("{keyhost} rekey"));
     let (directory, is_found) = (files::parent(&config), global.named_config().is_none());
+    let users = key
+        .into_iter()
+        .flat_map(TeamKey::other_users)
+        .map(files::parent);
+    let top = directory.canonicalize().unwrap_or_default();
+    let outside = Vec::from_iter(users.filter(|it| is_found && !it.starts_with(&top)));
     // This user may not be able to decrypt the states that have other keys.
     if let Some(key) = key
-        && (key.varies() || is_found && unit::has_nested_config(directory))
+        && (key.varies() || !outside.is_empty() || is_found && unit::has_nested_config(directory))
     {
         command += &format!(" --key-file {}", files::in_shell(key.path()));
     }
-    if is_found && directory != Path::new(".") {
+    if is_found && directory != Path::new(".") || !outside.is_empty() {
         command += &format!(" {}", files::in_shell(directory));
+    }
+    for other in outside {
+        command += &format!(
+            " {}",
+            files::in_shell(files::parent(&relative(&other.join(FILE_NAME))))
+        );
     }
     command
 }
 
 fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {
     files::warn(key.path(), &outcome.warnings);
-    let lines = outcome.changes.iter();
-    lines.map(|change| format!("{change}\n")).collect()
+    let users = key.other_users().map(|it| files::shown(&relative(it)));
+    let users =
+        users.map(|it| format!("this also applies to {it}, which uses the same key file\n"));
+    let lines = outcome.changes.iter().map(|change| format!("{change}\n"));
+    lines.chain(users).collect()
 }
 
 fn named_members(command: &TeamAdd) -> anyhow::Result<Vec<NewMember>> {

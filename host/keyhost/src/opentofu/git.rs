@@ -6,21 +6,46 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use keyhost_config::module::is_module_file;
+use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::{env_path, shown_text};
 
 use crate::opentofu::unit::caller::{canonical, directory_of};
+use crate::opentofu::unit::tree::repository;
 
-/// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs.
-pub(super) fn staged(file: &Path, stage: u8) -> Option<Vec<u8>> {
-    let file = &file.canonicalize().ok()?;
-    indexed(&directory_of(file), file.file_name()?.as_ref(), stage)
+/// Reads one side of a file's conflict from the index: stage 2 is ours, and 3 is theirs. Returns
+/// `None` if the file has no conflict.
+pub(super) fn staged(file: &Path, stage: u8) -> Result<Option<Vec<u8>>, Message> {
+    let file = &file.canonicalize().unwrap_or_else(|_| file.to_owned());
+    let (directory, name) = (directory_of(file), file.file_name().unwrap_or_default());
+    let list = ["--literal-pathspecs", "ls-files", "--unmerged", "--"].map(OsStr::new);
+    if !is_in_repository(file) || output(&directory, &[&list[..], &[name]].concat())?.is_empty() {
+        return Ok(None);
+    }
+    blob(&directory, &format!(":{stage}"), name.as_ref()).map(Some)
 }
 
 /// Reads `path`, which is relative to `directory`, from the index. Stage 0 has no conflict.
 pub(super) fn indexed(directory: &Path, path: &Path, stage: u8) -> Option<Vec<u8>> {
-    let mut object = OsString::from(format!(":{stage}:./"));
+    blob(directory, &format!(":{stage}"), path).ok()
+}
+
+/// Reads a file from the current commit.
+pub(super) fn committed(file: &Path) -> Option<Vec<u8>> {
+    blob(&directory_of(file), "HEAD", file.file_name()?.as_ref()).ok()
+}
+
+fn blob(directory: &Path, revision: &str, path: &Path) -> Result<Vec<u8>, Message> {
+    let mut object = OsString::from(format!("{revision}:./"));
     object.push(path);
-    let arguments = [OsStr::new("cat-file"), OsStr::new("blob"), &object];
-    run(directory, &arguments)
+    output(
+        directory,
+        &[OsStr::new("cat-file"), OsStr::new("blob"), &object],
+    )
+}
+
+/// Whether a file is in a repository, even one that Git refuses.
+pub(super) fn is_in_repository(file: &Path) -> bool {
+    repository(&directory_of(file)).is_some() || env_path::get("GIT_DIR").is_some()
 }
 
 /// Every version of the file at an absolute path that this clone has, on any branch or in a reflog.
@@ -71,6 +96,11 @@ pub(super) fn omitted(directory: &Path, patterns: &[&str]) -> Result<Vec<PathBuf
 }
 
 fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {
+    output(directory, arguments).ok()
+}
+
+/// Git's standard output, or the first line of its error.
+fn output(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, Message> {
     let mut git = Command::new("git");
     // Disable fsmonitor and fetching, which both run programs that the repository configures.
     git.args(["-c", "core.fsmonitor=false"]).args(arguments);
@@ -79,6 +109,12 @@ fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Option<Vec<u8>> {
         .current_dir(directory)
         .stdin(Stdio::null())
         .output()
-        .ok()?;
-    output.status.success().then_some(output.stdout)
+        .map_err(|error| message!("cannot run git: {error}"))?;
+    let error = String::from_utf8_lossy(&output.stderr);
+    match output.status.success() {
+        true => Ok(output.stdout),
+        false => Err(Message::new(shown_text::sanitize(
+            error.lines().next().unwrap_or("git failed"),
+        ))),
+    }
 }

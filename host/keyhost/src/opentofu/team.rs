@@ -8,20 +8,23 @@ mod draft;
 mod edit;
 mod history;
 mod key_files;
+pub(super) mod loss;
 mod merge;
 mod new_member;
 mod remove;
 mod retire;
 mod selector;
 mod setup;
+mod sharing;
 mod summary;
 mod verify;
 
 #[cfg(all(test, feature = "age"))]
 mod tests;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use keyhost_config::Config;
 use keyhost_config::reference::Address;
 use keyhost_config::source::ConfigError;
 use keyhost_config::target::TargetName;
@@ -53,6 +56,8 @@ pub use crate::keys::key_provider::team::unlock::Unlocked;
 pub struct TeamKey<'a> {
     providers: &'a KeyProviders<'a>,
     block: TeamBlock,
+    /// The other configurations that use the key file, with their paths.
+    others: Vec<(PathBuf, Config)>,
 }
 
 impl<'a> TeamKey<'a> {
@@ -96,7 +101,11 @@ impl<'a> TeamKey<'a> {
 
     fn new(providers: &'a KeyProviders<'a>, address: &Address) -> Result<Self> {
         let block = TeamBlock::evaluate(&providers.blocks, address)?;
-        Ok(Self { providers, block })
+        Ok(Self {
+            providers,
+            block,
+            others: Vec::new(),
+        })
     }
 
     /// Whether the block's `file` attribute depends on a variable or the workspace.

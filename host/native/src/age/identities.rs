@@ -158,6 +158,23 @@ impl Identities {
         self.is_default && ssh_directory::missing_private_key(tags).is_some()
     }
 
+    /// After a search for `tags` that found nothing, whether the user may have a key that it could
+    /// not read. An absent or empty file has none.
+    pub(super) fn has_unread_key(&self, tags: &[String]) -> bool {
+        let sources = self.sources.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_other_key = |path: &PathBuf| {
+            self.is_default
+                && path.with_added_extension("pub").is_file()
+                && !ssh_directory::matching(tags).contains(path)
+        };
+        sources.iter().any(|(source, loaded)| match source {
+            Source::File(path) if matches!(path.try_exists(), Ok(false)) || is_other_key(path) => {
+                false
+            }
+            _ => !loaded.as_ref().is_some_and(KeyFile::is_complete),
+        }) || self.lacks_private_key(tags)
+    }
+
     /// Returns the result for the first key that `attempt` accepts. `tags` identify the SSH keys
     /// that it would accept. Sources that may prompt come last, or without `may_prompt` not at all.
     pub(super) fn find<T>(

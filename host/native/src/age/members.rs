@@ -1,6 +1,6 @@
 //! The age and SSH members of a team key. Each has its own age file with the team's secret.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -163,6 +163,28 @@ impl PrivateKeys {
             })
         };
         Files::parse(files).and_then(fits).is_ok()
+    }
+
+    /// Like [`PrivateKeys::fit`], but prompts where that is needed for an answer.
+    ///
+    /// # Errors
+    /// If no key matches, but one that could not be tried might.
+    #[doc(hidden)]
+    pub fn any_fits(&self, files: &[&[u8]], prompter: &Arc<dyn Prompter>) -> Result<bool> {
+        let (files, has_failed) = (Files::parse(files)?, Cell::new(false));
+        let found = self.0.find(&files.tags, true, prompter, |key| {
+            if matches!(&key.prompt, Prompt::ForTag(tag) if files.tags.contains(tag)) {
+                return Ok(Ok(()));
+            }
+            let attempt = files.decrypt(key).map(|secret| secret.map(drop));
+            has_failed
+                .set(has_failed.get() || !matches!(attempt, Err(DecryptError::NoMatchingKeys)));
+            attempt
+        });
+        match found {
+            Err(error) if has_failed.get() || self.0.has_unread_key(&files.tags) => Err(error),
+            found => Ok(found.is_ok()),
+        }
     }
 
     /// Like [`PrivateKeys::fit`], but the public half of an SSH key is enough.

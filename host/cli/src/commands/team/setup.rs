@@ -217,7 +217,13 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
     };
     let (source, directory) = (Source::new(files::shown(path), text), path.parent());
     let config = Config::parse(source, Syntax::Hcl, directory.unwrap_or(path), &inputs)?;
-    create(&TeamKey::find(&providers(global, &config), None)?, keys)
+    let providers = providers(global, &config);
+    let key = TeamKey::find(&providers, None)?;
+    let report = create(&key, keys)?;
+    Ok(match key.missing_recovery_key(&global.keyhost()) {
+        Some(advice) => format!("{report}{advice}\n"),
+        None => report,
+    })
 }
 
 fn create(key: &TeamKey<'_>, keys: &Keys) -> anyhow::Result<String> {

@@ -18,6 +18,9 @@ pub enum Warning {
     WriterStopped,
     /// A process has the old file open, and nothing keeps it from writing there.
     WritesLost,
+    /// No copy of a team key file could be kept.
+    #[doc(hidden)]
+    NotCopied(io::Error),
 }
 
 impl Explain for Warning {
@@ -33,6 +36,10 @@ impl Explain for Warning {
                 "was open in another process",
                 help =
                     "a tofu that was waiting for the lock will stop without changes; run it again"
+            ),
+            Self::NotCopied(error) => message!(
+                "was written, but keyhost cannot keep a copy of it: {error}",
+                help = "commit it before a state uses it; for later copies, set XDG_DATA_HOME to a writable directory"
             ),
             Self::WritesLost => message!(
                 "was open in another process, whose writes will be LOST",

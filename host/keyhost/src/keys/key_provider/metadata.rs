@@ -112,7 +112,9 @@ fn describe_found(found: &[String]) -> Message {
         .iter()
         .any(|key| key.starts_with("key_provider.team."))
     {
-        true => "the data has a team key; if this configuration should too, update your checkout",
+        true => {
+            "the data has a team key; if this configuration should too, update your checkout, or repeat a `keyhost team convert` that was never committed"
+        }
         false => {
             "add that key provider's method as a fallback or, after a rename, set encrypted_metadata_alias"
         }

@@ -2,6 +2,7 @@
 //! secret is encrypted for each member. `docs/formats.md` specifies the file and the metadata.
 
 pub(crate) mod contents;
+pub(crate) mod copies;
 pub(crate) mod error;
 pub(crate) mod file;
 pub(crate) mod keys;
@@ -43,7 +44,7 @@ use unlock::{Attempts, Effort, Unlocked};
 pub(crate) const NAME: &str = "team";
 
 /// The default name of the key file.
-const FILE_NAME: &str = "keyhost.team";
+pub(crate) const FILE_NAME: &str = "keyhost.team";
 
 pub(super) fn attributes() -> Vec<Attribute> {
     let attribute = |name: &str, kind, description: &str| Attribute {

@@ -12,7 +12,7 @@ use crate::keys::callbacks::{Callbacks, Unattended, prompter};
 
 /// The user's callbacks, and the state that keeps confirmations and warnings from repeating.
 pub(crate) struct User {
-    pub(super) callbacks: Arc<dyn Callbacks>,
+    pub(crate) callbacks: Arc<dyn Callbacks>,
     /// For each variable, the result of confirming its secret against its `file` or `command`.
     confirmations: Mutex<BTreeMap<String, Result<(), ConfigError>>>,
     /// Identifies the warnings that were already shown.

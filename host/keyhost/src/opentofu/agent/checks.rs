@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use keyhost_config::Config;
 use keyhost_config::inputs::Inputs;
 use keyhost_config::outline::Outline;
 use keyhost_config::reference::Address;
@@ -11,9 +10,11 @@ use keyhost_config::target::TargetName;
 use super::session::Session;
 use super::sessions::Agent;
 use crate::error::Result;
+use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::cache::lock;
 use crate::keys::key_provider::confirm::given_secrets;
 use crate::keys::key_provider::metadata::StoredMetadata;
+use crate::keys::key_provider::team::Team;
 use crate::keys::readers::Readers;
 use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::{canonical, directory_of};
@@ -100,15 +101,27 @@ impl Agent {
 /// different readers from the `new` key. A configuration without a `plan` block is refused too,
 /// because the plan then has no key to compare.
 pub(super) fn check_saved_plan(
-    config: &Config,
+    providers: &KeyProviders<'_>,
+    target: &TargetName,
     stored: Option<&StoredMetadata>,
     new: &StoredMetadata,
 ) -> Result<()> {
-    if !config.has_target(&TargetName::Plan) {
+    if !providers.config.has_target(&TargetName::Plan) {
         let cause = "the configuration has no `plan` block, so the plan has no key to compare";
         return Err(UnitError::SavedPlan(cause.to_owned()).into());
     }
-    match stored.is_some_and(|stored| Readers::of(stored).differs_from(&Readers::of(new))) {
+    let (mut stored, new) = (stored.map(Readers::of), Readers::of(new));
+    // The plan's generation identifies the key file, so its state may still have an earlier one.
+    if *target == TargetName::State
+        && let Some(generation) = stored.as_mut().and_then(|it| it.generation.as_mut())
+        && let Some(team) = providers.blocks.team_of(&TargetName::Plan)
+        && let contents = &Team::load(providers, &team)?.file.contents
+        && contents.has(generation)
+        && new.generation == Some(contents.current().reference)
+    {
+        *generation = contents.current().reference;
+    }
+    match stored.is_some_and(|stored| stored.differs_from(&new)) {
         true => {
             Err(UnitError::SavedPlan("the plan or its state has other readers".to_owned()).into())
         }

@@ -119,7 +119,7 @@ impl Agent {
                     session.providers().require_own_access(&address)?;
                 }
                 if unit.may_use_other_location(caller) {
-                    check_saved_plan(&unit.loaded.config, stored.as_ref(), &new.metadata)?;
+                    check_saved_plan(session.providers(), target, stored.as_ref(), &new.metadata)?;
                 }
                 if let (Some(stored), TargetName::State) = (&stored, &call.target)
                     && !matches!(decryption, Decryption::Never)

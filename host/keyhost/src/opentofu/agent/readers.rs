@@ -113,7 +113,8 @@ impl KeyProviders<'_> {
     ) -> Result<()> {
         let command = || CommandLine::of_tofu(&Environment::current());
         match self.config.depends_on_location() && command().applies_saved_plan("".as_ref()) {
-            true => check_saved_plan(self.config, stored, new),
+            // `check_plan` has already refused a plan of an earlier generation.
+            true => check_saved_plan(self, &TargetName::State, stored, new),
             false => Ok(()),
         }
     }

@@ -11,6 +11,7 @@ use super::protocol::Keys;
 use super::session::Session;
 use crate::error::Error;
 use crate::keys::key_provider::metadata::{MetadataError, StoredMetadata};
+use crate::keys::key_provider::team::copies::KeptCopy;
 use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::key_provider::team::metadata::GenerationRef;
@@ -98,6 +99,9 @@ impl Undecryptable<'_> {
         if let Some(moved) = self.has_other_key().then(|| self.other_team()).flatten() {
             return message.without_help().cause(&moved);
         }
+        if let Some(advice) = self.lost_conversion() {
+            return message.without_help().help(advice);
+        }
         let message = message.or_help(Some(match self.causes.is_empty() {
             true => "run once with `--migrate-from opentofu` if OpenTofu encrypted it with the same settings, or with `--migrate-from method.TYPE.NAME` for a method of the module",
             false => "check the passphrase or key; if it was changed, add the old method as a fallback, or run `keyhost rekey --migrate-from method.TYPE.NAME` for a method of the module",
@@ -111,6 +115,17 @@ impl Undecryptable<'_> {
         };
         message.help(format!(
             "the state {reason}, so no parent's key was tried; to allow that once, pass `--migrate-from parent`"
+        ))
+    }
+
+    /// The advice if the configuration has no team key, and the state's key file survives as a copy.
+    fn lost_conversion(&self) -> Option<String> {
+        let generation = self.candidates.iter().find_map(GenerationRef::of);
+        let generation = generation.filter(|_| !self.session.has_team())?;
+        let copy = KeptCopy::with(&generation).filter(|it| it.has_lost(&generation))?;
+        Some(format!(
+            "the state has a team key, so update your checkout; if that key was never committed, run `keyhost team convert`, then `{}`",
+            copy.restore_command(&self.session.path().with_extension("team"))
         ))
     }
 

@@ -12,6 +12,7 @@ use crate::keys::decision::{Circumstances, Key, decide};
 use crate::keys::key_provider::output::Output;
 use crate::opentofu::agent::checks::check_own_block;
 use crate::opentofu::agent::watch::Watch;
+use crate::opentofu::team::loss::uncommitted_generation;
 use crate::opentofu::tofu::messages::NO_MATCH;
 use crate::opentofu::tofu::snapshot::Snapshot;
 use crate::opentofu::tofu::{Access, Encryption, Migration, Module, OtherMethod};
@@ -56,6 +57,9 @@ impl Module<'_> {
         }
         let key = agent.encryption_key(&session, address)?;
         providers.require_own_access(address)?;
+        if let Some(warning) = uncommitted_generation(providers, address) {
+            agent.warn_once(&warning.to_string());
+        }
         Ok(Goal::Key(key))
     }
 

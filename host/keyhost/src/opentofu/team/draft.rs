@@ -12,6 +12,7 @@ use super::{TeamKey, history};
 use crate::error::{Error, Result};
 use crate::keys::file::{self, Access, LockedFile, Warning};
 use crate::keys::key_provider::team::contents::{Contents, Holder, Member, NamedKey, Removal};
+use crate::keys::key_provider::team::copies;
 use crate::keys::key_provider::team::error::{TeamError, refused};
 use crate::keys::key_provider::team::file::{KeyFile, MAXIMUM_SIZE, format, unreadable};
 use crate::keys::key_provider::team::member::describe_services;
@@ -196,7 +197,11 @@ impl TeamKey<'_> {
             Some(file) => file.replace(&content, Access::Kept(0o644)),
             None => file::replace(self.path(), &content, Access::Kept(0o644)),
         };
-        Ok(written.map_err(|error| self.io_error("write", &error))?)
+        let mut warnings = written.map_err(|error| self.io_error("write", &error))?;
+        // The copy comes second, so that restoring it never applies a change that failed.
+        let kept = copies::keep(self.path(), &draft.contents.current().reference, &content);
+        warnings.extend(kept.err().map(Warning::NotCopied));
+        Ok(warnings)
     }
 
     fn io_error(&self, action: &'static str, error: &io::Error) -> TeamError {

@@ -124,9 +124,7 @@ impl TeamKey<'_> {
                 }
                 (Candidate::Provider(address), _) => {
                     self.refuse_team_member(address)?;
-                    if existing.is_some() {
-                        self.refuse_replaced_key(address, contents, &draft.secrets)?;
-                    }
+                    self.refuse_replaced_key(address, contents, &draft.secrets)?;
                     let member = Member::for_provider(self.providers, address, secret)?;
                     match existing {
                         Some(it) => replaced.push(mem::replace(&mut contents.members[it], member)),
@@ -136,20 +134,16 @@ impl TeamKey<'_> {
             }
             self.check_limits(contents)?;
         }
-        match replaced.is_empty() {
-            true => Ok(()),
-            false => self.remove_entries(draft, &replaced),
+        if replaced.is_empty() {
+            return Ok(());
         }
-    }
-
-    /// Starts the generation that removes the `old` entries of providers with a new key.
-    fn remove_entries(&self, draft: &mut Draft, old: &[Member]) -> Result<()> {
-        self.start_generation(draft, old.iter().map(|it| it.holder.removal()).collect())?;
-        let last = draft.secrets.len() - 1;
-        for entry in old {
-            let notes = &mut draft.contents.generations[last].notes;
-            (notes.replaced).extend(replaced::note(entry, &draft.secrets[last])?);
-        }
+        // A key leaves, not a person, so there is no access to other providers to revoke.
+        let departure = self.departure(&replaced, contents, &|_| true)?;
+        departure.start_generation(
+            draft,
+            replaced.iter().map(|it| it.holder.removal()).collect(),
+        )?;
+        self.warn_about_other_blocks(&replaced);
         Ok(())
     }
 

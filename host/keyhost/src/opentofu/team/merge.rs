@@ -80,11 +80,11 @@ impl TeamKey<'_> {
                 return Err(undecided(entry, &side.name, cause));
             }
         }
-        let leaving = Vec::from_iter(&plan.leaving);
+        self.check_recovery_blocks(&sides.map(|it| &it.contents), &draft.contents)?;
         if let Some(removed) = &plan.new_generation {
-            self.check_departure(&leaving, &Vec::from_iter(&plan.contents.members), confirm)?;
+            let departure = self.departure(&plan.leaving, &draft.contents, confirm)?;
             self.check_receivers(plan.contents.members.iter(), &draft, sides)?;
-            self.start_generation(&mut draft, removed.clone())?;
+            departure.start_generation(&mut draft, removed.clone())?;
             return Ok(draft);
         }
         // The members that only an ancestor lists do not have the current secret yet.
@@ -99,7 +99,7 @@ impl TeamKey<'_> {
             .iter()
             .filter(|it| lacks_secret(it))
             .collect();
-        confirm_revoked(&leaving, &joining, confirm)?;
+        confirm_revoked(&plan.leaving, &joining, confirm)?;
         self.check_receivers(joining.into_iter(), &draft, sides)?;
         let secret = &draft.secrets[draft.secrets.len() - 1];
         for member in draft
@@ -182,7 +182,14 @@ impl TeamKey<'_> {
                 help = "restore it with `git checkout HEAD -- {name}`, then use `keyhost team add` or `keyhost team remove`"
             )));
         }
-        let bytes = git::staged(self.path(), stage).ok_or_else(|| {
+        let bytes = git::staged(self.path(), stage).map_err(|cause| {
+            refused(message!(
+                "cannot read {side} version of {name} from Git",
+                cause = cause,
+                help = "see what `git status` reports; or restore one version of the file, and pass the other: `keyhost team merge FILE`"
+            ))
+        })?;
+        let bytes = bytes.ok_or_else(|| {
             refused(message!(
                 "Git has no merge conflict for {name}",
                 help = "restore one version of the file, and pass the other: `keyhost team merge FILE`"

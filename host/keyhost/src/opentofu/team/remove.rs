@@ -1,16 +1,17 @@
 //! Removes members, so that they do not learn the next secret.
+//!
+//! `remove`, `merge`, and `add` when it replaces a provider's key, all go through [`Departure`].
 
-use keyhost_secrets::message::message;
+use keyhost_secrets::message::{Explain, message};
 use keyhost_secrets::shown_text;
 
 use super::TeamKey;
 use super::changes::Outcome;
 use super::draft::Draft;
-use super::new_member::NewMember;
 use crate::error::Result;
 use crate::keys::key_provider::team::contents::{Contents, Holder, Member, Removal};
 use crate::keys::key_provider::team::error::{TeamError, refused};
-use crate::keys::key_provider::team::recovery;
+use crate::keys::key_provider::team::replaced;
 use crate::keys::key_provider::team::unlock::{Effort, has_private_key};
 
 const ASK_ANOTHER: &str = "have a member who stays run this command";
@@ -30,10 +31,15 @@ impl TeamKey<'_> {
         let file = self.read(&lock)?;
         let removed = select(&file.contents, names, &file.name)?;
         let is_removed = |id: String| removed.iter().any(|it| it.id == id);
-        let members = file.contents.members.iter();
-        let (leaving, staying): (Vec<_>, Vec<_>) =
-            members.partition(|member| is_removed(member.holder.id()));
-        self.check_departure(&leaving, &staying, confirm)?;
+        let mut contents = file.contents.clone();
+        let leaving = Vec::from_iter(
+            contents
+                .members
+                .extract_if(.., |it| is_removed(it.holder.id())),
+        );
+        contents.recovery.retain(|key| !is_removed(key.id()));
+        let departure = self.departure(&leaving, &contents, confirm)?;
+        let staying = Vec::from_iter(&contents.members);
         // Unlock the file only through a member that stays. A departing provider may be
         // unreachable, and a user with only a departing member's credentials must not generate the
         // next secret.
@@ -49,54 +55,72 @@ impl TeamKey<'_> {
         })?;
         let mut draft = Draft {
             secrets: file.open(&secret)?,
-            contents: Contents {
-                members: staying.into_iter().cloned().collect(),
-                ..file.contents.clone()
-            },
+            contents,
         };
-        draft.contents.recovery.retain(|key| !is_removed(key.id()));
-        self.check_not_in_recovery_block(&removed)?;
-        self.start_generation(&mut draft, removed)?;
+        self.check_recovery_blocks(&[&file.contents], &draft.contents)?;
+        departure.start_generation(&mut draft, removed)?;
         self.commit(&lock, &file.contents, &draft)
     }
 
     /// Refuses a removal that leaves no member, or after which a departing member could learn the
     /// next secret: by running this command, or through access to a key provider that remains a
     /// member.
-    pub(super) fn check_departure(
-        &self,
-        leaving: &[&Member],
-        staying: &[&Member],
+    pub(super) fn departure<'a>(
+        &'a self,
+        leaving: &'a [Member],
+        result: &Contents,
         confirm: Confirm<'_>,
-    ) -> Result<()> {
+    ) -> Result<Departure<'a>> {
+        let staying = Vec::from_iter(&result.members);
         if staying.is_empty() {
             return Err(refused(message!(
                 "no member would be left",
                 help = "add another member first"
             )));
         }
-        if has_private_key(&self.block, leaving) {
-            return Err(refused(message!(
-                "you cannot remove your own key, because you would learn the new secret",
-                help = "{ASK_ANOTHER}",
-                help =
-                    "to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"
-            )));
-        }
-        confirm_revoked(leaving, staying, confirm)
-    }
-
-    /// Refuses to remove a key that the `recovery` block lists, since every later write would fail.
-    fn check_not_in_recovery_block(&self, removed: &[Removal]) -> Result<()> {
-        for key in recovery::block_keys(self.providers.config)? {
-            let id = NewMember::of_key(key, "").id();
-            if let Some(removal) = removed.iter().find(|it| it.id == id) {
+        let is_user = |members| has_private_key(&self.block, self.providers, members);
+        match is_user(leaving) {
+            Ok(true) => {
                 return Err(refused(message!(
-                    "the `recovery` block still lists {}",
-                    removal.name,
-                    help = "remove the key there first"
+                    "you cannot remove your own key, because you would learn the new secret",
+                    help = "{ASK_ANOTHER}",
+                    help = "to replace your key, add the new one, and set KEYHOST_AGE_IDENTITY_FILE to it"
                 )));
             }
+            // The owner of a key that stays learns the secret anyway. Without a provider, nobody
+            // else can unlock the result.
+            Err(cause)
+                if result.providers().next().is_some()
+                    && !is_user(&result.members).unwrap_or(false) =>
+            {
+                return Err(refused(message!(
+                    "cannot tell whether you are removing your own key",
+                    cause = cause.explain().without_help(),
+                    help = "make your private key usable, or {ASK_ANOTHER}",
+                    help = "if that key is not yours, set KEYHOST_AGE_IDENTITY_FILE to an empty file, and name no other private key"
+                )));
+            }
+            _ => {}
+        }
+        confirm_revoked(leaving, &staying, confirm)?;
+        Ok(Departure { key: self, leaving })
+    }
+}
+
+/// A removal that has passed its checks.
+pub(super) struct Departure<'a> {
+    key: &'a TeamKey<'a>,
+    leaving: &'a [Member],
+}
+
+impl Departure<'_> {
+    /// Starts the generation that records `removed`, with a note of each departing provider's entry.
+    pub(super) fn start_generation(self, draft: &mut Draft, removed: Vec<Removal>) -> Result<()> {
+        self.key.start_generation(draft, removed)?;
+        let last = draft.secrets.len() - 1;
+        for entry in self.leaving {
+            let notes = &mut draft.contents.generations[last].notes;
+            (notes.replaced).extend(replaced::note(entry, &draft.secrets[last])?);
         }
         Ok(())
     }
@@ -105,7 +129,7 @@ impl TeamKey<'_> {
 /// Refuses to give a secret to the providers among `receiving` until the user confirms that those who
 /// leave have no access to them.
 pub(super) fn confirm_revoked(
-    leaving: &[&Member],
+    leaving: &[Member],
     receiving: &[&Member],
     confirm: Confirm<'_>,
 ) -> Result<()> {

@@ -56,7 +56,16 @@ impl Setup {
             .transpose()?;
         let old = state.as_ref().map(|target| &target.methods[0]);
         let provider = old.and_then(|named| named.method.key_provider());
-        let members = provider.map(|address| members(providers, address, text));
+        let var_files = declared_var_files(config, text)?;
+        if let Some(old) =
+            old.filter(|it| provider.is_some() && config.has_varying_keys(&it.address))
+        {
+            return Err(several_keys(&format!("keys of {}", old.address)));
+        }
+        if !is_fixed(config, config.recovery_variables(), &var_files) {
+            return Err(several_keys("the `recovery` block"));
+        }
+        let members = provider.map(|address| members(providers, address, &var_files));
         let copy = |address: Option<String>, names: &[&str]| -> String {
             let lines = names.iter();
             let lines = lines.filter_map(|name| editor.attribute(address.as_ref()?, name));
@@ -126,10 +135,13 @@ pub fn consequences(path: &Path) -> Vec<&'static str> {
 }
 
 /// The members that replace a provider: the recipients of an `age` block, or else the provider.
-fn members(providers: &KeyProviders<'_>, address: &Address, text: &str) -> Result<Vec<NewMember>> {
-    let var_files = declared_var_files(providers.config, text)?;
+fn members(
+    providers: &KeyProviders<'_>,
+    address: &Address,
+    var_files: &[PathBuf],
+) -> Result<Vec<NewMember>> {
     for block in providers.config.providers_behind(address) {
-        refuse_varying(providers, &block, &var_files)?;
+        refuse_varying(providers, &block, var_files)?;
     }
     if !providers.blocks.is_age(address) {
         return Ok(vec![NewMember::provider(address.clone())]);
@@ -211,25 +223,27 @@ fn refuse_varying(
     // some states. Credentials may differ, because they are not part of the key.
     let is_one_key = |name: &str| {
         let (config, mut attributes) = (providers.config, descriptor.attributes.iter());
-        let is_fixed = |variables: BTreeSet<String>| {
-            !variables
-                .iter()
-                .any(|it| is_overridden(config, it, var_files))
-        };
         attributes.any(|it| it.name == name && it.kind.is_hidden())
             && (!providers.blocks.derives_keys(address)
-                || config
-                    .attribute_variables(address, name)
-                    .is_some_and(is_fixed))
+                || is_fixed(config, config.attribute_variables(address, name), var_files))
     };
     let mut varying = providers.config.varying_attributes(address).into_iter();
     match varying.find(|name| !is_one_key(name) && !IDENTITY_ATTRIBUTES.contains(name)) {
         None => Ok(()),
-        Some(name) => Err(refused(message!(
-            "{name} of {address} depends on a variable or the workspace, so it may stand for several keys",
-            help = "add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
-        ))),
+        Some(name) => Err(several_keys(&format!("{name} of {address}"))),
     }
+}
+
+/// Whether a value that depends only on `variables` is the same for every state.
+fn is_fixed(config: &Config, variables: Option<BTreeSet<String>>, var_files: &[PathBuf]) -> bool {
+    variables.is_some_and(|all| !all.iter().any(|it| is_overridden(config, it, var_files)))
+}
+
+fn several_keys(subject: &str) -> crate::Error {
+    refused(message!(
+        "{subject} depends on a variable or the workspace, so it may stand for several keys",
+        help = "add a `key_provider \"team\"` block whose `file` varies in the same way, and run `keyhost team init` for each value; then make the old method the fallback"
+    ))
 }
 
 fn unused_method_name(providers: &KeyProviders<'_>, old: Option<&NamedMethod>) -> String {

@@ -14,6 +14,8 @@ use crate::keys::key_provider::team::file::KeyFile;
 /// The maximum number of violations that an error lists.
 const MAXIMUM_CAUSES: usize = 10;
 
+const UNRECORDED: &str = "no new generation records the removal";
+
 impl TeamKey<'_> {
     /// Unlocks and authenticates the file. If `base` gives the contents and name of a trusted
     /// earlier version, also checks the changes since that version, and describes them.
@@ -36,6 +38,10 @@ impl TeamKey<'_> {
         let mut help = "merge the base branch, and resolve a conflict with `keyhost team merge`; if it is merged already, pass the base to `keyhost team merge FILE`";
         if is_unrelated {
             help = "the two files have no generation in common and cannot be merged; restore the key file from the base branch, or review its members if you recreated the file on purpose";
+        } else if causes.iter().any(|it| it.ends_with(UNRECORDED))
+            && file.contents.has(&base.contents.current().reference)
+        {
+            help = "the base added a key that this branch has reverted or not merged; pass the base to `keyhost team merge FILE`, and if the key should go, run `keyhost team remove`";
         } else if causes.is_empty() {
             causes = exposures(&base.contents, &file.contents);
             help = "pass the base to `keyhost team merge FILE`, which retires such generations";
@@ -103,9 +109,7 @@ pub(super) fn violations(base: &Contents, file: &Contents) -> Vec<String> {
     let members = (base.members.iter()).map(|it| (it.holder.id(), it.holder.to_string()));
     let recovery = base.recovery.iter().map(|key| (key.id(), key.to_string()));
     for (_, label) in (members.chain(recovery)).filter(|(id, _)| !accounted.contains(id)) {
-        causes.push(format!(
-            "it lacks {label}, but no new generation records the removal"
-        ));
+        causes.push(format!("it lacks {label}, but {UNRECORDED}"));
     }
     if base.has(&file.current().reference) && file.has(&base.current().reference) {
         for old in (base.members.iter()).filter(|it| matches!(it.holder, Holder::Provider(_))) {

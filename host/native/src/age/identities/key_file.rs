@@ -24,6 +24,8 @@ const MAXIMUM_REASONS: usize = 3;
 /// because it depends on the machine's load.
 const MAXIMUM_WORK_FACTOR: u8 = 22;
 
+const NO_KEY: &str = "it contains no private key";
+
 const BINARY_HEADER: &str = "age-encryption.org/v1";
 const ARMOR_HEADER: &str = "-----BEGIN AGE ENCRYPTED FILE-----";
 
@@ -51,6 +53,11 @@ pub(in crate::age) struct KeyFile {
 }
 
 impl KeyFile {
+    /// Whether every entry of the file is a usable key.
+    pub(super) fn is_complete(&self) -> bool {
+        self.skipped.iter().all(|reason| reason == NO_KEY)
+    }
+
     /// Whether [`KeyFile::unlock`] would ask for a passphrase.
     pub(super) fn is_encrypted(bytes: &[u8]) -> bool {
         let text = text::decode(bytes);
@@ -129,7 +136,7 @@ impl KeyFile {
             file.keys.extend(keys.flatten());
         }
         if file.keys.is_empty() && file.skipped.is_empty() {
-            file.skipped.push("it contains no private key".to_owned());
+            file.skipped.push(NO_KEY.to_owned());
         }
         file
     }

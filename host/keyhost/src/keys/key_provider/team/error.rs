@@ -1,11 +1,13 @@
 //! Why a team key cannot be used or changed.
 
 use std::io;
+use std::path::Path;
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::terminal;
 
+use super::copies::KeptCopy;
 use crate::error::Blame;
 
 const RESTORE: &str = "restore the file from Git, and change it only with `keyhost team`";
@@ -65,6 +67,8 @@ pub enum TeamError {
         number: u32,
         /// The file's current generation.
         current: u32,
+        #[doc(hidden)]
+        advice: Option<String>,
     },
     /// Data is from a generation that the file does not list, such as one from another Git branch
     /// or another key file.
@@ -74,6 +78,8 @@ pub enum TeamError {
         file: String,
         /// The data's generation.
         number: u32,
+        #[doc(hidden)]
+        advice: Option<String>,
     },
     /// Data is from a retired generation.
     Retired(u32),
@@ -104,10 +110,7 @@ pub enum TeamError {
 impl Explain for TeamError {
     fn explain(&self) -> Message {
         match self {
-            Self::Missing(file) => message!(
-                "the team key file {file} does not exist",
-                help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with a recovery key or a member's private key"
-            ),
+Self::Missing(file) => missing(file),
             Self::Io {
                 action,
                 file,
@@ -140,15 +143,15 @@ impl Explain for TeamError {
             Self::NewerGeneration {
                 file,
                 number,
-                current,
-            } => message!(
+                current, advice,
+            } => advice.iter().fold(message!(
                 "the data uses generation {number} of the team key, but {file} ends at generation {current}",
                 help = "update your checkout"
-            ),
-            Self::UnknownGeneration { file, number } => message!(
+            ), Message::help),
+            Self::UnknownGeneration { file, number, advice } => advice.iter().fold(message!(
                 "the data uses a generation {number} that {file} does not have\n  it was encrypted on another branch or with another key file, or it is forged",
                 help = "update your checkout; to combine two branches, run `keyhost team merge`"
-            ),
+            ), Message::help),
             Self::Retired(number) => message!(
                 "the data uses generation {number} of the team key, which is retired\n  a former member could have forged it",
                 help = "if you trust it, such as a backup, pass --allow-retired"
@@ -207,6 +210,20 @@ impl TeamError {
 /// The error for a refused change to the key file.
 pub(crate) fn refused(message: impl Explain) -> crate::Error {
     TeamError::Rule(message.explain()).into()
+}
+
+fn missing(file: &str) -> Message {
+    let message = message!(
+        "the team key file {file} does not exist",
+        help = "restore it from Git; if it is lost, run `keyhost team init`, then `keyhost rekey --recovery-identity` with a recovery key or a member's private key"
+    );
+    let path = Path::new(file);
+    match KeptCopy::of_file(path).map(|copy| copy.restore_command(path)) {
+        Some(command) => message.help(format!(
+            "if it was never committed, run `{command}` instead"
+        )),
+        None => message,
+    }
 }
 
 fn locked(file: &str, causes: &[Message], is_member: bool) -> Message {

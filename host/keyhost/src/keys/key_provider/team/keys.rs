@@ -81,6 +81,10 @@ mod unavailable {
             false
         }
 
+        pub(crate) fn any_fits(&self, _: &[&[u8]], _: &Arc<dyn Prompter>) -> Result<bool> {
+            unavailable()
+        }
+
         pub(crate) fn belong_to_member(&self, _: &[&[u8]]) -> bool {
             false
         }

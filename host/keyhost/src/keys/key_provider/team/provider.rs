@@ -62,8 +62,13 @@ impl<'a> TeamProvider<'a> {
                 file,
                 number,
                 current,
+                advice: self.team.restore_advice(&entry.reference),
             },
-            None => TeamError::UnknownGeneration { file, number },
+            None => TeamError::UnknownGeneration {
+                file,
+                number,
+                advice: self.team.restore_advice(&entry.reference),
+            },
         };
         Err(error.into())
     }

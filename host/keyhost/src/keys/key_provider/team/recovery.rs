@@ -1,6 +1,9 @@
 //! The recovery keys of a team key, which its file lists.
 
+use std::sync::Arc;
+
 use keyhost_config::Config;
+use keyhost_config::reference::Address;
 
 use super::error::TeamError;
 use super::keys::Key;
@@ -37,9 +40,7 @@ pub(in crate::keys::key_provider) fn add_entry(
         .into());
     }
     let provider = TeamProvider::new(providers, &node.address)?;
-    // Members are recipients only if the team key is the chain's only secret. Otherwise they could
-    // use the recovery entry to bypass the other secret.
-    let include_members = chain.nodes().filter(|node| node.adds_secret()).count() == 1;
+    let include_members = includes_members(chain);
     let (contents, key) = (&provider.team.file.contents, &output.keys.encryption_key);
     let mut recovery = contents.recovery_entry(key, include_members, &prompter)?;
     if include_members {
@@ -52,6 +53,23 @@ pub(in crate::keys::key_provider) fn add_entry(
     let text = entry.serialize(&provider.secret(position)?, Some(&recovery))?;
     output.metadata.insert(node.metadata_key.clone(), text);
     crate::keys::recovery::insert(output, recovery)
+}
+
+/// Members are recipients only if the team key is the chain's only secret. Otherwise they could use
+/// the recovery entry to bypass the other secret.
+fn includes_members(chain: &Chain<'_>) -> bool {
+    chain.nodes().filter(|node| node.adds_secret()).count() == 1
+}
+
+/// The team key behind the provider at `address`, if no public key gets a copy of its data keys, so
+/// that they are lost with the key file.
+pub(crate) fn unrecoverable(providers: &KeyProviders<'_>, address: &Address) -> Option<Arc<Team>> {
+    let team = Team::load(providers, &providers.blocks.team_behind(address)?).ok()?;
+    let contents = &team.file.contents;
+    let has_recipient = !contents.recovery.is_empty()
+        || contents.member_keys().next().is_some()
+            && includes_members(&providers.chain(address).ok()?);
+    (!has_recipient).then_some(team)
 }
 
 /// Refuses a key in the `recovery` block that the team's key file does not list, so that an old

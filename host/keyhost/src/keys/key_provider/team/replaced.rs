@@ -1,8 +1,8 @@
 //! Recognizes a passphrase that a member had before it was replaced.
 //!
 //! Whoever still has the old passphrase set would otherwise bring it back by adding the member
-//! again. So the generation that replaces it keeps the old entry in a note, encrypted with its own
-//! secret, which the old passphrase does not unlock.
+//! again. So the generation that replaces or removes it keeps the old entry in a note, encrypted
+//! with its own secret, which the old passphrase does not unlock.
 
 use keyhost_config::reference::Address;
 use keyhost_secrets::secret::Secret;
@@ -37,6 +37,8 @@ pub(crate) fn note(old: &Member, secret: &Secret) -> Result<Option<Vec<u8>>> {
 
 /// The number of the generation that replaced the key which the provider at `address` has now, if
 /// any. A KMS is not asked, because its users are chosen by its permissions and not by its key.
+///
+/// A key that was removed and had no successor may return, as a removed public key may.
 pub(crate) fn generation_of(
     providers: &KeyProviders<'_>,
     address: &Address,
@@ -56,11 +58,17 @@ pub(crate) fn generation_of(
             metadata: entry.metadata,
         })?;
         let sealed = hex::decode(entry.secret).ok()?;
-        key.unwrap_secret(providers, &sealed).ok()
+        Some(key.unwrap_secret(providers, &sealed).is_ok())
     };
-    let mut generations = contents.generations.iter().zip(secrets);
-    let (found, _) = generations.find(|(generation, secret)| {
-        (generation.notes.replaced.iter()).any(|note| opens(note, secret).is_some())
-    })?;
-    Some(found.reference.number)
+    let (id, mut own, mut other) = (address.to_string(), None, None);
+    for (generation, secret) in contents.generations.iter().zip(secrets) {
+        let (number, notes) = (generation.reference.number, &generation.notes.replaced);
+        let opened = Vec::from_iter(notes.iter().filter_map(|note| opens(note, secret)));
+        if opened.contains(&true) {
+            own = Some(number);
+        } else if !opened.is_empty() || generation.removed.iter().any(|it| it.id == id) {
+            other = Some(number);
+        }
+    }
+    own.filter(|_| other >= own || contents.member(&id).is_some())
 }

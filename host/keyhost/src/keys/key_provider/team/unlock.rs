@@ -176,9 +176,15 @@ impl TeamBlock {
     }
 }
 
-/// Whether this user has the private key of one of the members. Never prompts.
-pub(crate) fn has_private_key(block: &TeamBlock, members: &[&Member]) -> bool {
-    private_keys(block).fit(&age_files(members))
+/// Whether this user has the private key of one of the members. May prompt, and fails if that
+/// cannot be determined.
+pub(crate) fn has_private_key(
+    block: &TeamBlock,
+    providers: &KeyProviders<'_>,
+    members: &[Member],
+) -> keyhost_native::Result<bool> {
+    let files = age_files(&Vec::from_iter(members));
+    Ok(!files.is_empty() && private_keys(block).any_fits(&files, &providers.user.prompter())?)
 }
 
 fn private_keys(block: &TeamBlock) -> PrivateKeys {

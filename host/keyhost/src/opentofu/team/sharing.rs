@@ -1,0 +1,122 @@
+//! The other configurations that a change of the key file affects.
+
+use std::collections::BTreeSet;
+use std::iter;
+use std::path::{Path, PathBuf};
+
+use keyhost_config::inputs::Inputs;
+use keyhost_config::target::TargetName;
+use keyhost_config::{Config, Context};
+use keyhost_native::Settings;
+use keyhost_secrets::message::message;
+
+use super::{NewMember, TeamKey};
+use crate::error::Result;
+use crate::keys::key_provider::team::contents::{Contents, Holder, Member};
+use crate::keys::key_provider::team::error::refused;
+use crate::keys::key_provider::team::{FILE_NAME, recovery};
+use crate::opentofu::unit::caller::identity;
+use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::error::shown;
+use crate::opentofu::unit::lookup::Lookup;
+
+impl TeamKey<'_> {
+    /// Finds the repository's other configurations that encrypt states with this key file, given the
+    /// same inputs, so that changes are checked against them too. `own` is this key's configuration.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_other_users(mut self, own: &Path, inputs: Inputs, workspace: &str) -> Self {
+        let inputs = Inputs {
+            encryption: None,
+            ..inputs
+        };
+        let load = |path: &PathBuf| {
+            let names = inputs.values.iter().map(|(name, _)| name.clone());
+            let context = Context::default()
+                .workspace(workspace)
+                .optional_values(names);
+            let config = Config::load_in(&context.beside(path), path, &inputs).ok()?;
+            (self.file_of(&config)? == self.path().canonicalize().ok()?)
+                .then(|| (path.clone(), config))
+        };
+        let tree = Lookup::new(Environment::current(), Some(own), true).tree();
+        let others = tree
+            .configs
+            .iter()
+            .filter(|it| identity(it) != identity(own));
+        self.others = others.filter_map(load).collect();
+        self
+    }
+
+    /// The absolute paths of the configurations that [`TeamKey::with_other_users`] found.
+    #[doc(hidden)]
+    pub fn other_users(&self) -> impl Iterator<Item = &Path> {
+        self.others.iter().map(|(path, _)| path.as_path())
+    }
+
+    /// The key file of a configuration's states. Its `identity` is not evaluated, since it may be
+    /// someone else's.
+    fn file_of(&self, config: &Config) -> Option<PathBuf> {
+        let blocks = &self.providers.for_config(config).blocks;
+        let attributes = blocks
+            .plain_attributes(&blocks.team_of(&TargetName::State)?)
+            .ok()?;
+        let settings = Settings {
+            directory: config.directory().to_owned(),
+            ..Settings::default()
+        };
+        let file = attributes.get("file").and_then(|it| it.as_str());
+        settings.path(file.unwrap_or(FILE_NAME)).canonicalize().ok()
+    }
+
+    /// Refuses to drop a key that a `recovery` block lists, since every later write would fail.
+    pub(super) fn check_recovery_blocks(&self, old: &[&Contents], new: &Contents) -> Result<()> {
+        let (kept, holders) = (
+            BTreeSet::from_iter(new.ids()),
+            old.iter().flat_map(|it| it.holders()),
+        );
+        let dropped = Vec::from_iter(holders.filter(|it| !kept.contains(&it.id())));
+        if dropped.is_empty() {
+            return Ok(());
+        }
+        let own = (String::new(), recovery::block_keys(self.providers.config)?);
+        // Another configuration's error must not keep a leaver in the team.
+        let others = self.others.iter().filter_map(|(path, config)| {
+            Some((
+                format!(" of {}", shown(path)),
+                recovery::block_keys(config).ok()?,
+            ))
+        });
+        for (place, keys) in iter::once(own).chain(others) {
+            let ids = Vec::from_iter(keys.into_iter().map(|key| NewMember::of_key(key, "").id()));
+            if let Some(holder) = dropped.iter().find(|it| ids.contains(&it.id())) {
+                return Err(refused(message!(
+                    "the `recovery` block{place} still lists {}",
+                    holder.name(),
+                    help = "remove the key there first"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Names the other declarations of providers whose key was replaced. Trying them would need
+    /// their credentials.
+    pub(super) fn warn_about_other_blocks(&self, replaced: &[Member]) {
+        for (path, config) in &self.others {
+            for member in replaced {
+                if let Holder::Provider(key) = &member.holder
+                    && config.metadata_key(&key.address).is_ok()
+                {
+                    let warning = message!(
+                        "{} declares {} too, and its old key no longer unlocks the key file",
+                        shown(path),
+                        key.address,
+                        help = "check that it has the new passphrase or key"
+                    );
+                    self.providers.user.callbacks.warn(&warning.to_string());
+                }
+            }
+        }
+    }
+}
