@@ -64,9 +64,11 @@ pub(crate) fn generation_of(
     for (generation, secret) in contents.generations.iter().zip(secrets) {
         let (number, notes) = (generation.reference.number, &generation.notes.replaced);
         let opened = Vec::from_iter(notes.iter().filter_map(|note| opens(note, secret)));
+        let is_removal = generation.removed.iter().any(|it| it.id == id);
         if opened.contains(&true) {
-            own = Some(number);
-        } else if !opened.is_empty() || generation.removed.iter().any(|it| it.id == id) {
+            // A merge that drops an old branch's entry does not make that key more recent.
+            own = own.filter(|_| !is_removal).or(Some(number));
+        } else if is_removal || !opened.is_empty() {
             other = Some(number);
         }
     }

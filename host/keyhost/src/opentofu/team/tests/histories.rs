@@ -77,7 +77,10 @@ impl Version {
         let generations = self.contents.generations.iter().map(|it| {
             let is_old = sides.iter().any(|side| side.contents.has(&it.reference));
             let removed = it.removed.iter().map(|it| (it.id.clone(), it.name.clone()));
-            let facts = (it.is_retired, Vec::from_iter(removed), it.notes.clone());
+            let (mut notes, entries) = (it.notes.clone(), it.notes.replaced.len());
+            // A new generation encrypts its entries with a random secret.
+            notes.replaced.retain(|_| is_old);
+            let facts = (it.is_retired, Vec::from_iter(removed), notes, entries);
             (is_old.then_some(it.reference.id), facts)
         });
         (BTreeMap::from_iter(generations), self.holders.clone())
