@@ -1,6 +1,5 @@
 //! One file for each command.
 
-mod advice;
 mod bindings;
 mod completions;
 mod compliance;
@@ -25,16 +24,17 @@ mod provide;
 mod rekey;
 mod state;
 mod status;
-mod team;
+pub(crate) mod team;
 mod terraform;
 
 use crate::cli::{Cli, Command};
-use crate::stderr;
+use crate::{advice, stderr};
 
 /// Runs the selected command.
 pub(crate) fn run(cli: Cli) -> anyhow::Result<()> {
     let global = &cli.global;
     stderr::set_color(global.color);
+    advice::start(&cli);
     match &cli.command {
         Command::Init(command) => init::run(global, command),
         Command::Team(command) => team::run(global, command),

@@ -31,8 +31,8 @@ use serde_json::{Map, Value};
 
 use crate::cli::Global;
 use crate::error::UsageError;
-use crate::files;
 use crate::stderr::{self, StderrLog};
+use crate::{advice, files};
 
 /// The unlocked team keys. All configurations in this process share them, so that the user unlocks
 /// each team key only once.
@@ -124,14 +124,6 @@ impl Global {
         }
     }
 
-    /// The prefix of suggested commands: `keyhost`, with `--config` if it was given.
-    pub(crate) fn keyhost(&self) -> String {
-        match &self.config {
-            Some(path) => format!("keyhost --config {}", files::in_shell(path)),
-            None => "keyhost".to_owned(),
-        }
-    }
-
     /// Passes the configuration, cache, log and colour options to a child keyhost. Variables are
     /// not passed.
     pub(crate) fn forward_options(&self, command: &mut Command) {
@@ -145,6 +137,7 @@ impl Global {
         let level = level.map_or_else(String::new, |level| level.get_name().to_owned());
         command.arg("--log").arg(level);
         command.arg("--color").arg(self.color.to_string());
+        advice::pass_on(command);
     }
 
     /// Loads the configuration with its variables, and prints its warnings.
@@ -210,6 +203,7 @@ impl Global {
             true => Self::parse_config(&path, inputs)?,
             false => load(&path, self.named_config().is_none()).map_err(unwrap_config_error)?,
         };
+        advice::add_config(&config, &self.var);
         for warning in config.warnings() {
             stderr::warning(warning);
         }
@@ -303,7 +297,9 @@ impl Global {
         let (directory, log) = (self.cache_dir.clone(), self.log_sink());
         let options = options.callbacks(Arc::new(Terminal));
         let (identity, allows_retired) = (self.recovery_identity.clone(), self.allow_retired);
+        let variables = self.var.clone();
         options.providers(move |config| {
+            advice::add_config(config, &variables);
             KeyProviders::new(config, cache(directory.clone()), log.clone())
                 .with_recovery_identity(identity.clone())
                 .allow_retired(allows_retired)

@@ -1,5 +1,6 @@
 //! The `keyhost` program.
 
+mod advice;
 #[cfg(target_env = "musl")]
 mod allocator;
 mod background;

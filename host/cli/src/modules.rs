@@ -92,7 +92,6 @@ pub(crate) fn select<'a>(
     encryption: Encryption,
     migration: Migration,
 ) -> anyhow::Result<Inventory<'a>> {
-    crate::error::text::set_command_prefix(global.keyhost());
     let mut inventory = inventory(global, encryption, migration)?;
     if let Some(program) = &arguments.tofu {
         inventory = inventory.program(program);
@@ -159,12 +158,6 @@ pub(crate) fn visit<T: Send>(
 }
 
 impl Modules {
-    /// The option that makes a suggested command cover the same key file.
-    pub(crate) fn selection(&self) -> String {
-        let option = |path: &PathBuf| format!(" --key-file {}", files::in_shell(path));
-        self.key_file.as_ref().map(option).unwrap_or_default()
-    }
-
     pub(crate) fn migration(&self) -> Migration {
         self.migrate_from
             .clone()

@@ -9,6 +9,7 @@ use keyhost::log_file;
 use keyhost_policy::log::{Level, LogSink};
 use keyhost_secrets::{shown_text, terminal};
 
+use crate::advice::{self, Advice};
 use crate::cli::LogLevel;
 
 static COLOURED: AtomicBool = AtomicBool::new(false);
@@ -41,24 +42,28 @@ pub(crate) fn set_color(choice: clap::ColorChoice) {
 
 /// Prints an error.
 pub(crate) fn error(error: &anyhow::Error) {
-    print_labelled(
-        "error",
-        "31",
-        &crate::error::text::with_help(error).to_string(),
-    );
+    error_with(&advice::current(), error);
+}
+
+/// Prints an error whose commands need other options than the running one's.
+pub(crate) fn error_with(advice: &Advice, error: &anyhow::Error) {
+    let text = crate::error::text::with_help(error).to_string();
+    print_labelled("error", "31", &advice.complete_help(&text));
 }
 
 /// Prints a warning.
 pub(crate) fn warning(message: &(impl Display + ?Sized)) {
-    let text = message.to_string();
+    let text = advice::current().complete_help(&message.to_string());
     print_labelled("warning", "33", &text);
     copy_to_terminal(&format!("warning: {text}"));
 }
 
 /// Prints advice after a command that succeeded.
 #[cfg(feature = "oci")]
-pub(crate) fn help(advice: &str) {
-    note(&keyhost_secrets::message::help_line(advice));
+pub(crate) fn help(text: &str) {
+    note(&keyhost_secrets::message::help_line(
+        &advice::current().complete(text),
+    ));
 }
 
 /// Shows progress or a summary.

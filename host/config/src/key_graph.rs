@@ -10,6 +10,16 @@ use crate::document::Attribute;
 use crate::reference::{self, Address};
 use crate::source::ConfigError;
 
+/// The attributes of key providers that name a key. Messages and metadata show their values.
+const KEY_NAMES: [(&str, &[&str]); 6] = [
+    ("age", &["recipients_file"]),
+    ("aws_kms", &["kms_key_id", "region"]),
+    ("azure_vault", &["vault_key_name"]),
+    ("gcp_kms", &["kms_encryption_key"]),
+    ("openbao", &["key_name", "namespace", "transit_engine_path"]),
+    ("team", &["file"]),
+];
+
 #[doc(hidden)]
 impl Config {
     /// A block's address, and those of all key providers that it takes keys from, directly or
@@ -100,6 +110,38 @@ impl Config {
     pub fn attribute_uses(&self, address: &Address, name: &str, variable: &str) -> bool {
         let mut attributes = self.attributes(address);
         attributes.any(|it| it.name == name && self.evaluator().has_variable(&it.value, variable))
+    }
+
+    /// Whether a value of a variable is known not to be secret: it is part of a key's name, or the
+    /// blocks use it only to choose such a name. Not everyone marks a passphrase as sensitive.
+    pub fn is_public(&self, variable: &str, value: &str) -> bool {
+        // A structured value can hold a secret beside the name.
+        if self
+            .scope
+            .variable(variable)
+            .is_none_or(|it| it.is_sensitive)
+            || value.contains(['{', '['])
+        {
+            return false;
+        }
+        let (evaluator, mut names, mut has_other_use) = (self.evaluator(), Vec::new(), false);
+        for address in self.blocks.keys() {
+            let known = KEY_NAMES.iter().filter(|it| it.0 == address.kind());
+            for attribute in self.attributes(address) {
+                if !evaluator.has_variable(&attribute.value, variable) {
+                    continue;
+                }
+                match known.clone().any(|it| it.1.contains(&&*attribute.name))
+                    && !evaluator.runs_command(&attribute.value)
+                    && evaluator.secret_in(&attribute.value).is_none()
+                {
+                    true => names.extend(evaluator.evaluate(&attribute.value)),
+                    false => has_other_use = true,
+                }
+            }
+        }
+        let mut names = names.iter().filter_map(|name| name.as_str());
+        names.any(|name| !has_other_use || name.contains(value))
     }
 
     /// The addresses of the blocks that may take their keys directly from a provider.

@@ -5,7 +5,7 @@
 
 mod examples;
 mod groups;
-mod options;
+pub(crate) mod options;
 #[cfg(test)]
 mod tests;
 

@@ -32,8 +32,8 @@ use keyhost_storage::{MemoryStorage, Storage};
 use super::init::{guard, own_config, passphrase};
 use crate::cli::Global;
 use crate::error::{CommandEnded, exit_code, text};
-use crate::files;
 use crate::global::Search;
+use crate::{advice, files};
 
 /// A sample state for testing encryption.
 const SAMPLE: &str = r#"{"version":4}"#;
@@ -75,7 +75,9 @@ impl Report {
     }
 
     fn row(&mut self, mark: &str, subject: &str, message: &str) {
-        let message = message.replace('\n', "\n         ");
+        let message = advice::current()
+            .complete_help(message)
+            .replace('\n', "\n         ");
         self.text += &shown_text::lines(&format!("{mark:7}  {subject}: {message}\n"));
     }
 }
@@ -158,7 +160,7 @@ fn check(global: &Global, config: &Config, report: &mut Report) {
     if report.exit_code.is_none() {
         check_methods(global, config, report);
     }
-    check_team(global, &providers, report);
+    check_team(&providers, report);
     if matches!(global.search, Search::States)
         && let Err(error) = check_module(global, config, report)
     {
@@ -215,12 +217,11 @@ fn check_secrets_and_components(global: &Global, config: &Config, report: &mut R
 
 /// Suggests a team key. If there already is one, reports its forgeable fallbacks, and whether
 /// earlier generations have yet to be retired.
-fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report) {
-    let keyhost = global.keyhost();
+fn check_team(providers: &KeyProviders<'_>, report: &mut Report) {
     if team::is_convertible(providers) {
         let message = message!(
             "anyone with the public keys and write access to the backend can forge a state",
-            help = "switch to a team key with `{keyhost} team convert`"
+            help = "switch to a team key with `keyhost team convert`"
         );
         report.note("age", &message);
     }
@@ -230,16 +231,15 @@ fn check_team(global: &Global, providers: &KeyProviders<'_>, report: &mut Report
         return;
     };
     for fallback in key.forgeable_fallbacks().unwrap_or_default() {
-        let help =
-            format!("run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`");
+        let help = "run `keyhost rekey`, then `keyhost team retire --remove-fallbacks`";
         report.note("team", &message!("{fallback}", help = "{help}"));
     }
-    if let Some(advice) = key.missing_recovery_key(&keyhost) {
+    if let Some(advice) = key.missing_recovery_key() {
         report.note("team", &advice);
     }
     let generations = key.summary().map(|it| it.generations).unwrap_or_default();
     if generations.iter().any(|it| it.status == "accepted") {
-        let help = format!("run `{keyhost} rekey`, then `{keyhost} team retire`");
+        let help = "run `keyhost rekey`, then `keyhost team retire`";
         report.note(
             "team",
             &message!("earlier generations are still accepted", help = "{help}"),
@@ -268,7 +268,7 @@ fn check_module(global: &Global, config: &Config, report: &mut Report) -> anyhow
         false => options,
     };
     for finding in diagnosis::examine(&Agent::new(options)?, directory) {
-        let message = finding.message(&global.keyhost(), files::in_shell);
+        let message = advice::current().describe(&finding);
         match finding {
             Finding::MissingGuard(_) | Finding::UnguardedStack(_) => report.note("guard", &message),
             Finding::UnencryptedBackup(_) => report.note("backup", &message),

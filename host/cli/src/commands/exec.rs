@@ -34,7 +34,7 @@ use serde_json::Map;
 
 use crate::cli::{Exec, Global};
 use crate::error::{CommandEnded, StartFailed, UsageError};
-use crate::{background, files, stderr};
+use crate::{advice, background, files, stderr};
 use encryption::Setup;
 use environment::Values;
 use leases::LeaseManager;
@@ -67,7 +67,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     }
     check_usage(global, command)?;
     let mut setup = Setup::new(global, command)?;
-    report::before(global, command, &setup);
+    report::before(command, &setup);
     let is_nested = global
         .agent_client()
         .is_some_and(|outer| outer.is_available());
@@ -113,6 +113,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
         if let Some(text) = &setup.variable {
             child.env(TF_ENCRYPTION, text.as_str());
         }
+        advice::pass_on(child);
         if let Some(server) = &server {
             server.configure(child);
         }
@@ -140,7 +141,7 @@ pub(crate) fn run(global: &Global, command: &Exec) -> anyhow::Result<()> {
     drop(server);
     let code = exit_code(status?);
     if !is_nested {
-        report::after(global, command, &setup, code);
+        report::after(command, &setup, code);
     }
     if let Some(check) = bypass.filter(|_| code == 0) {
         check.after(&setup.agent)?;

@@ -17,8 +17,8 @@ use keyhost_secrets::message::message;
 
 use crate::cli::{Global, Init, Kdf};
 use crate::error::UsageError;
-use crate::files;
 use crate::global::Search;
+use crate::{advice, files};
 
 /// Writes the files that a module needs, and reports them. Existing ones are kept.
 pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
@@ -39,7 +39,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
         return Err(UsageError::new(message).into());
     }
     let config = own_config(global);
-    let keyhost = command_prefix(global, &config);
+    let advice = advice::current().beside(&config);
     let name = files::shown(&config);
     let mut report = String::new();
     let has_no_key_options =
@@ -120,7 +120,7 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
             (None, true) => (
                 template,
                 format!("file = {}", quote(passphrase::FILE)),
-                passphrase::create(&config, &keyhost)?,
+                passphrase::create(&config, &advice)?,
             ),
             (None, false) => {
                 let words: Vec<_> = command.command.iter().map(|word| quote(word)).collect();
@@ -145,53 +145,38 @@ pub(crate) fn run(global: &Global, command: &Init) -> anyhow::Result<()> {
     }
     report += &guard::install_chosen(&config, &command.guards)?;
     if command.recipients.is_some() {
-        report += &format!("\nTo check your access:\n  {keyhost} doctor\n");
+        report += "\nTo check your access:\n  keyhost doctor\n";
     }
-    files::print(report + &next_steps(&config, &keyhost))
-}
-
-/// The start of the commands that messages suggest: `keyhost`, with `cd` and `--config` if they are
-/// needed to use `config`.
-pub(super) fn command_prefix(global: &Global, config: &Path) -> String {
-    let keyhost = match (&global.config, config.file_name()) {
-        (Some(_), Some(name)) => format!("keyhost --config {}", files::in_shell(name.as_ref())),
-        _ => "keyhost".to_owned(),
-    };
-    // Suggest `cd` instead of a longer `--config` path, because `tofu` must also run in the
-    // configuration's directory.
-    match files::parent(config) {
-        directory if directory == Path::new(".") => keyhost,
-        directory => format!("cd {} && {keyhost}", files::in_shell(directory)),
-    }
+    files::print(advice.complete(&(report + &next_steps(&config))))
 }
 
 /// The instructions for encrypting the module beside `config`.
-pub(super) fn next_steps(config: &Path, keyhost: &str) -> String {
+pub(super) fn next_steps(config: &Path) -> String {
     let is_module = |directory| Outline::read(directory, &Inputs::default()).is_module;
     match guard::own_method(config) {
         Some(method) => format!(
             "
 This module has its own `encryption` block. To move its state to keyhost, run once:
-  {keyhost} exec --migrate-from {method} -- tofu apply
+  keyhost exec --migrate-from {method} -- tofu apply
 Then delete that block, and make tofu fail without `keyhost exec`:
-  {keyhost} init
+  keyhost init
 "
         ),
-        None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => format!(
+        None if !is_module(Path::new(".")) && !is_module(files::parent(config)) => String::from(
             "
 To encrypt the state and plans of the module in DIRECTORY:
-  {keyhost} exec -- tofu -chdir=DIRECTORY apply
+  keyhost exec -- tofu -chdir=DIRECTORY apply
 If it already has an unencrypted state, run this once instead:
-  {keyhost} exec --migrate-from unencrypted -- tofu -chdir=DIRECTORY apply
-"
+  keyhost exec --migrate-from unencrypted -- tofu -chdir=DIRECTORY apply
+",
         ),
-        None => format!(
+        None => String::from(
             "
 To encrypt this module's state and plans:
-  {keyhost} exec -- tofu apply
+  keyhost exec -- tofu apply
 If it already has an unencrypted state, run this once instead:
-  {keyhost} exec --migrate-from unencrypted -- tofu apply
-"
+  keyhost exec --migrate-from unencrypted -- tofu apply
+",
         ),
     }
 }

@@ -5,17 +5,18 @@ use std::collections::BTreeMap;
 use keyhost::tofu::MemberVersion;
 use keyhost_secrets::message::{Message, message};
 
+use crate::advice::Advice;
 use crate::stderr;
 
-/// The versions that the states' key files need, each once, with the prefix of commands for its file.
+/// The versions that the states' key files need, each once, with the advice for its file.
 #[derive(Default)]
-pub(super) struct KeyVersions(BTreeMap<(String, String), (MemberVersion, String)>);
+pub(super) struct KeyVersions(BTreeMap<(String, String), (MemberVersion, Advice)>);
 
 impl KeyVersions {
-    pub(super) fn add(&mut self, versions: &[MemberVersion], prefix: &str) {
+    pub(super) fn add(&mut self, versions: &[MemberVersion], advice: &Advice) {
         for version in versions {
             let known = self.0.entry((version.file.clone(), version.subject()));
-            let (known, _) = known.or_insert_with(|| (version.clone(), prefix.to_owned()));
+            let (known, _) = known.or_insert_with(|| (version.clone(), advice.clone()));
             // Only some of a file's configurations may be able to ask the KMS.
             if known.current.is_none() && version.current.is_some() {
                 known.clone_from(version);
@@ -25,10 +26,11 @@ impl KeyVersions {
 
     /// Prints a note for each entry that may need an earlier version.
     pub(super) fn note_unchecked(&self) {
-        for ((file, subject), (version, keyhost)) in &self.0 {
+        for ((file, subject), (version, advice)) in &self.0 {
             if let Some(reason) = &version.unchecked {
                 stderr::note(&format!(
-                    "note: before you retire a version of its KMS key, renew the entry for {subject} in {file} with `{keyhost} team rotate`; it was not checked: {reason}"
+                    "note: before you retire a version of its KMS key, renew the entry for {subject} in {file} with `{}`; it was not checked: {reason}",
+                    advice.command("keyhost team rotate")
                 ));
             }
         }
@@ -36,14 +38,13 @@ impl KeyVersions {
 
     /// A message with advice, if an entry is known to need an earlier version.
     pub(super) fn outdated(&self) -> Option<Message> {
-        let causes = self.0.values().filter_map(|(version, keyhost)| {
-            Some(message!(
-                "{}: {}",
-                version.file,
-                version.problem()?,
-                help = "run `{keyhost} team rotate` for that file and commit it, then `{keyhost} rekey` and `{keyhost} team retire`",
-                help = "if that version is retired already, run `{keyhost} team add` with the member's address instead of `team rotate`"
-            ))
+        let causes = self.0.values().filter_map(|(version, advice)| {
+            let steps = [
+                "run `keyhost team rotate` for that file and commit it, then `keyhost rekey` and `keyhost team retire`",
+                "if that version is retired already, run `keyhost team add` with the member's address instead of `team rotate`",
+            ];
+            let message = message!("{}: {}", version.file, version.problem()?);
+            Some(steps.iter().map(|it| advice.complete(it)).fold(message, Message::help))
         });
         let causes = Vec::from_iter(causes);
         let summary = "retiring an earlier KMS key version would lock out a member";

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use keyhost::tofu::diagnosis::Finding;
 use keyhost::tofu::{Migration, Module, OtherMethod, Rekeyed, guard};
 
-use super::advice::Prefixes;
 use super::key_versions::KeyVersions;
+use crate::advice::{self, Advice};
 use crate::cli::{Global, Rekey};
 use crate::modules::{self, Place, Purpose};
-use crate::{error, files, stderr};
+use crate::{error, stderr};
 
-/// A state's result with the prefix of commands for its key file, and its unencrypted backups.
-type Finished = (Option<(Rekeyed, String)>, Vec<PathBuf>);
+/// A state's result with the advice for its key file, and its unencrypted backups.
+type Finished = (Option<(Rekeyed, Advice)>, Vec<PathBuf>);
 
 /// Re-encrypts states in their backends.
 pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
@@ -24,11 +24,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let mut key_versions = KeyVersions::default();
     let migration = command.migrate_to.clone().map(Migration::To);
     let migration = migration.unwrap_or_else(|| command.modules.migration());
-    let prefixes = Prefixes::new(global);
     let work = |module: &Module<'_>, workspace: &str| {
         let (result, backups) = rekey(command, module, workspace)?;
         Ok((
-            result.map(|it| (it, prefixes.of(module, workspace))),
+            result.map(|it| (it, advice::current().for_state(module, workspace))),
             backups,
         ))
     };
@@ -44,10 +43,12 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
         *is_empty.entry(number).or_insert(true) &= matches!(result, Ok(None));
         match result {
             Ok(None) => progress("no state"),
-            Ok(Some((result, prefix))) => {
-                key_versions.add(&result.member_versions, &prefix);
+            Ok(Some((result, advice))) => {
+                key_versions.add(&result.member_versions, &advice);
                 if result.needs_retire || result.has_forgeable_fallback {
-                    *retirements.entry(prefix).or_default() |= result.has_forgeable_fallback;
+                    *retirements
+                        .entry(advice.command("keyhost team retire"))
+                        .or_default() |= result.has_forgeable_fallback;
                 }
                 let is_to_plaintext = result.migrated_to == Some(OtherMethod::Unencrypted);
                 match result.was_unencrypted && is_to_plaintext {
@@ -68,7 +69,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             }
             Err(error) => {
                 progress("failed");
-                stderr::error(&error);
+                stderr::error_with(&advice::current().about(place.directory), &error);
                 errors.push(error);
             }
         }
@@ -86,7 +87,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
     let guards = guards.into_iter().filter(|path| path.exists());
     let backups = backups.into_iter().map(Finding::UnencryptedBackup);
     for finding in backups.chain(guards.map(Finding::LeftoverGuard)) {
-        stderr::warning(&finding.message(&global.keyhost(), files::in_shell));
+        stderr::warning(&advice::current().describe(&finding));
     }
     let verb = if command.migrate_to.is_some() {
         "migrated"
@@ -105,7 +106,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             "note: old bucket versions, backups and commits are not re-encrypted; delete them or change the secrets in them",
         );
     }
-    for (keyhost, has_fallback) in retirements
+    for (retire, has_fallback) in retirements
         .iter()
         .filter(|_| !command.dry_run && errors.is_empty())
     {
@@ -114,7 +115,7 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             false => ("", "earlier generations"),
         };
         stderr::note(&format!(
-            "To stop accepting {what}, run `{keyhost} team retire{option}`."
+            "To stop accepting {what}, run `{retire}{option}`."
         ));
     }
     key_versions.note_unchecked();

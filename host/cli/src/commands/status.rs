@@ -11,11 +11,10 @@ use serde_json::{Value, json};
 
 use self::findings::Findings;
 use self::text::Keys;
-use super::advice::Prefixes;
 use crate::cli::{Format, Global, Status};
 use crate::error::{self, UsageError};
 use crate::modules::{self, Place, Purpose};
-use crate::{files, stderr};
+use crate::{advice, files, stderr};
 
 /// Shows how states are encrypted, and whether they match the configuration.
 pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
@@ -33,7 +32,6 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
         (true, false) => Purpose::Prove,
     };
     let (mut entries, mut errors, mut findings) = (Vec::new(), Vec::new(), Findings::default());
-    let prefixes = Prefixes::new(global);
     let status = |module: &tofu::Module<'_>, workspace: &str| {
         let status = module.status(workspace)?;
         // Leave out a state that was not decrypted because of Ctrl-C at a prompt. That failure says
@@ -44,7 +42,13 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             Purpose::Prove => module.access(workspace, &status)?,
             _ => Access::default(),
         };
-        Ok((!is_cancelled).then(|| (status, prefixes.of(module, workspace), access)))
+        Ok((!is_cancelled).then(|| {
+            (
+                status,
+                advice::current().for_state(module, workspace),
+                access,
+            )
+        }))
     };
     let encryption = global.tofu_encryption()?.recovery_drill(is_drill);
     let migration = command.modules.migration();
@@ -62,7 +66,7 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
             };
             entries.push(json(place, result.as_ref().map(|(status, ..)| status)));
             match result {
-                Ok((mut status, prefix, own)) => {
+                Ok((mut status, advice, own)) => {
                     access.add(&place.name(), place.directory, own);
                     // `--check` ends with better advice, which names the module.
                     if command.check {
@@ -71,11 +75,11 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
                     if let Format::Text = command.format {
                         files::print(keys.describe(place, &status, is_drill))?;
                     }
-                    findings.add(place, &status, prefix);
+                    findings.add(place, &status, &advice);
                 }
                 Err(error) => {
                     let error = error.context(format!("cannot examine {}", place.name()));
-                    stderr::error(&error);
+                    stderr::error_with(&advice::current().about(place.directory), &error);
                     errors.push(error);
                 }
             }

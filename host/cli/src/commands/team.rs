@@ -7,23 +7,22 @@ mod setup;
 
 use std::path::{Path, PathBuf};
 
+use keyhost::KeyProviders;
 use keyhost::team::{MAXIMUM_SIZE, NewMember, Outcome, Retirement, TeamKey, Who};
-use keyhost::{KeyProviders, unit};
 use keyhost_config::Config;
-use keyhost_config::lookup::{FILE_NAME, relative};
+use keyhost_config::lookup::relative;
 use keyhost_config::reference::Address;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{message, shell_word};
 use zeroize::Zeroizing;
 
-use super::advice::command_prefix;
 use crate::cli::Global;
 use crate::cli::team::{Revoked, Team, TeamAdd, TeamCommand};
-use crate::error::{self, UsageError};
+use crate::error::UsageError;
 use crate::global::Search;
-use crate::{files, stderr};
+use crate::{advice, files, stderr};
 
-pub(super) const PROVIDER: &str = "key_provider.team";
+pub(crate) const PROVIDER: &str = "key_provider.team";
 
 pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
     if global.recovery_identity.is_some() {
@@ -39,7 +38,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
         .map_or(PROVIDER.to_owned(), Address::to_string);
     let global = &global.searching(Search::Provider(provider));
     let edit = |change: &dyn Fn(&TeamKey<'_>) -> keyhost::Result<Outcome>| {
-        with_key(global, team, |key| report(global, team, key, &change(key)?))
+        with_key(global, team, |key| report(global, key, &change(key)?))
     };
     match &team.command {
         TeamCommand::Init(command) => setup::init(global, team, command),
@@ -55,7 +54,7 @@ pub(crate) fn run(global: &Global, team: &Team) -> anyhow::Result<()> {
             let names = Vec::from_iter(identify(names)?.iter().map(Who::word));
             with_key(global, team, |key| {
                 let outcome = key.remove(&names, &|shared| confirm(revoked, shared))?;
-                report(global, team, key, &outcome)?;
+                report(global, key, &outcome)?;
                 report_remaining_access(global, key, &names)
             })
         }
@@ -85,9 +84,7 @@ fn with_key(
 ) -> anyhow::Result<()> {
     let config = global.load_config_without_state()?;
     let providers = providers(global, &config);
-    error::text::set_command_prefix(global.keyhost());
     let key = TeamKey::find(&providers, team.key.as_ref())?;
-    error::text::set_command_prefix(command_prefix(global, &key));
     work(&match team.command {
         TeamCommand::List { .. } | TeamCommand::Verify { .. } | TeamCommand::Retire(_) => key,
         _ => key.with_other_users(&global.config_path(), global.inputs()?, &global.workspace()),
@@ -128,37 +125,27 @@ fn verify(key: &TeamKey<'_>, base: Option<&Version>) -> anyhow::Result<()> {
 }
 
 /// Prints the changes and the next steps.
-fn report(
-    global: &Global,
-    team: &Team,
-    key: &TeamKey<'_>,
-    outcome: &Outcome,
-) -> anyhow::Result<()> {
+fn report(global: &Global, key: &TeamKey<'_>, outcome: &Outcome) -> anyhow::Result<()> {
     let file = files::shown(key.path());
     if outcome.changes.is_empty() {
         return files::print(format!("{file} already has these keys; nothing changed\n"));
     }
-    let keyhost = command_prefix(global, key);
     let mut next = match outcome.needs_rekey {
         false if outcome.retires_states => format!("Commit {file}.\n"),
         false => format!("Commit {file}. No state has to change.\n"),
         true => format!(
             "Commit {file}. Once that is merged, move the states to the new generation:
-  {}
+  keyhost rekey
 Then stop accepting the earlier ones:
-  {keyhost} team retire{}
+  keyhost team retire
 ",
-            rekey_command(global, Some(key), &keyhost),
-            (team.key.as_ref().map(|it| format!(" --key {it}"))).unwrap_or_default()
         ),
     };
     if outcome.retires_states {
-        next += &format!(
-            "A state that still uses a retired generation is refused, because a former member could have
+        next += "A state that still uses a retired generation is refused, because a former member could have
 forged it. Review such a state, then move it, naming only its module:
-  {keyhost} rekey --allow-retired DIRECTORY
-"
-        );
+  keyhost rekey --allow-retired DIRECTORY
+";
     }
     let others = match key.varies() {
         true => {
@@ -166,6 +153,9 @@ forged it. Review such a state, then move it, naming only its module:
         }
         false => "",
     };
+    let next = advice::current()
+        .covering(&global.config_path(), Some(key))
+        .complete(&next);
     files::print(format!("{}{others}\n{next}", changes(key, outcome)))
 }
 
@@ -174,7 +164,7 @@ fn report_remaining_access(
     key: &TeamKey<'_>,
     names: &[String],
 ) -> anyhow::Result<()> {
-    let mut check = format!("{} status --check", command_prefix(global, key));
+    let mut check = "keyhost status --check".to_owned();
     check.extend(
         names
             .iter()
@@ -184,39 +174,12 @@ fn report_remaining_access(
     if global.named_config().is_none() && top != Path::new(".") {
         check += &format!(" {}", files::in_shell(&top));
     }
+    let check = advice::current().command(&check);
     files::print(format!(
         "Finally, check that no access is left:\n  {check}\n"
     ))?;
     (key.removed_but_listed_elsewhere().iter()).for_each(stderr::warning);
     Ok(())
-}
-
-/// The `rekey` command line that covers the key file's states.
-fn rekey_command(global: &Global, key: Option<&TeamKey<'_>>, keyhost: &str) -> String {
-    let (config, mut command) = (global.config_path(), format!("{keyhost} rekey"));
-    let (directory, is_found) = (files::parent(&config), global.named_config().is_none());
-    let users = key
-        .into_iter()
-        .flat_map(TeamKey::other_users)
-        .map(files::parent);
-    let top = directory.canonicalize().unwrap_or_default();
-    let outside = Vec::from_iter(users.filter(|it| is_found && !it.starts_with(&top)));
-    // This user may not be able to decrypt the states that have other keys.
-    if let Some(key) = key
-        && (key.varies() || !outside.is_empty() || is_found && unit::has_nested_config(directory))
-    {
-        command += &format!(" --key-file {}", files::in_shell(key.path()));
-    }
-    if is_found && directory != Path::new(".") || !outside.is_empty() {
-        command += &format!(" {}", files::in_shell(directory));
-    }
-    for other in outside {
-        command += &format!(
-            " {}",
-            files::in_shell(files::parent(&relative(&other.join(FILE_NAME))))
-        );
-    }
-    command
 }
 
 fn changes(key: &TeamKey<'_>, outcome: &Outcome) -> String {

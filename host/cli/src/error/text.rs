@@ -2,7 +2,6 @@
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
-use std::sync::{Mutex, PoisonError};
 
 use keyhost::credentials::object::ObjectError;
 use keyhost::envelope::EnvelopeError;
@@ -14,8 +13,6 @@ use keyhost_secrets::message::{Explain, Message};
 
 use super::{StartFailed, UsageError};
 
-static PREFIX: Mutex<Option<String>> = Mutex::new(None);
-
 /// The message of an error and of its chain of sources.
 pub(crate) fn explain(error: &anyhow::Error) -> Message {
     explain_one(&**error).causes(error.chain().skip(1).map(explain_one))
@@ -23,25 +20,7 @@ pub(crate) fn explain(error: &anyhow::Error) -> Message {
 
 /// Like [`explain`], with general advice if no cause has any.
 pub(crate) fn with_help(error: &anyhow::Error) -> Message {
-    let message = explain(error).or_help(general_help(error));
-    let prefix = PREFIX.lock().unwrap_or_else(PoisonError::into_inner);
-    let Some(prefix) = prefix.as_deref() else {
-        return message;
-    };
-    let complete = |advice: &String| {
-        let advice = advice.replace("`keyhost team ", &format!("`{prefix} team "));
-        advice.replace("`keyhost rekey", &format!("`{prefix} rekey"))
-    };
-    let advice = Vec::from_iter(message.advice().iter().map(complete));
-    advice
-        .into_iter()
-        .fold(message.without_help(), Message::help)
-}
-
-/// The library suggests plain `keyhost team` and `keyhost rekey` commands, because it does not know
-/// the options that select this command's configuration and key file.
-pub(crate) fn set_command_prefix(prefix: String) {
-    *PREFIX.lock().unwrap_or_else(PoisonError::into_inner) = Some(prefix);
+    explain(error).or_help(general_help(error))
 }
 
 /// Formats the error on one line, for use as the value of a JSON field.

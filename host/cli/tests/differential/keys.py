@@ -108,7 +108,7 @@ class Trial:
             yield "attribute", f'{found[1]} = "{url if found[1] == "address" else key}"'
         if found := re.search(r"start keyhost with the same (\w+)", advice):
             yield "exports", f"{found[1]}={url if found[1].endswith('ADDR') else key}"
-        if found := re.search(r"run `keyhost rekey (--migrate-\w+ \S+)` instead", advice):
+        if found := re.search(r"run `[^`]* rekey [^`]*(--migrate-\w+ \w+)[^`]*` instead", advice):
             yield "rekey", found[1]
 
     def new_state(self):

@@ -248,6 +248,7 @@ fn only_chosen_outputs_are_exported_and_keyhost_inputs_are_removed() {
         "KEYHOST_CACHE_DIR",
         "KEYHOST_CONFIG",
         "KEYHOST_RUN",
+        "KEYHOST_RUN_ADVICE",
         "KEYHOST_RUN_INPUTS",
         "KEYHOST_RUN_LEASES",
         "T",

@@ -38,6 +38,9 @@ const FILE_VARIABLE: &str = "KEYHOST_AGE_IDENTITY_FILE";
 /// The environment variable with a shell command that prints private keys.
 const COMMAND_VARIABLE: &str = "KEYHOST_AGE_IDENTITY_COMMAND";
 
+/// The environment variable that is set under `keyhost exec`, which removes [`VARIABLE`].
+const EXEC_VARIABLE: &str = "KEYHOST_RUN";
+
 const DEFAULT_FILES: [&str; 2] = [".ssh/id_ed25519", ".ssh/id_rsa"];
 const MAXIMUM_KEY_LENGTH: usize = 1 << 10;
 
@@ -235,7 +238,7 @@ impl Identities {
         if self.is_default && may_prompt {
             search.explain_ssh_keys(tags);
         }
-        Err(search.into_error(self.advice))
+        Err(search.into_error(self.advice, self.is_default))
     }
 }
 

@@ -68,7 +68,7 @@ pub(super) const USED: &[(&str, &[Set])] = &[
 ];
 
 /// Whether an option affects the command at `path`, or any of its subcommands.
-pub(super) fn affects(option: &str, path: &str) -> bool {
+pub(crate) fn affects(option: &str, path: &str) -> bool {
     let is_below = |command: &str| {
         let rest = command.strip_prefix(path);
         path.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))

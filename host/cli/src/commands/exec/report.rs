@@ -1,15 +1,17 @@
 //! Warnings before and after the command.
 
+use std::path::Path;
+
 use keyhost::tofu::diagnosis::{self, Finding};
 use keyhost::tofu::{self, Migration, Mode};
 use keyhost_config::target::TargetName;
 use keyhost_secrets::terminal;
 
 use super::encryption::Setup;
-use crate::cli::{Exec, Global};
-use crate::{files, stderr};
+use crate::cli::Exec;
+use crate::{advice, stderr};
 
-pub(super) fn before(global: &Global, command: &Exec, setup: &Setup) {
+pub(super) fn before(command: &Exec, setup: &Setup) {
     let config = setup.module.config();
     for warning in config.warnings() {
         setup.agent.warn_once(warning);
@@ -27,14 +29,13 @@ pub(super) fn before(global: &Global, command: &Exec, setup: &Setup) {
     }
     if setup.migration == Migration::None {
         show(
-            global,
             setup,
             diagnosis::before_command(&setup.agent, &setup.invocation.directory),
         );
     }
 }
 
-pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u8) {
+pub(super) fn after(command: &Exec, setup: &Setup, exit_code: u8) {
     let is_unused = match setup.invocation.mode {
         Mode::Terraform => true,
         Mode::Wrapper => !setup.agent.was_used(),
@@ -52,7 +53,7 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
         setup.agent.remember_metadata(&setup.invocation);
     } else {
         let hidden = diagnosis::hidden_variables(&setup.agent, &setup.invocation);
-        show(global, setup, hidden);
+        show(setup, hidden);
     }
     let mut findings = diagnosis::after_command(&setup.agent, &setup.migration, succeeded);
     // Do not repeat decryption failures after an interactive shell. Its user saw each one when it
@@ -60,13 +61,26 @@ pub(super) fn after(global: &Global, command: &Exec, setup: &Setup, exit_code: u
     if setup.invocation.mode == Mode::Wrapper && terminal::is_released() {
         findings.retain(|finding| !matches!(finding, Finding::Unreadable(_)));
     }
-    show(global, setup, findings);
+    show(setup, findings);
 }
 
-fn show(global: &Global, setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
+    let mut events = None;
     for finding in findings {
-        setup
-            .agent
-            .warn_once(&finding.message(&global.keyhost(), files::in_shell));
+        let mut advice = advice::current();
+        if let Finding::ErroredState(module) = &finding {
+            // A script may have chosen the workspace.
+            let directory = Path::new(".")
+                .join(module)
+                .canonicalize()
+                .unwrap_or_default();
+            let mut events = events
+                .get_or_insert_with(|| setup.agent.take_events())
+                .iter();
+            if let Some(last) = events.rfind(|it| it.directory == directory) {
+                advice = advice.in_workspace(module, &last.workspace);
+            }
+        }
+        setup.agent.warn_once(&advice.describe(&finding));
     }
 }

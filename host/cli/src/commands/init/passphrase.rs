@@ -11,6 +11,7 @@ use keyhost_secrets::message::message;
 use keyhost_secrets::secret::Secret;
 use zeroize::Zeroizing;
 
+use crate::advice::Advice;
 use crate::files::{self, Access};
 
 /// The name of the passphrase file.
@@ -23,7 +24,7 @@ const LENGTH: usize = 32;
 const MAXIMUM_GITIGNORE_SIZE: usize = 1 << 20;
 
 /// Generates a passphrase file beside the configuration, and returns a report.
-pub(super) fn create(config: &Path, keyhost: &str) -> anyhow::Result<String> {
+pub(super) fn create(config: &Path, advice: &Advice) -> anyhow::Result<String> {
     let secret = config.with_file_name(FILE);
     // Never reuse an existing file: it may have come with the module, in which case it is not
     // secret.
@@ -32,7 +33,8 @@ pub(super) fn create(config: &Path, keyhost: &str) -> anyhow::Result<String> {
         message!(
             "{} already exists, and states may be encrypted with it",
             files::shown(&secret),
-            help = "to keep using it, run `{keyhost} init -- cat {FILE}`; if it came with the repository, it is not secret, so move it away"
+            help = "to keep using it, run `{}`; if it came with the repository, it is not secret, so move it away",
+            advice.command(&format!("keyhost init -- cat {FILE}"))
         )
     );
     // Add the file to .gitignore before creating it, so that it can never be committed by accident.

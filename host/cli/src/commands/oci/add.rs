@@ -121,24 +121,23 @@ pub(super) fn run(global: &Global, command: &Add) -> anyhow::Result<()> {
         "Pinned component \"{name}\" in {}.\n",
         files::shown(&target.path)
     ))?;
-    let keyhost = global.keyhost();
     if kms.as_ref().is_some_and(|kms| kms.needs_edit) {
         stderr::help(&format!(
-            "adapt the key_provider \"{name}\" blocks to the new release, then run `{keyhost} pin {name}`"
+            "adapt the key_provider \"{name}\" blocks to the new release, then run `keyhost pin {name}`"
         ));
     } else if kms.is_some_and(|kms| kms.needs_pin) {
         stderr::help(&format!(
-            "keyhost sends no changed request until you run `{keyhost} pin {name}` and review the grant"
+            "keyhost sends no changed request until you run `keyhost pin {name}` and review the grant"
         ));
     } else if component.contents.interface.is_kms()
         && previous.is_none_or(|previous| previous.kms_grants.is_empty())
     {
         stderr::help(&match target.has_key_provider(name) {
             true => format!(
-                "run `{keyhost} pin {name}` to grant the KMS requests of the key_provider \"{name}\" blocks"
+                "run `keyhost pin {name}` to grant the KMS requests of the key_provider \"{name}\" blocks"
             ),
             false => format!(
-                "once a key_provider \"{name}\" block names your key, run `{keyhost} pin {name}` to grant its KMS requests"
+                "once a key_provider \"{name}\" block names your key, run `keyhost pin {name}` to grant its KMS requests"
             ),
         });
     }

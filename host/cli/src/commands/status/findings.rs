@@ -7,7 +7,7 @@ use keyhost::team::recovery_advice;
 use keyhost::tofu;
 use keyhost_secrets::message::{Message, message};
 
-use crate::cli::values::method_name;
+use crate::advice::Advice;
 use crate::cli::{Global, Status};
 use crate::commands::key_versions::KeyVersions;
 use crate::modules::{self, Place};
@@ -16,9 +16,9 @@ use crate::{error, stderr};
 #[derive(Default)]
 pub(super) struct Findings {
     key_versions: KeyVersions,
-    /// The key files that accept earlier generations, each with the prefix of its commands.
+    /// The key files that accept earlier generations, each with its `team retire` command.
     unretired: BTreeSet<(String, String)>,
-    /// The prefixes of the key files that a fallback bypasses.
+    /// The `team retire` commands of the key files that a fallback bypasses.
     bypassed: BTreeSet<String>,
     /// The number of states that need a `rekey`, including the retired ones.
     outdated: usize,
@@ -28,16 +28,17 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// `prefix` starts a command for the state's key file.
-    pub(super) fn add(&mut self, place: &Place<'_>, status: &tofu::Status, prefix: String) {
+    /// `advice` is for the state's key file.
+    pub(super) fn add(&mut self, place: &Place<'_>, status: &tofu::Status, advice: &Advice) {
+        let retire = advice.command("keyhost team retire");
         if let Some(team) = &status.team {
-            self.key_versions.add(&team.member_versions, &prefix);
+            self.key_versions.add(&team.member_versions, advice);
             if !team.accepted.is_empty() && self.unretired.iter().all(|it| it.0 != team.file) {
-                self.unretired.insert((team.file.clone(), prefix.clone()));
+                self.unretired.insert((team.file.clone(), retire.clone()));
             }
         }
         self.bypassed
-            .extend((status.fallback_problems > 0).then_some(prefix));
+            .extend((status.fallback_problems > 0).then_some(retire));
         if status.needs_rekey() {
             self.outdated += 1;
             self.has_unencrypted |= !status.encrypted;
@@ -69,9 +70,9 @@ impl Findings {
     }
 
     fn note(&self) {
-        for (file, keyhost) in &self.unretired {
+        for (file, retire) in &self.unretired {
             stderr::note(&format!(
-                "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{keyhost} team retire` for it"
+                "note: {file} still accepts earlier generations, which former members can forge; once every state is current, run `{retire}` for it"
             ));
         }
         self.key_versions.note_unchecked();
@@ -79,11 +80,11 @@ impl Findings {
 
     /// Why `--check` or a recovery drill fails.
     fn failure(&self, global: &Global, command: &Status) -> Option<Message> {
-        let (keyhost, states) = (global.keyhost(), modules::count(self.outdated));
+        let states = modules::count(self.outdated);
         if global.recovery_identity.is_some() && self.outdated > 0 {
             return Some(message!(
                 "the recovery identity does not decrypt {states}",
-                help = "check the identity; after a change to the `recovery` block, run `{keyhost} rekey`"
+                help = "check the identity; after a change to the `recovery` block, run `keyhost rekey`"
             ));
         }
         if !command.check {
@@ -92,32 +93,26 @@ impl Findings {
         if self.outdated > 0 {
             let mut message = message!("the configuration differs from {states}");
             if self.outdated > self.retired.len() {
-                message = message.help(self.rekey_advice(global, command));
+                message = message.help(self.rekey_advice());
             }
             return Some(self.retired.iter().fold(message, Message::help));
         }
-        let advice = self.bypassed.iter().map(|keyhost| {
-            format!("if the fallback is in keyhost's configuration, run `{keyhost} team retire --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
+        let advice = self.bypassed.iter().map(|retire| {
+            format!("if the fallback is in keyhost's configuration, run `{retire} --remove-fallbacks`; delete or regenerate any `encryption` block that is named above")
         });
         let message =
             message!("a fallback or an `encryption` block accepts data from outside the team");
         (!self.bypassed.is_empty()).then(|| advice.fold(message, Message::help))
     }
 
-    fn rekey_advice(&self, global: &Global, command: &Status) -> String {
-        let (keyhost, mut options) = (global.keyhost(), command.modules.selection());
-        match &command.modules.migrate_from {
-            _ if self.has_unencrypted => options += " --migrate-from unencrypted",
-            Some(method) => options += &format!(" --migrate-from {}", method_name(method)),
-            None => {}
-        }
-        // Their values are not repeated, because they may be secret.
-        let variables = match global.var.is_empty() && global.var_file.is_empty() {
-            true => "",
-            false => ", with the same variables",
+    fn rekey_advice(&self) -> String {
+        let options = if self.has_unencrypted {
+            " --migrate-from unencrypted"
+        } else {
+            ""
         };
         format!(
-            "if the configuration is current and you can decrypt the states, run `{keyhost} rekey{options}` on the same directories{variables}"
+            "if the configuration is current and you can decrypt the states, run `keyhost rekey{options}` on the same directories"
         )
     }
 }

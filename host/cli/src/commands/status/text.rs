@@ -5,6 +5,7 @@ use keyhost::tofu::Status;
 use keyhost_secrets::message::{Explain, help_line};
 use keyhost_secrets::shown_text;
 
+use crate::advice;
 use crate::modules::Place;
 
 /// How many of a key's states its heading names.
@@ -33,7 +34,10 @@ impl Keys {
             Some((_, states)) => states.push(place.name()),
             None => self.0.push((key, vec![place.name()])),
         }
-        text.extend(status.problems.iter().map(|it| format_row("problem", it)));
+        let advice = advice::current().about(place.directory);
+        for problem in &status.problems {
+            text += &format_row("problem", &advice.complete_help(problem));
+        }
         text
     }
 

@@ -1,6 +1,6 @@
 //! The output of `keyhost status --check --without`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use keyhost::team::{AccessReport, Retirement, Selector, Step};
 use keyhost_config::lookup::relative;
@@ -8,8 +8,7 @@ use keyhost_secrets::message::shell_word;
 
 use super::text::format_row;
 use crate::cli::{Global, Status};
-use crate::commands::advice::Prefixes;
-use crate::files;
+use crate::{advice, files};
 
 /// What no search of a checkout can show.
 const LIMITS: [&str; 2] = [
@@ -34,14 +33,12 @@ pub(super) fn describe(global: &Global, command: &Status, report: &AccessReport)
 
 /// A step as a line of a shell script.
 fn line(global: &Global, command: &Status, step: &Step) -> String {
-    let keyhost = global.keyhost();
-    let team = |selector: &Selector, arguments: String| {
-        let key = selector.key.as_ref().map(|it| format!(" --key {it}"));
-        let prefix = Prefixes::new(global).select(selector);
-        match format!("{prefix} team{arguments}{}", key.unwrap_or_default()) {
-            line if line.starts_with("cd ") => format!("({line})"),
-            line => line,
-        }
+    let team = |selector: &Selector, arguments: String| match advice::current()
+        .select(selector)
+        .command(&format!("keyhost team{arguments}"))
+    {
+        line if line.starts_with("cd ") => format!("({line})"),
+        line => line,
     };
     // `rekey` has to cover what `retire` examines.
     let (rekeyed, retired) = match global.named_config() {
@@ -54,10 +51,7 @@ fn line(global: &Global, command: &Status, step: &Step) -> String {
             String::new(),
         ),
     };
-    let unless_here = |all: &[PathBuf]| match all == [Path::new(".")] {
-        true => String::new(),
-        false => paths(all),
-    };
+    let advice = advice::current().searching(&rekeyed);
     match step {
         Step::Manual(text) => format!("# {text}"),
         Step::Team(selector, arguments) => team(selector, words(arguments)),
@@ -66,14 +60,11 @@ fn line(global: &Global, command: &Status, step: &Step) -> String {
         }
         Step::RekeyFile(file) => {
             let file = files::in_shell(&relative(file));
-            format!("{keyhost} rekey --key-file {file}{}", unless_here(&rekeyed))
+            advice.command(&format!("keyhost rekey --key-file {file}"))
         }
         Step::RekeyModule(directory, options) => {
-            format!(
-                "{keyhost} rekey{} {}",
-                words(options),
-                files::in_shell(directory)
-            )
+            let (options, directory) = (words(options), files::in_shell(directory));
+            advice.command(&format!("keyhost rekey{options} {directory}"))
         }
     }
 }

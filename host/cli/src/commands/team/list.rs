@@ -2,6 +2,7 @@
 
 use keyhost::team::{KeySummary, Summary, TeamKey};
 
+use crate::advice::{self, Advice};
 use crate::cli::{Format, Global};
 use crate::files;
 
@@ -9,11 +10,14 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, format: Format) -> anyhow:
     let summary = key.summary()?;
     match format {
         Format::Json => files::print_json(&summary),
-        Format::Text => files::print(text(&summary, &super::command_prefix(global, key))),
+        Format::Text => {
+            let advice = advice::current().covering(&global.config_path(), Some(key));
+            files::print(text(&summary, &advice))
+        }
     }
 }
 
-fn text(summary: &Summary, keyhost: &str) -> String {
+fn text(summary: &Summary, advice: &Advice) -> String {
     let keys = || summary.members.iter().chain(&summary.recovery);
     let width = keys()
         .map(|key| key.name.chars().count())
@@ -43,13 +47,13 @@ fn text(summary: &Summary, keyhost: &str) -> String {
         count => text += &format!("  retired     {count} generations\n"),
     }
     if used.len() > 1 {
-        text += &format!(
-            "\nEarlier generations are still accepted. Run `{keyhost} rekey`, then `{keyhost} team retire`.\n"
+        text += &advice.complete(
+            "\nEarlier generations are still accepted. Run `keyhost rekey`, then `keyhost team retire`.\n"
         );
     }
     if !summary.verified {
-        text += &format!(
-            "\nThe file was not unlocked. To authenticate it, run `{keyhost} team verify`.\n"
+        text += &advice.complete(
+            "\nThe file was not unlocked. To authenticate it, run `keyhost team verify`.\n",
         );
     }
     text

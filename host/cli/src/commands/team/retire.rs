@@ -8,7 +8,7 @@ use super::editable::Editable;
 use crate::cli::Global;
 use crate::cli::team::TeamRetire;
 use crate::error::UsageError;
-use crate::{files, modules, stderr};
+use crate::{advice, files, modules, stderr};
 
 pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> anyhow::Result<()> {
     let (config, file) = (global.config_path(), files::shown(key.path()));
@@ -53,7 +53,7 @@ pub(super) fn run(global: &Global, key: &TeamKey<'_>, command: &TeamRetire) -> a
     if let Some(edited) = edited {
         let (cleanup, name) = (key.remove_fallbacks(&edited.text)?, files::shown(&config));
         edited.replace(&cleanup.text)?;
-        files::print(describe(&cleanup, &name))?;
+        files::print(advice::current().complete(&describe(&cleanup, &name)))?;
         changed.push(name);
     }
     let outcome = retirement.finish()?;

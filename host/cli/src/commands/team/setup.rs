@@ -18,12 +18,12 @@ use keyhost_config::template::quote;
 use keyhost_secrets::message::message;
 
 use super::editable::Editable;
-use super::{changes, members, providers, rekey_command};
+use super::{changes, members, providers};
 use crate::cli::Global;
 use crate::cli::team::{Team, TeamInit};
-use crate::commands::init::{command_prefix, guard, next_steps, own_config};
-use crate::files;
+use crate::commands::init::{guard, next_steps, own_config};
 use crate::global::Search;
+use crate::{advice, files};
 
 const TEMPLATE: &str = include_str!("../init/team.hcl");
 const AGE_TEMPLATE: &str = include_str!("../init/people.hcl");
@@ -52,7 +52,8 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         // Use the configured team key if the configuration is this directory's own, or if the key
         // file is missing. Otherwise the key is inherited, and this directory gets a new one below.
         if own.exists() || !key.path().exists() {
-            return files::print(create_configured(global, &key, &keys, command)?);
+            let report = create_configured(global, &key, &keys, command)?;
+            return files::print(advice::current().complete(&report));
         }
     }
     let mut report = match &config {
@@ -66,7 +67,8 @@ pub(super) fn init(global: &Global, team: &Team, command: &TeamInit) -> anyhow::
         );
     }
     report += &guard::install_chosen(&own, &command.guards)?;
-    files::print(report + &next_steps(&own, &command_prefix(global, &own)))
+    report += &next_steps(&own);
+    files::print(advice::current().beside(&own).complete(&report))
 }
 
 /// Creates the file of a team key that the configuration already has.
@@ -82,10 +84,7 @@ fn create_configured(
         report += &guard::install_chosen(&own, &command.guards)?;
     }
     if may_be_lost {
-        report += &format!(
-            "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  {} rekey --recovery-identity FILE\n",
-            global.keyhost()
-        );
+        report += "\nTo re-encrypt states whose key file is lost, pass a recovery key or the private key of a member of that file:\n  keyhost rekey --recovery-identity FILE\n";
     }
     Ok(report)
 }
@@ -102,8 +101,7 @@ fn extend_config(
         !config.has_target(&TargetName::State),
         message!(
             "{name} already has a key",
-            help = "run `{} team convert`",
-            global.keyhost()
+            help = "run `keyhost team convert`"
         )
     );
     let file = Editable::read(path)?;
@@ -130,16 +128,12 @@ fn write_config(global: &Global, path: &Path, keys: &Keys) -> anyhow::Result<Str
 
 pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<()> {
     let (config, path) = (global.load_config_without_state()?, global.config_path());
-    let (providers, name, keyhost) = (
-        providers(global, &config),
-        files::shown(&path),
-        global.keyhost(),
-    );
+    let (providers, name) = (providers(global, &config), files::shown(&path));
     ensure!(
         !TeamKey::is_configured(&providers),
         message!(
             "{name} already has a team key",
-            help = "to finish a conversion, run `{keyhost} rekey`, then `{keyhost} team retire --remove-fallbacks`"
+            help = "to finish a conversion, run `keyhost rekey`, then `keyhost team retire --remove-fallbacks`"
         )
     );
     ensure!(
@@ -154,7 +148,7 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
     let fallback = setup.fallback.ok_or_else(|| {
         message!(
             "{name} does not encrypt states",
-            help = "run `{keyhost} team init`"
+            help = "run `keyhost team init`"
         )
     })?;
     setup.members.extend(members(arguments)?);
@@ -190,15 +184,13 @@ pub(super) fn convert(global: &Global, arguments: &[PathBuf]) -> anyhow::Result<
         }
     }
     report.extend(consequences(&path).iter().map(|note| format!("{note}\n")));
-    let rekey = rekey_command(global, None, &keyhost);
-    files::print(format!(
-        "{report}
+    report += "
 Once that is merged, move the states to the team key:
-  {rekey}
+  keyhost rekey
 Until you then remove the fallback, it still accepts states from outside the team:
-  {keyhost} team retire --remove-fallbacks
-"
-    ))
+  keyhost team retire --remove-fallbacks
+";
+    files::print(advice::current().covering(&path, None).complete(&report))
 }
 
 /// The key file's name as a quoted HCL string. It is derived from the configuration's name, so that
@@ -220,7 +212,7 @@ fn create_for(global: &Global, path: &Path, text: &str, keys: &Keys) -> anyhow::
     let providers = providers(global, &config);
     let key = TeamKey::find(&providers, None)?;
     let report = create(&key, keys)?;
-    Ok(match key.missing_recovery_key(&global.keyhost()) {
+    Ok(match key.missing_recovery_key() {
         Some(advice) => format!("{report}{advice}\n"),
         None => report,
     })

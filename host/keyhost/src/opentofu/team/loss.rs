@@ -13,10 +13,9 @@ use crate::opentofu::git;
 use crate::opentofu::unit::error::shown;
 
 impl TeamKey<'_> {
-    /// Advises a recovery key if no public key could recover the states. `keyhost` is the start of
-    /// the suggested command.
+    /// Advises a recovery key if no public key could recover the states.
     #[doc(hidden)]
-    pub fn missing_recovery_key(&self, keyhost: &str) -> Option<Message> {
+    pub fn missing_recovery_key(&self) -> Option<Message> {
         let target = self.providers.config.target(&TargetName::State).ok()?;
         let team = unrecoverable(
             self.providers,
@@ -25,7 +24,7 @@ impl TeamKey<'_> {
         Some(message!(
             "if {} is lost, no key can recover the states",
             team.block.name(),
-            help = "add an offline age or SSH public key with `{keyhost} team add --recovery FILE`"
+            help = "add an offline age or SSH public key with `keyhost team add --recovery FILE`"
         ))
     }
 }

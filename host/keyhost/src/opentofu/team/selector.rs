@@ -26,6 +26,9 @@ pub struct Selector {
     pub var_files: Vec<PathBuf>,
     /// The names of the command's `--var` values that choose the file.
     pub variables: Vec<String>,
+    /// The variables that `var_files` set.
+    #[doc(hidden)]
+    pub overridden: Vec<String>,
     /// The block, if it is not the one that a `team` command takes by default.
     pub key: Option<Address>,
 }
@@ -62,6 +65,7 @@ impl Selector {
             workspace: (variant.workspace.clone())
                 .filter(|it| key.varies() && it != workspace::DEFAULT),
             variables: given.filter(is_used).cloned().collect(),
+            overridden: var_files.iter().flat_map(|file| sets(file)).collect(),
             var_files,
         }
     }

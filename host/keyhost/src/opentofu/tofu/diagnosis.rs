@@ -65,8 +65,38 @@ impl Finding {
     /// Describes the finding and its remedy. The argument `keyhost` is the prefix of
     /// suggested keyhost commands, and `quote` turns a path into a shell word.
     pub fn message(&self, keyhost: &str, quote: fn(&Path) -> String) -> String {
+        match self {
+            // Only a configuration that is found by lookup depends on the working directory.
+            Self::ErroredState(directory)
+                if keyhost == "keyhost"
+                    && !directory.as_os_str().is_empty()
+                    && matches!(find_config(directory), Ok(Some(_))) =>
+            {
+                let change = format!("`cd {} && keyhost ", quote(directory));
+                self.plain_message(true, quote)
+                    .replacen("`keyhost ", &change, 1)
+            }
+            _ => self.text(keyhost, false, quote),
+        }
+    }
+
+    /// Like [`Finding::message`], for a caller that completes the commands itself. `is_beside` says
+    /// that they will run in the directory of the finding's file.
+    #[doc(hidden)]
+    pub fn plain_message(&self, is_beside: bool, quote: fn(&Path) -> String) -> String {
+        self.text("keyhost", is_beside, quote)
+    }
+
+    fn text(&self, keyhost: &str, is_beside: bool, quote: fn(&Path) -> String) -> String {
         let shown = shown_text::path;
-        let tofu = |directory: &Path| match directory.as_os_str().is_empty() {
+        let file = |path: &Path| {
+            quote(
+                path.file_name()
+                    .filter(|_| is_beside)
+                    .map_or(path, Path::new),
+            )
+        };
+        let tofu = |directory: &Path| match is_beside || directory.as_os_str().is_empty() {
             true => "tofu".to_owned(),
             false => format!("tofu -chdir={}", quote(directory)),
         };
@@ -87,30 +117,19 @@ impl Finding {
                 "{} is still unencrypted",
                 shown(path),
                 help = "delete it, or run `{keyhost} state encrypt --in-place {}`",
-                quote(path)
+                file(path)
             ),
             Self::Unreadable(text) => return text.clone(),
             Self::PlaintextBackend(kind) => {
                 return UnitError::PlaintextBackend { kind: kind.clone() }.to_string();
             }
             Self::ErroredState(directory) => {
-                let (path, change) = (
-                    directory.join(ERRORED_STATE),
-                    format!("cd {} && ", quote(directory)),
-                );
-                // Suggest `cd` only if the configuration is found by lookup, because only then does
-                // it depend on the working directory.
-                let (change, file, tofu) = match keyhost == "keyhost"
-                    && !directory.as_os_str().is_empty()
-                    && matches!(find_config(directory), Ok(Some(_)))
-                {
-                    true => (change.as_str(), ERRORED_STATE.to_owned(), "tofu".to_owned()),
-                    false => ("", quote(&path), tofu(directory)),
-                };
+                let path = directory.join(ERRORED_STATE);
+                let (file, tofu) = (file(&path), tofu(directory));
                 message!(
                     "{} is encrypted, and `tofu state push` accepts only unencrypted input",
                     shown(&path),
-                    help = "once the backend works again, run `{change}{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
+                    help = "once the backend works again, run `{keyhost} state decrypt {file} | {keyhost} exec -- {tofu} state push -`"
                 )
             }
             Self::ModuleFallback(method) => message!(

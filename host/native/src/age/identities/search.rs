@@ -1,5 +1,6 @@
 //! Tries private keys, and collects why they cannot decrypt.
 
+use std::env;
 use std::sync::Arc;
 
 use age::DecryptError;
@@ -9,7 +10,7 @@ use keyhost_secrets::terminal;
 
 use super::key_file::{KeyFile, PrivateKey};
 use super::unusable::Unusable;
-use super::{Attempt, FILE_VARIABLE, VARIABLE, ssh_directory};
+use super::{Attempt, EXEC_VARIABLE, FILE_VARIABLE, VARIABLE, ssh_directory};
 use crate::age::wrapped_key::damaged;
 use crate::prompter::Prompter;
 use crate::provider::{Error, Result};
@@ -107,8 +108,8 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
     }
 
     /// The error for a search that found no key. `advice` applies if the user has keys, but none is
-    /// a recipient.
-    pub(super) fn into_error(mut self, advice: Option<&str>) -> Error {
+    /// a recipient. `is_default` says that the user named no key.
+    pub(super) fn into_error(mut self, advice: Option<&str>, is_default: bool) -> Error {
         if !self.unmatched.is_empty() && !self.is_cancelled {
             let names = self.unmatched.join(", ");
             self.problems.insert(
@@ -117,12 +118,16 @@ impl<'p, T, F: Fn(&PrivateKey) -> Attempt<T>> Search<'p, F> {
             );
         }
         let mut problems = self.problems.into_iter();
-        let first = problems.next().unwrap_or_else(|| {
-            message!(
-                "found no private key in ~/.ssh",
-                help = "set {VARIABLE}, {FILE_VARIABLE} or identity_file"
-            )
-        });
+        let removed = (is_default && env::var_os(EXEC_VARIABLE).is_some()).then(|| {
+format!("`keyhost exec` hides {VARIABLE} from its command; pass it --keep-env, or set {FILE_VARIABLE}")
+});
+        let first = match (problems.next(), removed) {
+            (Some(problem), removed) => removed.into_iter().fold(problem, Message::help),
+            (None, removed) => message!("found no private key in ~/.ssh")
+                .help(removed.unwrap_or_else(|| {
+                    format!("set {VARIABLE}, {FILE_VARIABLE} or identity_file")
+                })),
+        };
         Error::AccessDenied(first.causes(problems).to_string())
     }
 }
