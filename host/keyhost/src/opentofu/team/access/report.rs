@@ -88,6 +88,7 @@ impl Access {
         let mut check = Check {
             access: self,
             files: &files,
+            committed: &committed,
             person,
             known,
             report,
@@ -133,6 +134,8 @@ impl Access {
 struct Check<'a> {
     access: &'a Access,
     files: &'a BTreeMap<PathBuf, Contents>,
+    /// The versions of `files` in Git.
+    committed: &'a [Contents],
     person: Person,
     /// The generations that the person may know.
     known: BTreeSet<Id>,
@@ -166,7 +169,7 @@ impl Check<'_> {
 
     fn key_file(&mut self, path: &Path, contents: &Contents) {
         let name = shown(path);
-        let changes = self.holders(&name, contents);
+        let mut changes = self.holders(&name, contents);
         let mut is_exposed = !changes.is_empty();
         for generation in contents.accepted().map(|it| it.reference) {
             if changes.is_empty() && self.known.contains(&generation.id) {
@@ -176,6 +179,16 @@ impl Check<'_> {
                 ));
                 is_exposed = true;
             }
+        }
+        // `rekey` refuses a state that lists someone from another branch, whoever that is, as long
+        // as they know the current secret.
+        let listed = contents.readers();
+        let has_unlisted = |State { status, .. }: &State| {
+            status.method.is_some() && !status.readers.unlisted(&listed).is_empty()
+        };
+        if changes.is_empty() && self.access.states.iter().any(has_unlisted) {
+            changes.push(vec!["rotate".to_owned()]);
+            is_exposed = true;
         }
         let users = Vec::from_iter(self.access.teams.iter().filter(|it| it.file == path));
         let Some(user) = users.iter().min_by_key(|it| !it.is_for_states) else {
@@ -294,6 +307,11 @@ impl Check<'_> {
             &[]
         } else if !own.is_some_and(has_generation) && self.files.values().any(has_generation) {
             &["--migrate-from", "parent"]
+        } else if !own.is_some_and(has_generation) && self.committed.iter().any(has_generation) {
+            // Until then, `rekey` and `retire` fail, and the merge may make other steps needless.
+            let text =
+                format!("Merge the branch that has the key of {name}, then repeat this check.");
+            return self.report.steps.insert(0, Step::Manual(text));
         } else {
             return self.advise(format!(
                 "Get the key of {name}, or have someone who has it do this."
