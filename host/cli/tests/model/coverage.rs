@@ -170,7 +170,7 @@ fn status(model: &Model, is_fresh: bool) -> Conditions {
             CLONED_STACK,
             is_fresh && states().any(|(_, module)| module.kind == Kind::Stack),
         ),
-        ("status: passes", stale.is_empty() && unknown.is_empty()),
+        ("status: passes", model.problems().is_empty()),
         ("status: fails for a stale state", !stale.is_empty()),
         (
             "status: fails for an unknown directory",
@@ -178,7 +178,7 @@ fn status(model: &Model, is_fresh: bool) -> Conditions {
         ),
         ("status: fresh clone", is_fresh),
         (
-            "status: warns that only one location is covered",
+            "status: fails for a backend file beside the initialized one",
             states().any(|(index, module)| module.is_undeclared() && !unknown.contains(&index)),
         ),
     ]

@@ -10,7 +10,7 @@ pub(crate) enum Violation {
     /// `main.rs`), or `rekey` missed the state.
     WrongReaders,
     /// The exit code is 0 despite a stale state or a module whose states cannot be located
-    /// (invariant 2 in `main.rs`).
+    /// (invariant 2 in `main.rs`), or despite a person's access (invariant 10 in `team.rs`).
     FalsePass,
     /// A state or directory is missing from the report of `status` or `rekey`, or described
     /// wrongly (invariant 2 in `main.rs`).

@@ -48,6 +48,8 @@ pub(crate) enum Refusal {
     Stale,
     /// For `status` and `rekey`: the states of a module cannot be located.
     UnknownLocation,
+    /// For `status` and `rekey`: a backend file leads to a location that they do not cover.
+    UndeclaredLocation,
 }
 
 impl Cause for Refusal {
@@ -61,6 +63,7 @@ impl Cause for Refusal {
                 "is configured, but cannot read it",
             ],
             Self::UnknownLocation => &["cannot tell where the module's states are"],
+            Self::UndeclaredLocation => &["has a location that is not declared"],
         }
     }
 }
@@ -225,8 +228,22 @@ impl Model {
             true => Refusal::ParentKey,
             false => Refusal::Stale,
         };
-        let unknown = self.unknown().into_iter().map(|_| Refusal::UnknownLocation);
-        self.stale().into_iter().map(cause).chain(unknown).collect()
+        let gaps = self.gaps().into_iter().map(|(_, cause)| cause);
+        self.stale().into_iter().map(cause).chain(gaps).collect()
+    }
+
+    /// The modules that make `status --check` and `rekey` fail, because not all of their backend
+    /// files are declared.
+    pub(crate) fn gaps(&self) -> Vec<(usize, Refusal)> {
+        let cause = |(index, _)| match self.unknown().contains(&index) {
+            true => (index, Refusal::UnknownLocation),
+            false => (index, Refusal::UndeclaredLocation),
+        };
+        let modules = self.repository.modules.iter().enumerate();
+        modules
+            .filter(|(_, it)| it.kind == Kind::PartialBackend && it.declared.contains(&false))
+            .map(cause)
+            .collect()
     }
 
     /// The modules whose states cannot be located.

@@ -4,7 +4,7 @@ mod apply;
 
 use crate::case::{Case, Download, ENVIRONMENTS, Edit, Kind, ROOT, Step, ZONES};
 use crate::files;
-use crate::model::{DataDirectory, MEMBERS, Model, StateId};
+use crate::model::{DataDirectory, MEMBERS, Model, Refusal, StateId};
 
 pub(crate) use apply::Launch;
 
@@ -70,8 +70,8 @@ pub(crate) fn plan(case: &Case) -> Vec<Stage> {
     planner.stages
 }
 
-fn verdict_inputs(model: &Model) -> (Vec<StateId>, Vec<usize>, usize) {
-    (model.stale(), model.unknown(), model.clones)
+fn verdict_inputs(model: &Model) -> (Vec<StateId>, Vec<(usize, Refusal)>, usize) {
+    (model.stale(), model.gaps(), model.clones)
 }
 
 impl Planner {

@@ -8,10 +8,14 @@
 //! 6. A planted state is refused and fails `status --check`. The exception is a former member's
 //!    forgery before `retire`, which only fails `status --check`.
 //! 7. `retire` succeeds if and only if every state of its key file is on the current generation
-//!    and lists no member who is missing from that file.
+//!    and lists no member who is missing from that file, and each of its modules has a state.
 //! 8. A merged key file has the secrets, removals and retirements of both sides, and accepts no
 //!    generation that the holder of a retired removal may know.
 //! 9. A state that `retire` has missed is refused. `rekey --allow-retired` recovers it, and no other.
+//! 10. `status --check --without` fails if the person can decrypt a state, or forge one that a key
+//!     file accepts. Otherwise it passes, unless a state is absent or does not match, or the key
+//!     files leave [a doubt](model::Model::is_in_doubt).
+//! 11. The steps that it prints succeed as a shell script, and make it pass.
 //!
 //! Each passphrase of the provider member counts as a person, so replacing one is a removal.
 
@@ -36,9 +40,10 @@ use self::plan::{Action, Stage};
 use crate::failure::Counterexample;
 use crate::runner::{Situations, Suite};
 
-pub(crate) struct Team;
+/// Invariants 10 and 11 are slow to check, so most fixed seeds turn off `CHECKS_ACCESS`.
+pub(crate) struct Team<const CHECKS_ACCESS: bool = true>;
 
-impl Suite for Team {
+impl<const CHECKS_ACCESS: bool> Suite for Team<CHECKS_ACCESS> {
     const NAME: &str = "team";
     type Case = Case;
     type Stage = Stage;
@@ -49,7 +54,7 @@ impl Suite for Team {
     }
 
     fn plan(case: &Case) -> Vec<Stage> {
-        plan::plan(case)
+        plan::plan(case, CHECKS_ACCESS)
     }
 
     fn action(stage: &Stage) -> &Action {

@@ -147,7 +147,7 @@ impl World {
             .iter()
             .filter(|id| model.needs_migration(**id))
             .collect();
-        let must_fail = !refused.is_empty() || !model.unknown().is_empty();
+        let must_fail = !refused.is_empty() || !model.gaps().is_empty();
         ensure!(
             output.succeeded || must_fail,
             UnexpectedFailure,
@@ -161,9 +161,9 @@ impl World {
         if !refused.is_empty() {
             self.transcript.check_cause(Refusal::ParentKey)?;
         }
-        report::check_unknown(model, &output)?;
-        if !model.unknown().is_empty() {
-            self.transcript.check_cause(Refusal::UnknownLocation)?;
+        report::check_gaps(model, &output)?;
+        for (_, cause) in model.gaps() {
+            self.transcript.check_cause(cause)?;
         }
         let after = self.state_files(model);
         let is_intact = refused.iter().all(|id| states.get(id) == after.get(id));
@@ -177,7 +177,6 @@ impl World {
         let mut locations = model.locations();
         locations.retain(|id| refused.is_empty() || !model.is_blocked(id.module));
         self.check_states(model, &locations)?;
-        report::check_warnings(model, &output)?;
         ensure!(
             self.data_files(model) == data,
             SideEffect,

@@ -166,6 +166,14 @@ pub(crate) fn listed_name(name: Name) -> Name {
     if is_passphrase(name) { PROVIDER } else { name }
 }
 
+impl Apply {
+    pub(crate) const SIMPLEST: Self = Self {
+        workspace: 0,
+        start: Start::InModule,
+        runs_init: false,
+    };
+}
+
 impl Repository {
     /// The directories that have a key file.
     pub(crate) fn teams(&self) -> &'static [&'static str] {

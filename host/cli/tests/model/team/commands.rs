@@ -29,6 +29,21 @@ pub(crate) fn with_passphrase(passphrase: Option<Name>, command: &str) -> String
     }
 }
 
+/// A script that stops at the first step that fails. Each key file can have another passphrase, so
+/// keyhost gets the one for its working directory.
+pub(crate) fn script(model: &Model, checkout: usize, steps: &[&str]) -> String {
+    let mut cases = String::new();
+    for (directory, file) in model.repository.teams().iter().zip(model.files(checkout)) {
+        let path = format!("$CHECKOUT/{directory}");
+        let export = with_passphrase(file.passphrase(), ":");
+        cases += &format!("{}) {export};; ", path.trim_end_matches("/."));
+    }
+    format!(
+        "set -e; keyhost() (case $PWD in {cases}esac; command keyhost \"$@\")\n{}",
+        steps.join("\n")
+    )
+}
+
 /// The path of the test's copy of a key file version.
 pub(crate) fn archived(version: Version) -> String {
     format!("$SANDBOX/versions/{version}")

@@ -1,6 +1,7 @@
 //! Names the situations that a test plan covers. They are computed from the model, without running
 //! any program.
 
+pub(crate) mod access;
 pub(crate) mod merge;
 
 use super::case::{Change, Forgery, Kind, Layout, Start, is_passphrase};
@@ -72,6 +73,7 @@ pub(crate) fn situations(stages: &[Stage]) -> Situations {
                 ("status: fails", refusal.is_some()),
                 (UNLISTED_READER, refusal == Some(Refusal::UnlistedReader)),
             ],
+            Action::CheckAccess(who) | Action::Offboard(who) => access::conditions(stage, *who),
             Action::Change { change, .. } => vec![(self::change(*change, refusal), true)],
             Action::Retire { .. } => retire(before, stage),
             Action::Verify { .. } => vec![
@@ -221,6 +223,10 @@ fn retire(before: &Model, stage: &Stage) -> Conditions {
             model.versions.len() > before.versions.len() && !model.states.is_empty(),
         ),
         (RETIRE_UNLISTED, *refusal == Some(Refusal::UnlistedReader)),
+        (
+            "retire: refused, absent state",
+            *refusal == Some(Refusal::Absent),
+        ),
         (RETIRE_EARLIER, *refusal == Some(Refusal::Earlier)),
         (
             "retire: refused, planted state",

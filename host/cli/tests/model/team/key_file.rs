@@ -58,6 +58,11 @@ impl KeyFile {
         &self.people() | &self.recovery
     }
 
+    /// The generations that are not retired, including the current one.
+    pub(crate) fn accepted(&self) -> impl Iterator<Item = Generation> {
+        self.generations.difference(&self.retired).copied()
+    }
+
     pub(crate) fn passphrase(&self) -> Option<Name> {
         self.members
             .iter()

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::case::{Actor, Forgery, Name, PEOPLE, Repository};
+use super::case::{Actor, Forgery, Name, PEOPLE, Repository, is_passphrase};
 use super::key_file::{KeyFile, Names, Removal, Version};
 use super::refusal::Refusal;
 use crate::case::WORKSPACES;
@@ -63,6 +63,18 @@ impl Model {
         &self.versions[self.checkouts[checkout][team]]
     }
 
+    pub(crate) fn files(&self, checkout: usize) -> impl Iterator<Item = &KeyFile> {
+        self.checkouts[checkout]
+            .iter()
+            .map(|it| &self.versions[*it])
+    }
+
+    /// How many of a checkout's key files list a person or recovery key.
+    pub(crate) fn listings(&self, checkout: usize, name: Name) -> usize {
+        let lists = |file: &&KeyFile| file.names().contains(name);
+        self.files(checkout).filter(lists).count()
+    }
+
     pub(crate) fn team_of(&self, id: StateId) -> usize {
         self.repository.modules[id.module].team
     }
@@ -89,6 +101,13 @@ impl Model {
             .keys()
             .copied()
             .filter(move |id| self.team_of(*id) == team && !self.deleted.contains(&id.module))
+    }
+
+    /// The modules that a search finds, but that have no state in any workspace.
+    pub(crate) fn stateless(&self) -> impl Iterator<Item = usize> {
+        (0..self.repository.modules.len()).filter(|module| {
+            !self.deleted.contains(module) && self.states.keys().all(|id| id.module != *module)
+        })
     }
 
     pub(crate) fn name(&self, id: StateId) -> String {
@@ -157,6 +176,24 @@ impl Model {
             let writer = &self.versions[self.states.get(&id)?.version?];
             let is_listed = self.file(checkout, writer.team).lists_members_of(writer);
             (!is_listed).then_some(Refusal::UnlistedReader)
+        })
+    }
+
+    /// Why `status --check --without` must fail for any person.
+    pub(crate) fn obstacles(&self, checkout: usize) -> impl Iterator<Item = Refusal> {
+        let states = self.states.keys();
+        let problems = states.filter_map(move |id| self.problem(checkout, *id));
+        problems.chain(self.stateless().map(|_| Refusal::Absent))
+    }
+
+    /// Whether the checkout accepts a generation from before a removal, on any branch, of `name` or
+    /// of a passphrase. A key file does not show who had a passphrase, or which states a recovery
+    /// key could read, so `--without` may then fail although the oracle finds no access.
+    pub(crate) fn is_in_doubt(&self, checkout: usize, name: Name) -> bool {
+        let accepted = BTreeSet::from_iter(self.files(checkout).flat_map(KeyFile::accepted));
+        let mut removals = self.versions.iter().flat_map(|file| &file.removals);
+        removals.any(|((_, holder), known)| {
+            (*holder == name || is_passphrase(holder)) && !known.is_disjoint(&accepted)
         })
     }
 

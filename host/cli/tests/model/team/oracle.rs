@@ -27,6 +27,8 @@ pub(crate) struct Oracle {
     /// For each team secret, the people who could obtain it from any version of a key file. Old
     /// versions count, because people can keep copies.
     holders: BTreeMap<Vec<u8>, Readers>,
+    /// For each generation ID, the people who could decrypt any of its states.
+    readers: BTreeMap<String, Readers>,
 }
 
 /// The entries of a key file, and the identities that can unlock it.
@@ -47,6 +49,7 @@ impl Oracle {
             passphrases: BTreeSet::new(),
             derived: BTreeMap::new(),
             holders: BTreeMap::new(),
+            readers: BTreeMap::new(),
         }
     }
 
@@ -149,7 +152,19 @@ impl Oracle {
                 }
             }
         }
+        if let Some(id) = generation.clone() {
+            let readers = self.readers.entry(id).or_default();
+            readers.extend(decrypted.readers.iter().cloned());
+        }
         (decrypted, generation)
+    }
+
+    /// Whether a person can write a state of the generation with this ID. The data key of one such
+    /// state is enough, because a forger can reuse its metadata.
+    pub(crate) fn can_forge(&self, name: Name, id: &str) -> bool {
+        let secret = self.holders.iter().find(|it| generation_id(it.0) == id);
+        secret.is_some_and(|(_, holders)| holders.contains(name))
+            || self.readers.get(id).is_some_and(|it| it.contains(name))
     }
 }
 

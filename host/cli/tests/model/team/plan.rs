@@ -1,5 +1,6 @@
 //! Turns a case into concrete actions, each with its outcome and the model that must hold after it.
 
+mod access;
 mod apply;
 mod missed;
 mod plant;
@@ -12,6 +13,7 @@ use super::model::{Model, StateId};
 use super::refusal::Refusal;
 use crate::model::OPERATOR;
 
+pub(crate) use access::Who;
 pub(crate) use apply::{Launch, Verb};
 pub(crate) use plant::Plant;
 pub(crate) use pull::Conflict;
@@ -32,6 +34,10 @@ pub(crate) enum Action {
     /// Runs `rekey --allow-retired` for one module.
     Recover(usize),
     Status,
+    /// Runs `status --check --without`. The stage's refusal is one that holds for any person.
+    CheckAccess(Who),
+    /// Also runs the steps that the check prints. No action can follow.
+    Offboard(Who),
     Change {
         team: usize,
         change: Change,
@@ -56,19 +62,25 @@ pub(crate) enum Action {
 struct Planner {
     model: Model,
     stages: Vec<Stage>,
+    checks_access: bool,
 }
 
-pub(crate) fn plan(case: &Case) -> Vec<Stage> {
+pub(crate) fn plan(case: &Case, checks_access: bool) -> Vec<Stage> {
     let mut planner = Planner {
         model: Model::new(&case.repository),
         stages: Vec::new(),
+        checks_access,
     };
     planner.push(operator(0), Action::Create, None);
     for step in &case.steps {
         planner.step(*step);
     }
     let last = case.steps.last().map_or(0, |step| step.actor.checkout);
-    planner.status(last % case.repository.checkouts);
+    let last = last % case.repository.checkouts;
+    planner.status(last);
+    if checks_access {
+        planner.offboard(last);
+    }
     planner.stages
 }
 
@@ -117,6 +129,9 @@ impl Planner {
                 self.plant(actor.checkout, module, forgery, probe, apply);
             }
         }
+        if matches!(operation, Operation::Rekey | Operation::Retire) {
+            self.check_access(actor.checkout);
+        }
     }
 
     /// Plans a `rekey`. It re-encrypts every state that the actor can read, unless the state lists
@@ -155,6 +170,7 @@ impl Planner {
         {
             return;
         }
+        self.check_access(checkout);
         let mut states = self.model.states.keys();
         let refusal = states.find_map(|id| self.model.problem(checkout, *id));
         self.push(operator(checkout), Action::Status, refusal);

@@ -30,6 +30,17 @@ pub(crate) enum Refusal {
     UndecidedProvider,
     /// `team verify` does not accept the key file as a successor of its `--base`.
     Diverged,
+    /// For `retire` and `--without`: a module has no local state, so another checkout may have it.
+    Absent,
+    /// For `--without`: the person may be able to read or forge a state.
+    Access,
+}
+
+impl Refusal {
+    /// Whether only another branch has the state's generation.
+    pub(crate) fn needs_merge(self) -> bool {
+        matches!(self, Self::Newer | Self::Forked)
+    }
 }
 
 impl Cause for Refusal {
@@ -60,6 +71,8 @@ impl Cause for Refusal {
             Self::StalePassphrase => &["cannot give the new secret to"],
             Self::UndecidedProvider => &["cannot tell which version has the current key of"],
             Self::Diverged => &["is not a valid update of the base key file"],
+            Self::Absent => &["its backend is local, and this checkout lacks"],
+            Self::Access => &["the person still has access"],
         }
     }
 }

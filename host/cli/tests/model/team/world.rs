@@ -1,5 +1,6 @@
 //! Runs the actions of a test case with the real programs, and compares each result with the model.
 
+mod access;
 mod forge;
 mod key_files;
 mod pull;
@@ -78,6 +79,8 @@ impl World {
                 self.expect(stage, &format!("keyhost rekey --allow-retired {directory}"))?;
             }
             Action::Status => self.status(stage)?,
+            Action::CheckAccess(who) => drop(self.check_access(stage, *who)?),
+            Action::Offboard(who) => return self.offboard(stage, *who),
             Action::Change { team, change } => {
                 // Whoever starts a generation needs the passphrase that stays.
                 let passphrase = match change {

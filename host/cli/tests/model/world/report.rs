@@ -17,7 +17,7 @@ pub(super) fn check_status(model: &Model, sandbox: &Sandbox, output: &Output) ->
     let stale: Vec<_> = stale
         .map(|id| describe::state(&model.repository, id))
         .collect();
-    let must_fail = !stale.is_empty() || !model.unknown().is_empty();
+    let must_fail = !stale.is_empty() || !model.gaps().is_empty();
     ensure!(
         stale.is_empty() || !output.succeeded,
         FalsePass,
@@ -28,22 +28,21 @@ pub(super) fn check_status(model: &Model, sandbox: &Sandbox, output: &Output) ->
         UnexpectedFailure,
         "status failed"
     );
-    check_unknown(model, output)?;
+    check_gaps(model, output)?;
     let entries = serde_json::from_str::<Vec<Value>>(&output.stdout);
     ensure!(entries.is_ok(), WrongReport, "status printed no JSON array");
     let entries = entries.unwrap_or_default();
     check_entries(model, sandbox, &entries)?;
-    check_directories(model, sandbox, &entries, output)?;
-    check_warnings(model, output)
+    check_directories(model, sandbox, &entries, output)
 }
 
-pub(super) fn check_unknown(model: &Model, output: &Output) -> Checked {
-    for module in model.unknown() {
+pub(super) fn check_gaps(model: &Model, output: &Output) -> Checked {
+    for (module, _) in model.gaps() {
         let directory = model.repository.modules[module].directory();
         ensure!(
             !output.succeeded,
             FalsePass,
-            "exit code 0, but the states of {directory} are unknown"
+            "exit code 0, but some states of {directory} are unknown"
         );
         let is_named = output.stderr.contains(&directory) || output.stdout.contains(&directory);
         ensure!(
@@ -51,23 +50,6 @@ pub(super) fn check_unknown(model: &Model, output: &Output) -> Checked {
             WrongReport,
             "{directory} is not reported as unknown"
         );
-    }
-    Ok(())
-}
-
-/// Expects a warning for each initialized partial backend that no `states` block declares, because
-/// it may have states in other locations too.
-pub(super) fn check_warnings(model: &Model, output: &Output) -> Checked {
-    for (module, data) in model.repository.modules.iter().zip(&model.data) {
-        if module.is_undeclared() && data.environment.is_some() {
-            let directory = module.directory();
-            let mut warnings = output.stderr.split("warning:").skip(1);
-            ensure!(
-                warnings.any(|warning| warning.contains(&directory) && warning.contains("only")),
-                WrongReport,
-                "no warning says that only one location of {directory} is covered"
-            );
-        }
     }
     Ok(())
 }

@@ -41,13 +41,8 @@ impl Planner {
             .file(checkout, self.model.repository.modules[module].team);
         let mut removed = file.removals.keys().map(|(_, name)| *name);
         let stale = removed.rfind(|name| is_stale && is_passphrase(name));
-        let apply = Apply {
-            workspace: 0,
-            start: Start::InModule,
-            runs_init: false,
-        };
         if let Some(person) = stale.or(file.passphrase()) {
-            self.apply(Actor { person, checkout }, module, apply);
+            self.apply(Actor { person, checkout }, module, Apply::SIMPLEST);
         }
     }
 

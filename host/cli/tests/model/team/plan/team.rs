@@ -32,7 +32,9 @@ impl Planner {
         let problem = model
             .states_of(team)
             .find_map(|id| model.problem(actor.checkout, id));
-        let refusal = self.membership(actor, team).or(problem);
+        let is_own = |module: usize| model.repository.modules[module].team == team;
+        let gap = model.stateless().any(is_own).then_some(Refusal::Absent);
+        let refusal = self.membership(actor, team).or(problem).or(gap);
         let retired = model
             .file(actor.checkout, team)
             .after_retire(model.versions.len());
