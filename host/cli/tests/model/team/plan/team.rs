@@ -50,7 +50,9 @@ impl Planner {
             // Verify against every version of every team's key file. Using the other team's
             // version as the base simulates a key file that was replaced entirely.
             let diverged = (!file.extends(other)).then_some(Refusal::Diverged);
-            let refusal = self.membership(actor, team).or(diverged);
+            // An unrelated file is refused without being unlocked.
+            let locked = self.membership(actor, team).filter(|_| other.team == team);
+            let refusal = locked.or(diverged);
             self.push(actor, Action::Verify { team, base }, refusal);
         }
     }
