@@ -43,6 +43,7 @@ pub(crate) struct Advice {
     /// The module that the message is about, which may have its own configuration.
     module: Option<PathBuf>,
     environment: BTreeMap<String, String>,
+    is_workspace_unknown: bool,
     config: Option<PathBuf>,
     is_config_from_environment: bool,
     /// The `--var` options. A value is absent until a configuration shows that it is public.
@@ -222,10 +223,14 @@ impl Advice {
         self.enter(files::parent(config))
     }
 
-    /// For a message about one of several modules.
-    pub(crate) fn about(mut self, module: &Path) -> Self {
+    /// For a message about one of several modules, or about its state in `workspace`.
+    pub(crate) fn about(mut self, module: &Path, workspace: Option<&str>) -> Self {
         self.module = Some(module.to_owned());
-        self
+        self.chdir = self.module.clone().filter(|it| it != Path::new("."));
+        match workspace {
+            Some(name) => self.in_workspace(module, name),
+            None => self,
+        }
     }
 
     /// For a workspace of `module`.
@@ -235,6 +240,13 @@ impl Advice {
         if stays || workspace::chosen(module) != name {
             self.environment.insert(WORKSPACE.into(), name.into());
         }
+        self
+    }
+
+    /// For a workspace that the user has to name.
+    pub(crate) fn in_unknown_workspace(mut self) -> Self {
+        self.is_workspace_unknown = true;
+        self.environment.remove(WORKSPACE);
         self
     }
 

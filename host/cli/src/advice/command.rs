@@ -95,6 +95,13 @@ impl Advice {
         let mut words = Vec::from_iter(
             environment.map(|(name, it)| format!("{name}={}", in_shell(it.as_ref()))),
         );
+        if self.is_workspace_unknown {
+            words.push(format!(
+                "{}={}",
+                super::WORKSPACE,
+                placeholder("FAILED_WORKSPACE")
+            ));
+        }
         let config = self
             .config_word()
             .filter(|_| self.is_config_from_environment);

@@ -69,7 +69,10 @@ pub(crate) fn run(global: &Global, command: &Rekey) -> anyhow::Result<()> {
             }
             Err(error) => {
                 progress("failed");
-                stderr::error_with(&advice::current().about(place.directory), &error);
+                stderr::error_with(
+                    &advice::current().about(place.directory, place.workspace),
+                    &error,
+                );
                 errors.push(error);
             }
         }

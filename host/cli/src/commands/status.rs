@@ -79,7 +79,10 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
                 }
                 Err(error) => {
                     let error = error.context(format!("cannot examine {}", place.name()));
-                    stderr::error_with(&advice::current().about(place.directory), &error);
+                    stderr::error_with(
+                        &advice::current().about(place.directory, place.workspace),
+                        &error,
+                    );
                     errors.push(error);
                 }
             }

@@ -1,5 +1,6 @@
 //! Queries to Git.
 
+use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -48,19 +49,31 @@ pub(super) fn is_in_repository(file: &Path) -> bool {
     repository(&directory_of(file)).is_some() || env_path::get("GIT_DIR").is_some()
 }
 
-/// Every version of the file at an absolute path that this clone has, on any branch or in a reflog.
-pub(super) fn versions(file: &Path) -> Option<Vec<Vec<u8>>> {
-    let (directory, name) = (directory_of(file), file.file_name()?);
-    let list = "--literal-pathspecs rev-list --all --reflog --full-history --objects --missing=allow-any --";
-    let arguments = Vec::from_iter(list.split(' ').map(OsStr::new).chain([name]));
-    let objects = run(&directory, &arguments)?;
-    let lines = objects.split(|byte| *byte == b'\n');
-    let own = lines.filter(|line| line.ends_with(name.as_bytes()));
-    let ids = own.filter_map(|line| str::from_utf8(line.split(|byte| *byte == b' ').next()?).ok());
-    Some(
-        ids.filter_map(|id| run(&directory, &["cat-file", "blob", id]))
-            .collect(),
-    )
+/// Every version of the files whose names end with one of the `suffixes`, in any directory, on any
+/// branch or in a reflog. Fails if the clone lacks part of its history.
+pub(super) fn versions(root: &Path, suffixes: &BTreeSet<String>) -> Result<Vec<Vec<u8>>, Message> {
+    if output(root, &["rev-parse", "--is-shallow-repository"])?.starts_with(b"true") {
+        return Err(message!(
+            "the clone is shallow",
+            help = "run `git fetch --unshallow`"
+        ));
+    }
+    let patterns = suffixes
+        .iter()
+        .map(|it| format!("*{}", glob::Pattern::escape(it)));
+    // Most options only keep the user's settings from changing the output.
+    let log = "-c log.follow=false -c log.diffMerges=separate log --all --reflog --full-history -m \
+        --root --raw --diff-filter=d --no-renames --no-abbrev --no-color --no-show-signature --format= --";
+    let changes = output(
+        root,
+        &Vec::from_iter(log.split(' ').map(str::to_owned).chain(patterns)),
+    )?;
+    // A line starts with the old and new mode, and the old and new object.
+    let changes = String::from_utf8_lossy(&changes);
+    let ids = BTreeSet::from_iter(changes.lines().filter_map(|line| line.split(' ').nth(3)));
+    ids.iter()
+        .map(|id| output(root, &["cat-file", "blob", id]))
+        .collect()
 }
 
 /// Whether a `git revert` is in progress in the file's repository.

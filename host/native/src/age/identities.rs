@@ -174,6 +174,7 @@ impl Identities {
             Source::File(path) if matches!(path.try_exists(), Ok(false)) || is_other_key(path) => {
                 false
             }
+            Source::File(path) if path.as_os_str() == "/dev/null" => false,
             _ => !loaded.as_ref().is_some_and(KeyFile::is_complete),
         }) || self.lacks_private_key(tags)
     }

@@ -74,12 +74,15 @@ fn show(setup: &Setup, findings: impl IntoIterator<Item = Finding>) {
                 .join(module)
                 .canonicalize()
                 .unwrap_or_default();
-            let mut events = events
-                .get_or_insert_with(|| setup.agent.take_events())
-                .iter();
-            if let Some(last) = events.rfind(|it| it.directory == directory) {
-                advice = advice.in_workspace(module, &last.workspace);
-            }
+            let events = events.get_or_insert_with(|| setup.agent.take_events());
+            let own = events.iter().filter(|it| it.directory == directory);
+            let mut workspaces = Vec::from_iter(own.map(|it| &it.workspace));
+            workspaces.dedup();
+            advice = match workspaces[..] {
+                [] => advice,
+                [only] => advice.in_workspace(module, only),
+                _ => advice.in_unknown_workspace(),
+            };
         }
         setup.agent.warn_once(&advice.describe(&finding));
     }

@@ -34,7 +34,7 @@ impl Keys {
             Some((_, states)) => states.push(place.name()),
             None => self.0.push((key, vec![place.name()])),
         }
-        let advice = advice::current().about(place.directory);
+        let advice = advice::current().about(place.directory, place.workspace);
         for problem in &status.problems {
             text += &format_row("problem", &advice.complete_help(problem));
         }

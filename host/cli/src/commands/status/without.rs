@@ -25,6 +25,9 @@ pub(super) fn describe(global: &Global, command: &Status, report: &AccessReport)
     text.extend(limits.map(|it| format!("  {it}\n")));
     if !report.steps.is_empty() {
         text += "\nThese steps remain:\n";
+        if named_directories(global, command).is_some() {
+            text += "  # If other directories use this configuration too, first repeat this check with all of them.\n";
+        }
         let lines = report.steps.iter().map(|it| line(global, command, it));
         text.extend(lines.map(|it| format!("  {it}\n")));
     }
@@ -41,17 +44,13 @@ fn line(global: &Global, command: &Status, step: &Step) -> String {
         line => line,
     };
     // `rekey` has to cover what `retire` examines.
-    let (rekeyed, retired) = match global.named_config() {
-        Some(_) => (
-            command.modules.directories.clone(),
-            paths(&command.modules.directories),
-        ),
-        None => (
-            vec![Retirement::repository(&global.config_path(), true)],
-            String::new(),
-        ),
-    };
-    let advice = advice::current().searching(&rekeyed);
+    let named = named_directories(global, command);
+    let top = [Retirement::repository(
+        &global.config_path(),
+        global.named_config().is_none(),
+    )];
+    let advice = advice::current().searching(named.unwrap_or(&top));
+    let retired = paths(named.unwrap_or_default());
     match step {
         Step::Manual(text) => format!("# {text}"),
         Step::Team(selector, arguments) => team(selector, words(arguments)),
@@ -67,6 +66,12 @@ fn line(global: &Global, command: &Status, step: &Step) -> String {
             advice.command(&format!("keyhost rekey{options} {directory}"))
         }
     }
+}
+
+/// The directories to which the user has limited a named configuration.
+fn named_directories<'a>(global: &Global, command: &'a Status) -> Option<&'a [PathBuf]> {
+    let directories = &command.modules.directories[..];
+    (global.named_config().is_some() && directories != [PathBuf::from(".")]).then_some(directories)
 }
 
 fn words(all: &[impl AsRef<str>]) -> String {

@@ -2,6 +2,7 @@
 
 use keyhost_config::reference::Address;
 use keyhost_config::target::TargetName;
+use keyhost_secrets::file;
 use keyhost_secrets::message::message;
 
 use super::checks::check_saved_plan;
@@ -9,6 +10,7 @@ use super::dispatch::Resolved;
 use super::provide::module_suffix;
 use super::sessions::Agent;
 use crate::error::Result;
+use crate::keys::envelope::Contents;
 use crate::keys::key_provider::KeyProviders;
 use crate::keys::key_provider::metadata::StoredMetadata;
 use crate::keys::key_provider::team::error::TeamError;
@@ -17,6 +19,7 @@ use crate::opentofu::unit::UnitError;
 use crate::opentofu::unit::caller::Caller;
 use crate::opentofu::unit::command_line::CommandLine;
 use crate::opentofu::unit::environment::Environment;
+use crate::opentofu::unit::local_state::MAXIMUM_SIZE;
 use crate::opentofu::unit::resolver::Unit;
 
 const SETTING: &str = "refuse_reader_changes";
@@ -112,11 +115,22 @@ impl KeyProviders<'_> {
         new: &StoredMetadata,
     ) -> Result<()> {
         let command = || CommandLine::of_tofu(&Environment::current());
-        match self.config.depends_on_location() && command().applies_saved_plan("".as_ref()) {
-            // `check_plan` has already refused a plan of an earlier generation.
-            true => check_saved_plan(self, &TargetName::State, stored, new),
-            false => Ok(()),
+        if !(self.config.depends_on_location() && command().applies_saved_plan("".as_ref())) {
+            return Ok(());
         }
+        // The block of an earlier release does not say whether a request is for the plan. So the
+        // plan's stricter rule applies, unless the plan itself has the current generation.
+        let plan = (command().words().last())
+            .and_then(|path| file::read(path.as_ref(), MAXIMUM_SIZE).ok());
+        let target = match plan.map(Contents::of) {
+            Some(Ok(Contents::Encrypted(plan)))
+                if Readers::of_envelope(&plan).generation == Readers::of(new).generation =>
+            {
+                TargetName::State
+            }
+            _ => TargetName::Plan,
+        };
+        check_saved_plan(self, &target, stored, new)
     }
 }
 

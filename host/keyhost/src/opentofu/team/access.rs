@@ -29,10 +29,12 @@ use crate::keys::state::fallbacks;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::{Gap, Inventory};
 use crate::opentofu::tofu::{Module, Status};
-use crate::opentofu::unit::caller::{directory_of, identity};
+use crate::opentofu::unit::caller::{canonical, directory_of, identity};
 use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::gap::Sign;
+use crate::opentofu::unit::root_modules::find_unused_modules;
 use crate::opentofu::unit::site::StateVariables;
+use crate::opentofu::unit::tree::repository;
 
 pub use person::Who;
 pub use report::{AccessReport, Step};
@@ -145,6 +147,18 @@ impl Access {
         self.found.extend(found.key_files);
         self.gaps.extend(found.errors);
         self.gaps.extend(incomplete_checkout(top));
+        let source = canonical(top);
+        if repository(&source).is_some_and(|root| root != source) {
+            (self.limits).insert(
+                "the rest of the repository, since the search did not start at its root".to_owned(),
+            );
+        }
+        for module in find_unused_modules(top).iter().filter(|it| *it != top) {
+            let module = shown(&canonical(module));
+            (self.limits).insert(format!(
+                "{module}, which may have a local state in another checkout"
+            ));
+        }
         for path in found.configs.iter().filter(|_| lookup.is_enabled) {
             if !self.shared.contains_key(&identity(path))
                 && let Err(error) = self.add_unused_config(inventory, path)

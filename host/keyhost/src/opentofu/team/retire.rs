@@ -38,6 +38,8 @@ pub struct Retirement<'a> {
     fallback_texts: Vec<String>,
     states: usize,
     absent: usize,
+    /// The local states that the key file's workspace would have. Not every module needs one.
+    unlisted: Vec<Message>,
 }
 
 impl<'a> TeamKey<'a> {
@@ -61,6 +63,7 @@ impl<'a> TeamKey<'a> {
             fallback_texts: Vec::new(),
             states: 0,
             absent: 0,
+            unlisted: Vec::new(),
         })
     }
 }
@@ -130,6 +133,9 @@ impl Retirement<'_> {
     /// If a state may still need an earlier generation or a fallback.
     pub fn check(&self) -> Result<usize> {
         match self.blockers.is_empty() {
+            true if self.states == 0 && !self.unlisted.is_empty() => {
+                Err(self.refusal("cannot retire earlier keys for", &self.unlisted))
+            }
             true => Ok(self.states),
             false => Err(self.refusal("cannot retire earlier keys for", &self.blockers)),
         }

@@ -103,11 +103,19 @@ impl Team {
         }
         // If the other key file is intact, the data just belongs to another team.
         copy.has_lost(generation).then(|| {
-            format!(
-                "an earlier {} had that generation; to use it in place of this key file, run `{}`",
-                shown_text::path(&relative(&copy.original)),
-                copy.restore_command(&self.block.path)
-            )
+            let original = relative(&copy.original);
+            let name = shown_text::path(&original);
+            match directory_for(&copy.original) == directory_for(&self.block.path) {
+                true => format!(
+                    "an earlier {name} had that generation; to use it in place of this key file, run `{}`",
+                    copy.restore_command(&self.block.path)
+                ),
+                // Other states may need this key file, so it must not be replaced.
+                false => format!(
+                    "an earlier {name} had that generation; check out the branch that has it, or restore it from {} together with its keyhost.hcl",
+                    copy.word()
+                ),
+            }
         })
     }
 }

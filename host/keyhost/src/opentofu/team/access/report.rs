@@ -9,7 +9,7 @@ use keyhost_secrets::message::{Explain, Message, message};
 use super::person::{Person, Who};
 use super::{Access, State};
 use crate::error::{Error, Result};
-use crate::keys::key_provider::team::contents::{Contents, Holder};
+use crate::keys::key_provider::team::contents::{Contents, Generation, Holder};
 use crate::keys::key_provider::team::error::TeamError;
 use crate::keys::key_provider::team::file::KeyFile;
 use crate::keys::key_provider::team::metadata::Id;
@@ -112,19 +112,26 @@ impl Access {
             match KeyFile::read(&relative(path)) {
                 Ok(file) => files.extend([(path.clone(), file.contents)]),
                 // It accepts nothing, and a state that needs it is reported as unreadable.
-                Err(Error::Team(TeamError::Missing(_))) => continue,
+                Err(Error::Team(TeamError::Missing(_))) => {}
                 Err(error) => gaps.push(error.explain()),
             }
-            match repository(path).map_or(Some(Vec::new()), |_| git::versions(path)) {
-                Some(texts) => {
+        }
+        // A key file may have been moved or renamed.
+        let names = files.keys().filter_map(|it| it.file_name()?.to_str());
+        let suffixes = BTreeSet::from_iter(names.chain([".team"]).map(str::to_owned));
+        for root in BTreeSet::from_iter(files.keys().filter_map(|it| repository(it))) {
+            match git::versions(root, &suffixes) {
+                Ok(texts) => {
                     let parsed = texts.iter().flat_map(|it| KeyFile::parse(it, ""));
                     committed.extend(parsed.map(|it| it.contents));
                 }
-                None => gaps.push(message!(
-                    "Git cannot list the earlier versions of {}",
-                    shown(path),
-                    help = "check that `git log --all` works there"
-                )),
+                Err(cause) => gaps.push(
+                    message!(
+                        "cannot read the earlier versions of the key files from Git",
+                        cause = cause
+                    )
+                    .or_help(Some("use a complete clone, made without --filter")),
+                ),
             }
         }
         (files, committed)
@@ -190,12 +197,28 @@ impl Check<'_> {
             changes.push(vec!["rotate".to_owned()]);
             is_exposed = true;
         }
+        self.key_file_limits(path, contents);
         let users = Vec::from_iter(self.access.teams.iter().filter(|it| it.file == path));
-        let Some(user) = users.iter().min_by_key(|it| !it.is_for_states) else {
-            if is_exposed {
-                self.advise(format!(
-                    "No state uses {name}. Delete or exclude it, or select it with --var or TF_WORKSPACE and run `team remove` and `team retire`."
+        let mut bypassed = BTreeSet::new();
+        for other in users.iter().filter(|it| !it.fallbacks.is_empty()) {
+            let config = &other.selector.config;
+            for fallback in &other.fallbacks {
+                self.find(format!("{}: {fallback}", shown(config)));
+            }
+            if bypassed.insert(config) {
+                (self.retirements).push(Step::Retire(
+                    other.selector.clone(),
+                    &["--remove-fallbacks"],
                 ));
+            }
+        }
+        // Without its states, changing a key file could strand them, or fork another team's file.
+        let Some(user) = users.iter().find(|it| it.is_for_states) else {
+            if is_exposed {
+                self.advise(match users.is_empty() {
+                    true => format!("Declare the states of {name} in a `states` block. If it has none, exclude the file there."),
+                    false => format!("Repeat this check where the states of {name} are, then update any copy of that file."),
+                });
             }
             return;
         };
@@ -210,22 +233,31 @@ impl Check<'_> {
                 push_new(&mut self.rekeys, Step::RekeyFile(path.to_owned()));
             }
         }
-        let mut bypassed = BTreeSet::new();
-        for other in users.iter().filter(|it| !it.fallbacks.is_empty()) {
-            let config = &other.selector.config;
-            for fallback in &other.fallbacks {
-                self.find(format!("{}: {fallback}", shown(config)));
-            }
-            if bypassed.insert(config) {
-                (self.retirements).push(Step::Retire(
-                    other.selector.clone(),
-                    &["--remove-fallbacks"],
-                ));
-            }
-        }
         if is_exposed && bypassed.is_empty() {
             self.retirements
                 .push(Step::Retire(user.selector.clone(), &[]));
+        }
+    }
+
+    /// Names the places where the person's earlier access to a key file may live on.
+    fn key_file_limits(&mut self, path: &Path, contents: &Contents) {
+        let (name, is_known) = (shown(path), |it: &Generation| {
+            self.known.contains(&it.reference.id)
+        });
+        let was_read = |it: &State| it.status.exists && it.file.as_deref() == Some(path);
+        if contents.generations.iter().any(is_known) && !self.access.states.iter().any(was_read) {
+            (self.report.limits).push(format!("the states of {name}, of which none was found"));
+        }
+        let is_open = |all: &Contents| {
+            all.generations
+                .iter()
+                .any(|it| !it.is_retired && is_known(it))
+        };
+        let committed = git::committed(path).and_then(|it| KeyFile::parse(&it, "").ok());
+        if !is_open(contents) && committed.is_some_and(|it| is_open(&it.contents)) {
+            (self.report.limits).push(format!(
+                "other checkouts, which accept their forgeries until you commit {name}"
+            ));
         }
     }
 

@@ -35,6 +35,21 @@ impl Retirement<'_> {
             };
             found.extend(self.examine_state(&module, &workspace, &name)?);
         }
+        // With a key file per workspace, this one's workspace may not be listed at all.
+        let site = module.unit(workspace::DEFAULT)?.site;
+        let agent = module.runner.agent();
+        let selected = agent
+            .environment()
+            .workspace(self.key.providers.config.directory());
+        let is_own = |unit| self.file().use_by(agent, &unit, false) == Use::Own;
+        if found.is_empty() && module.unit(&selected).is_ok_and(is_own) {
+            found.push(false);
+            self.unlisted.extend(site.backend.state_path(&selected).map(|path| message!(
+                "{name}: its backend is local, and this checkout lacks {}",
+                shown(&path),
+                help = "use the checkout that has the state; if no state needs the key file, delete it instead"
+            )));
+        }
         self.absent += usize::from(!found.is_empty() && !found.contains(&true));
         Ok(gap)
     }
