@@ -47,6 +47,8 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
     while let Some(directory) = pending.pop() {
         let listing = match Listing::read(&directory) {
             Ok(it) if directory != top && (it.is_download() || it.is_repository) => continue,
+            // A home directory inside the checkout has the copies of earlier key files.
+            Ok(_) if directory.ends_with("keyhost/team-keys") => continue,
             Ok(listing) => listing,
             Err(error) => {
                 found.errors.extend(unreadable(&directory, error));
