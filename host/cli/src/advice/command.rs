@@ -2,25 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+use clap::CommandFactory;
 use keyhost::tofu::program;
 use keyhost_config::lookup::relative_to;
 use keyhost_secrets::message::help_line;
 
 use super::{Advice, config_of, is_pipe, locate};
+use crate::cli::Cli;
 use crate::cli::help::options::affects;
 use crate::files::{in_shell, is_standard_stream};
 
 const PROGRAM: &str = "keyhost ";
-
-/// The options of `rekey` and `status` whose value must not be taken for a directory.
-const VALUE_OPTIONS: [&str; 6] = [
-    "--key-file",
-    "--migrate-from",
-    "--migrate-to",
-    "--recovery-identity",
-    "--tofu",
-    "--without",
-];
 
 impl Advice {
     /// Completes each command that is in backquotes, or indented on a line of its own.
@@ -158,7 +150,7 @@ impl Advice {
                         .into_iter()
                         .chain(migration),
                 );
-                if self.directories != [Path::new(".")] && lacks_directory(&rest) {
+                if self.directories != [Path::new(".")] && lacks_directory(name, &rest) {
                     after.extend(self.directories.iter().map(|it| self.path_word(it)));
                 }
             }
@@ -269,9 +261,19 @@ fn takes_options(arguments: &str) -> bool {
 }
 
 /// Whether the arguments of `rekey` or `status` end where a first directory can follow.
-fn lacks_directory(arguments: &str) -> bool {
+fn lacks_directory(command: &str, arguments: &str) -> bool {
     let words = shell_words::split(arguments).unwrap_or_default();
-    let takes_value = |word: &String| VALUE_OPTIONS.contains(&word.as_str());
+    let program = Cli::command();
+    let takes_value = |word: &String| {
+        let commands = program
+            .find_subcommand(command)
+            .into_iter()
+            .chain([&program]);
+        let options = commands.flat_map(clap::Command::get_arguments);
+        let mut names =
+            (options.filter(|it| it.get_action().takes_values())).filter_map(clap::Arg::get_long);
+        names.any(|name| word.strip_prefix("--") == Some(name))
+    };
     match &words[..] {
         [] => true,
         [.., option, _] if takes_value(option) => true,

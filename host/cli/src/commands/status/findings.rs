@@ -112,7 +112,7 @@ impl Findings {
             ""
         };
         format!(
-            "if the configuration is current and you can decrypt the states, run `keyhost rekey{options}` on the same directories"
+            "if the configuration is current and you can decrypt the states, run `keyhost rekey{options}`"
         )
     }
 }
