@@ -115,7 +115,8 @@ pub(crate) fn run(global: &Global, command: &Status) -> anyhow::Result<()> {
     }
     if !report.findings.is_empty() {
         bail!(message!(
-            "the person still has access",
+            "{} still has access",
+            report.who,
             help = "follow the steps above, then repeat this check"
         ));
     }

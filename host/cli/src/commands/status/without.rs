@@ -12,12 +12,15 @@ use crate::{advice, files};
 
 /// What no search of a checkout can show.
 const LIMITS: [&str; 2] = [
-    "backups, bucket versions, saved plans and copies that they kept",
+    "backups, bucket versions, saved plans and copies that were made earlier",
     "directories that were skipped or not searched, and commits that this clone lacks",
 ];
 
 pub(super) fn describe(global: &Global, command: &Status, report: &AccessReport) -> String {
-    let mut text = "\nthe person\n".to_owned();
+    let mut text = String::new();
+    if !report.who.is_empty() {
+        text += &format!("\naccess of {}\n", report.who);
+    }
     text.extend(report.keys.iter().map(|it| format_row("key", it)));
     text.extend(report.findings.iter().map(|it| format_row("access", it)));
     text += "\nkeyhost cannot judge\n";

@@ -72,7 +72,7 @@ impl Cause for Refusal {
             Self::UndecidedProvider => &["cannot tell which version has the current key of"],
             Self::Diverged => &["is not a valid update of the base key file"],
             Self::Absent => &["its backend is local, and this checkout lacks"],
-            Self::Access => &["the person still has access"],
+            Self::Access => &["still has access"],
         }
     }
 }

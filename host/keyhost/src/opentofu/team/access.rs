@@ -17,7 +17,7 @@ use keyhost_config::workspace;
 use keyhost_policy::kind::PluginKind;
 use keyhost_secrets::message::{Explain, Message, message};
 
-use super::key_files::{self, resolved};
+use super::key_files;
 use super::retire::incomplete_checkout;
 use super::setup::recipients;
 use super::{Selector, TeamKey};
@@ -29,7 +29,7 @@ use crate::keys::state::fallbacks;
 use crate::opentofu::agent::{Agent, Session};
 use crate::opentofu::inventory::{Gap, Inventory};
 use crate::opentofu::tofu::{Module, Status};
-use crate::opentofu::unit::caller::{canonical, directory_of, identity};
+use crate::opentofu::unit::caller::{canonical, directory_of, identity, resolved};
 use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::gap::Sign;
 use crate::opentofu::unit::root_modules::find_unused_modules;

@@ -1,5 +1,6 @@
 //! Removes the fallbacks and unused blocks that `keyhost team convert` leaves in a configuration.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use keyhost_config::encryption_editor::EncryptionEditor;
@@ -65,7 +66,7 @@ impl TeamKey<'_> {
         } = fallbacks::obsolete(self.providers)?;
         let (file, mut recipients_files) = (KeyFile::read(self.path())?, Vec::new());
         // The configuration may select other key files, which need their members' blocks too.
-        let others = Vec::from_iter(self.other_files().map(|(_, contents)| contents));
+        let others = LazyCell::new(|| Vec::from_iter(self.other_files().map(|(_, it)| it)));
         let mut other_members = BTreeSet::new();
         for address in &providers {
             let mut members = others

@@ -13,9 +13,10 @@ use memchr::memmem;
 use super::TeamKey;
 use crate::error::Error;
 use crate::keys::key_provider::team::contents::Contents;
+use crate::keys::key_provider::team::copies;
 use crate::keys::key_provider::team::file::{HEADER, KeyFile};
 use crate::opentofu::unit::UnitError;
-use crate::opentofu::unit::caller::canonical;
+use crate::opentofu::unit::caller::{canonical, resolved};
 use crate::opentofu::unit::environment::Environment;
 use crate::opentofu::unit::error::shown;
 use crate::opentofu::unit::lookup::Lookup;
@@ -48,7 +49,7 @@ pub(super) fn search(lookup: &Lookup, top: &Path) -> Found {
         let listing = match Listing::read(&directory) {
             Ok(it) if directory != top && (it.is_download() || it.is_repository) => continue,
             // A home directory inside the checkout has the copies of earlier key files.
-            Ok(_) if directory.ends_with("keyhost/team-keys") => continue,
+            Ok(_) if directory.ends_with(copies::DIRECTORY) => continue,
             Ok(listing) => listing,
             Err(error) => {
                 found.errors.extend(unreadable(&directory, error));
@@ -79,11 +80,6 @@ fn has_header(path: &Path) -> io::Result<bool> {
         File::open(path)?.take(HEAD_LENGTH).read_to_end(&mut head)?;
     }
     Ok(memmem::find(&head, HEADER.as_bytes()).is_some())
-}
-
-/// The one path of a key file that links may share.
-pub(super) fn resolved(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
 
 impl TeamKey<'_> {

@@ -132,6 +132,11 @@ pub(crate) fn canonical(directory: &Path) -> PathBuf {
     fs::canonicalize(directory.join(".")).unwrap_or_else(|_| directory.to_owned())
 }
 
+/// The one path of a file that links may share.
+pub(crate) fn resolved(file: &Path) -> PathBuf {
+    fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
+}
+
 /// The path that identifies a configuration across processes. A symbolic link to a file counts as a
 /// separate configuration, because relative paths start in the link's directory.
 pub(crate) fn identity(config: &Path) -> PathBuf {

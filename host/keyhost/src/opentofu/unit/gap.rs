@@ -1,11 +1,13 @@
 //! Signs of a state that the inventory does not cover.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use keyhost_secrets::message::{Explain, Message};
 use keyhost_secrets::shown_text::sanitize;
 
+use super::caller::directory_of;
+use super::declared::Declared;
 use super::error::{module_name, shown};
 use super::suggestion::Suggestion;
 
@@ -66,6 +68,24 @@ impl Gap {
     pub(crate) fn new(module: impl Into<PathBuf>, sign: Sign) -> Self {
         let module = module.into();
         Self { module, sign }
+    }
+
+    /// The gap of a local state that this checkout lacks, unless its `path` is excluded.
+    pub(crate) fn of_absent_state(
+        declared: &Declared,
+        module: &Path,
+        path: PathBuf,
+    ) -> Option<Self> {
+        let suggestion = Suggestion::new(declared, module);
+        let advice = match path.starts_with(directory_of(&suggestion.config)) {
+            _ if declared.excludes(&path) => return None,
+            true => format!(
+                "if there is no such state, {}",
+                suggestion.exclude_file(&path)
+            ),
+            false => "if no state needs the key file, delete that file instead".to_owned(),
+        };
+        Some(Self::new(module, Sign::NoLocalState { path, advice }))
     }
 
     /// Whether no correct setup has this gap. Such a gap fails `status --check` and `rekey`, which

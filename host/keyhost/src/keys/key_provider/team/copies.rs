@@ -18,6 +18,9 @@ use super::file::KeyFile;
 use super::metadata::GenerationRef;
 use crate::keys::file::{self, Access, Content};
 
+/// Where the copies are, below the user's data directory.
+pub(crate) const DIRECTORY: &str = "keyhost/team-keys";
+
 /// Keeps a copy of the key file at `path`. It replaces only a copy with the same secrets.
 pub(crate) fn keep(path: &Path, current: &GenerationRef, content: Content<'_>) -> io::Result<()> {
     // Unit tests share the developer's environment.
@@ -121,7 +124,7 @@ impl Team {
 }
 
 fn root() -> Option<PathBuf> {
-    Some(env_path::data_home()?.join("keyhost/team-keys"))
+    Some(env_path::data_home()?.join(DIRECTORY))
 }
 
 /// The directory for the copies of a key file, which need not exist.

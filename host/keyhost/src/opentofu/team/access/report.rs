@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use keyhost_config::lookup::relative;
 use keyhost_secrets::message::{Explain, Message, message};
+use keyhost_secrets::shown_text::sanitize;
 
 use super::person::{Person, Who};
 use super::{Access, State};
@@ -23,6 +24,8 @@ use crate::opentofu::unit::tree::repository;
 #[derive(Default)]
 #[non_exhaustive]
 pub struct AccessReport {
+    /// The name by which the report refers to the person. It is empty if no key was found.
+    pub who: String,
     /// Describes each of the person's keys.
     pub keys: Vec<String>,
     /// Each way in which the person may decrypt or forge a state.
@@ -85,7 +88,9 @@ impl Access {
                 known.extend(readers.generation.map(|it| it.id));
             }
         }
+        let who = sanitize(&Vec::from_iter(who.iter().map(Who::word)).join(" or "));
         let mut check = Check {
+            who: &who,
             access: self,
             files: &files,
             committed: &committed,
@@ -94,6 +99,8 @@ impl Access {
             report,
             rekeys: Vec::new(),
             retirements: Vec::new(),
+            rotated: BTreeSet::new(),
+            retired: BTreeSet::new(),
         };
         check.configurations();
         files.iter().for_each(|(path, it)| check.key_file(path, it));
@@ -139,6 +146,7 @@ impl Access {
 }
 
 struct Check<'a> {
+    who: &'a str,
     access: &'a Access,
     files: &'a BTreeMap<PathBuf, Contents>,
     /// The versions of `files` in Git.
@@ -150,6 +158,10 @@ struct Check<'a> {
     report: AccessReport,
     rekeys: Vec<Step>,
     retirements: Vec<Step>,
+    /// The files to commit before `rekeys`.
+    rotated: BTreeSet<String>,
+    /// The files to commit after `retirements`.
+    retired: BTreeSet<String>,
 }
 
 impl Check<'_> {
@@ -158,7 +170,7 @@ impl Check<'_> {
             for key in Vec::from_iter(list.keys.iter().filter(|it| self.person.is(it))) {
                 self.find(format!("{} lists {key}", list.name));
                 if !list.is_obsolete {
-                    self.advise(format!("Remove {key} from {}.", list.name));
+                    self.advise(format!("Remove {key} from {}, and commit that.", list.name));
                 }
             }
         }
@@ -175,14 +187,14 @@ impl Check<'_> {
     }
 
     fn key_file(&mut self, path: &Path, contents: &Contents) {
-        let name = shown(path);
+        let (who, name) = (self.who, shown(path));
         let mut changes = self.holders(&name, contents);
         let mut is_exposed = !changes.is_empty();
         for generation in contents.accepted().map(|it| it.reference) {
             if changes.is_empty() && self.known.contains(&generation.id) {
                 let number = generation.number;
                 self.find(format!(
-                    "{name} accepts generation {number}, whose secret they may know"
+                    "{name} accepts generation {number}, whose secret {who} may know"
                 ));
                 is_exposed = true;
             }
@@ -197,7 +209,9 @@ impl Check<'_> {
             changes.push(vec!["rotate".to_owned()]);
             is_exposed = true;
         }
-        self.key_file_limits(path, contents);
+        let head = git::committed(path).and_then(|it| KeyFile::parse(&it, "").ok());
+        let head = head.as_ref().map(|it| &it.contents);
+        self.key_file_limits(path, contents, head);
         let users = Vec::from_iter(self.access.teams.iter().filter(|it| it.file == path));
         let mut bypassed = BTreeSet::new();
         for other in users.iter().filter(|it| !it.fallbacks.is_empty()) {
@@ -206,6 +220,7 @@ impl Check<'_> {
                 self.find(format!("{}: {fallback}", shown(config)));
             }
             if bypassed.insert(config) {
+                self.retired.insert(shown(config));
                 (self.retirements).push(Step::Retire(
                     other.selector.clone(),
                     &["--remove-fallbacks"],
@@ -222,11 +237,21 @@ impl Check<'_> {
             }
             return;
         };
+        let is_uncommitted = head.is_some_and(|it| !it.has(&contents.current().reference));
+        if !changes.is_empty() || is_exposed && is_uncommitted {
+            self.rotated.insert(name.clone());
+        }
+        if is_exposed || !bypassed.is_empty() && contents.accepted().next().is_some() {
+            self.retired.insert(name);
+        }
         for arguments in changes {
             if arguments.iter().any(|it| it == "--revoked") {
                 let shared = contents.providers().map(|it| it.address.to_string());
                 let shared = Vec::from_iter(shared.filter(|it| !self.person.has(it)));
-                self.advise(format!("Revoke their access to {}.", shared.join(" and ")));
+                self.advise(format!(
+                    "Revoke any access that {who} has to {}.",
+                    shared.join(" and ")
+                ));
             }
             (self.report.steps).push(Step::Team(user.selector.clone(), arguments));
             if (self.access.states.iter()).any(|it| it.file.as_deref() == Some(path)) {
@@ -239,8 +264,9 @@ impl Check<'_> {
         }
     }
 
-    /// Names the places where the person's earlier access to a key file may live on.
-    fn key_file_limits(&mut self, path: &Path, contents: &Contents) {
+    /// Names the places where the person's earlier access to a key file may live on. `head` is the
+    /// file's version in the current commit.
+    fn key_file_limits(&mut self, path: &Path, contents: &Contents, head: Option<&Contents>) {
         let (name, is_known) = (shown(path), |it: &Generation| {
             self.known.contains(&it.reference.id)
         });
@@ -253,10 +279,10 @@ impl Check<'_> {
                 .iter()
                 .any(|it| !it.is_retired && is_known(it))
         };
-        let committed = git::committed(path).and_then(|it| KeyFile::parse(&it, "").ok());
-        if !is_open(contents) && committed.is_some_and(|it| is_open(&it.contents)) {
+        if !is_open(contents) && head.is_some_and(is_open) {
             (self.report.limits).push(format!(
-                "other checkouts, which accept their forgeries until you commit {name}"
+                "other checkouts, which accept states that {} forges until you commit {name}",
+                self.who
             ));
         }
     }
@@ -264,6 +290,7 @@ impl Check<'_> {
     /// Finds the person among a file's holders. Returns the arguments of the `team` commands that
     /// lead to a generation without them.
     fn holders(&mut self, file: &str, contents: &Contents) -> Vec<Vec<String>> {
+        let who = self.who;
         let (mut add, mut remove) = (vec!["add".to_owned()], vec!["remove".to_owned()]);
         let (own, others): (Vec<_>, Vec<_>) =
             contents.holders().partition(|it| self.person.has(&it.id()));
@@ -285,7 +312,7 @@ impl Check<'_> {
             };
             if self.person.is_behind(provider) {
                 self.find(format!(
-                    "{file} lists {holder}, which has them as a recipient"
+                    "{file} lists {holder}, which has {who} as a recipient"
                 ));
                 add.push(holder.id());
             } else {
@@ -297,14 +324,14 @@ impl Check<'_> {
         }
         if (contents.members.iter()).all(|it| self.person.has(&it.holder.id())) {
             self.advise(format!(
-                "Have them add another member to {file}, or replace it like a lost key file."
+                "Have {who} add another member to {file}, or replace it like a lost key file."
             ));
         }
         // `remove` fails while a provider's block differs from its entry.
         let mut changes = Vec::from_iter([add, remove].into_iter().filter(|it| it.len() > 1));
         if changes.is_empty() && self.known.contains(&contents.current().reference.id) {
             self.find(format!(
-                "they may know the current secret of {file}, from another branch, commit or copy of it"
+                "{who} may know the current secret of {file}, from another branch, commit or copy of it"
             ));
             changes.push(vec!["rotate".to_owned()]);
         }
@@ -312,6 +339,7 @@ impl Check<'_> {
     }
 
     fn state(&mut self, state: &State) {
+        let who = self.who;
         let (name, status, readers) = (&state.name, &state.status, &state.status.readers);
         if !status.exists {
             return (self.report.limits).push(format!("{name}, which has no state"));
@@ -323,7 +351,7 @@ impl Check<'_> {
                 .generation
                 .is_some_and(|it| self.known.contains(&it.id));
         if is_readable {
-            self.find(format!("they can read the state of {name}"));
+            self.find(format!("{who} can read the state of {name}"));
         }
         let has_generation = |it: &Contents| readers.generation.is_some_and(|own| it.has(&own));
         let own = state.file.as_ref().and_then(|it| self.files.get(it));
@@ -353,7 +381,7 @@ impl Check<'_> {
         if !options.is_empty() {
             // A plain `rekey` fails for this state, so this one comes first.
             self.advise(format!(
-                "Review the state of {name}, which they could have forged."
+                "Review the state of {name}, which {who} could have forged."
             ));
             self.rekeys.retain(|it| *it != module);
             self.rekeys.insert(0, module);
@@ -366,16 +394,16 @@ impl Check<'_> {
     }
 
     fn finish(self) -> AccessReport {
-        let (mut report, commit) = (self.report, || {
-            Step::Manual("Commit and merge the changes.".to_owned())
-        });
-        let has_generation = report.steps.iter().any(|it| matches!(it, Step::Team(..)));
-        report.steps.extend(has_generation.then(commit));
+        let commit = |files: BTreeSet<String>| {
+            let names = Vec::from_iter(files).join(" and ");
+            (!names.is_empty()).then(|| Step::Manual(format!("Commit and merge {names}.")))
+        };
+        let mut report = self.report;
+        report.who = self.who.to_owned();
+        report.steps.extend(commit(self.rotated));
         report.steps.extend(self.rekeys);
-        let last = (!self.retirements.is_empty()).then(commit);
-        report
-            .steps
-            .extend(self.retirements.into_iter().chain(last));
+        report.steps.extend(self.retirements);
+        report.steps.extend(commit(self.retired));
         report.limits.extend(self.access.limits.iter().cloned());
         for (id, names) in self.person.0 {
             report.keys.push(match Vec::from_iter(names).join(", ") {

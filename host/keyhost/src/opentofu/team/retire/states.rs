@@ -2,7 +2,7 @@
 
 use keyhost_config::target::TargetName;
 use keyhost_config::workspace;
-use keyhost_secrets::message::{Message, message};
+use keyhost_secrets::message::{Explain, Message, message};
 use keyhost_secrets::shown_text::sanitize;
 
 use super::Retirement;
@@ -44,11 +44,10 @@ impl Retirement<'_> {
         let is_own = |unit| self.file().use_by(agent, &unit, false) == Use::Own;
         if found.is_empty() && module.unit(&selected).is_ok_and(is_own) {
             found.push(false);
-            self.unlisted.extend(site.backend.state_path(&selected).map(|path| message!(
-                "{name}: its backend is local, and this checkout lacks {}",
-                shown(&path),
-                help = "use the checkout that has the state; if no state needs the key file, delete it instead"
-            )));
+            let declared = agent.resolver.lookup.declared(site.source())?;
+            let path = site.backend.state_path(&selected);
+            let gap = path.and_then(|it| Gap::of_absent_state(&declared, site.source(), it));
+            self.unlisted.extend(gap.as_ref().map(Gap::explain));
         }
         self.absent += usize::from(!found.is_empty() && !found.contains(&true));
         Ok(gap)

@@ -59,10 +59,7 @@ impl Evidence<'_> {
         let advice = if !is_root && (is_waived || !location.is_declared) {
             return None;
         } else if !self.is_unit && path.starts_with(directory_of(&suggestion.config)) {
-            format!(
-                "if there is no such state, {}",
-                suggestion.exclude_file(&path)
-            )
+            return Gap::of_absent_state(self.declared, self.module.source, path);
         } else if self.declared.locations.len() > 1 || !location.workspaces.is_empty() {
             "if there is no such state, leave it out of the `states` block".to_owned()
         } else if is_waived {
